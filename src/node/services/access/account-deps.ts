@@ -1,4 +1,4 @@
-/** What logins and sessions need from the cluster, and how a member provides it. */
+/** The dependencies of logins and sessions, and their implementation on a cluster member. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -17,19 +17,26 @@ export interface Reading {
 
 export interface AccountDeps extends Pick<Member, 'seal' | 'unseal'>, UsersFile {
   readonly env: Pick<Env, 'after' | 'log' | 'secret' | 'wall_s'>;
-  /** @param stale_ok whether the local replica will do when no leader answers; otherwise the call rejects */
+  /**
+   * Reads the replicated state.
+   * @param stale_ok Whether the local copy may be used when no leader answers. If false, the call then
+   * rejects.
+   */
   read(stale_ok: boolean): Promise<Reading>;
-  /** The local replica without a new read. */
+  /** The local copy of the state, without a check that it is current. */
   readonly state: StateView;
   propose(command: Command): Promise<unknown>;
   /** See {@link LoginLimits.note}. */
   noteLogin(event: LoginEvent): Promise<number>;
 }
 
-/** An election takes less than this. */
+/** How long to wait for a leader. An election takes less than this. */
 const leader_wait_ms = 2_000;
 
-/** Also starts to count the logins of the other nodes, which ask this one while it leads. */
+/**
+ * Creates the dependencies. It also registers the handlers through which the other nodes report logins to
+ * this node while it is the leader.
+ */
 export function accountDeps(member: Member, { users }: UsersFile): AccountDeps {
   const { env, state, leader, mesh, seal, unseal } = member;
   const limits = new LoginLimits();
@@ -56,7 +63,8 @@ export function accountDeps(member: Member, { users }: UsersFile): AccountDeps {
       const countHere = () => limits.note(event, env.now_ms());
       if (!hasLeader()) return countHere();
       const method = event.type === 'right' || event.type === 'wrong' ? 'login.outcome' : 'login.note';
-      // The leader may also run an older release, or have no remote API.
+      // Count locally if the call fails. The leader may be unreachable, run an older release, or have no
+      // remote API.
       return leader.call(method, event, { timeout_ms: leader_wait_ms, repeat: false }).catch(countHere);
     },
   };

@@ -1,8 +1,11 @@
 /**
- * Who may manage users, API tokens and join tokens. The caller must be an administrator, and can neither
- * create nor change a credential that has more rights or roles than their own. The admin of a project manages
- * only its tokens, and an operator only those that they have made. What a token grants must expire no later
- * than it does. Pure.
+ * Pure access rules for managing users, API tokens and join tokens.
+ *
+ * - The caller must be an administrator, and can neither create nor change a credential that has more rights
+ *   or roles than their own.
+ * - The admin of a project manages only that project's tokens, and an operator only the tokens that they have
+ *   created.
+ * - A credential that a token creates must not outlive that token.
  */
 import { expandPresets } from '../../../config/access/api-token.ts';
 import { type Holder, missingRight } from '../../../config/access/grants.ts';
@@ -43,7 +46,10 @@ function needLocal(who: Bearer, action: string): void {
     throw forbidden(who, `depends on a realm, and therefore cannot ${action}; log in as a local user`);
 }
 
-/** Users and nodes never expire. */
+/**
+ * Checks a caller who grants rights to a user or a node. These never expire, so the caller's own credential
+ * must not expire either.
+ */
 function needLastingRights(who: Bearer, rights: Rights, action: string): void {
   needLocal(who, action);
   needRightsOf(who, { rights: expandPresets(rights), is_token: false }, action);
@@ -54,7 +60,10 @@ function needLastingRights(who: Bearer, rights: Rights, action: string): void {
     );
 }
 
-/** One's own password needs the old one, and the last administrator must not lock everybody out. */
+/**
+ * Checks that the caller may manage the named user, who must be somebody else. Changing one's own password
+ * requires the old one, and the last administrator must not lock everybody out.
+ */
 function needOtherUser(who: Bearer, name: string, verb: string): void {
   needLocal(who, `${verb} a local user`);
   const user = who.state.get('users', name);
@@ -69,7 +78,7 @@ function needOtherUser(who: Bearer, name: string, verb: string): void {
     needRole(who, project, role, `${verb} the user ${name}`);
 }
 
-/** Makes the rule for administrators who also pass `check`. */
+/** Builds an access rule that requires an administrator who also passes `check`. */
 function rule<Checked>(check: (who: Bearer, params: Checked) => void) {
   return <P extends Checked>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> =>
     administers(who, params, () => {
@@ -97,14 +106,20 @@ interface WantedToken {
   readonly role?: Role | undefined;
 }
 
-/** The local user on whose role a new token depends. A token passes its own on. */
+/**
+ * Returns the local user on whose project role a new token depends, if any. A token that is created by
+ * another token inherits that token's user.
+ */
 function makerOf(who: Bearer, role: Role): string | undefined {
   if (who.token.owner !== undefined || (mayAll(who, 'cluster', 'modify') && coversRole(who, role)))
     return undefined;
   return who.is_user ? who.token.name : who.state.get('api_tokens', who.token.name)?.maker;
 }
 
-/** An operator's token makes no others, or revoking a leaked one would not be enough. */
+/**
+ * Returns whether the caller may create tokens for the project. A token with the role `operator` may not,
+ * because revoking it after a leak would then not be enough.
+ */
 const makesTokens = (who: Bearer, project: string | undefined): boolean =>
   hasRole(who, project, who.is_user ? 'operator' : 'admin');
 
@@ -115,7 +130,10 @@ function managesByRole(who: Bearer, name: string): boolean {
   return who.token.owner === undefined ? token.maker === who.token.name : token.owner === who.token.owner;
 }
 
-/** The method checks the expiry, because it has the clock. */
+/**
+ * The access rule for creating a token. It only passes the caller's expiry on as `not_after`. The method
+ * checks it, because only the method has a clock.
+ */
 export function addsToken<P extends WantedToken>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
   const { rights = [], project, role = 'viewer' } = params;
   function add(): Promise<unknown> {
@@ -148,8 +166,11 @@ export function removesToken<P extends Named>(who: Bearer, params: P, pass: Pass
   });
 }
 
-/** The host that joins can do everything. */
+/** A join token requires all rights, because the host that joins gets full control of the cluster. */
 export const addsJoinToken = rule<object>((who) => needLastingRights(who, ['*:*'], 'create a join token'));
 
-/** Whoever controls a realm can log in with any right, for ever. */
+/**
+ * Managing realms requires all rights, because whoever controls a realm can log in with any right,
+ * indefinitely.
+ */
 export const managesRealms = rule<object>((who) => needLastingRights(who, ['*:*'], 'manage realms'));

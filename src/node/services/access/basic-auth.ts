@@ -5,8 +5,9 @@ import { refuseIfWaiting } from './credentials.ts';
 import { basicCredentials, identifyByPassword, type User } from './users.ts';
 
 /**
- * A user of the cluster hides the entry of the file that has the same name.
- * @throws HttpError 401 if the credentials are wrong, 429 if the client must wait, even with the right ones
+ * Checks a Basic `Authorization` header. An entry of the users file is ignored if a cluster user has the same
+ * name.
+ * @throws HttpError 401 if the credentials are wrong, or 429 if the client must wait, even if they are right.
  */
 export async function verifyBasic(deps: AccountDeps, header: string, address: string): Promise<User> {
   const given = basicCredentials(header);
@@ -15,13 +16,13 @@ export async function verifyBasic(deps: AccountDeps, header: string, address: st
   const [{ state }, users] = await Promise.all([deps.read(true), deps.users()]);
   const is_hidden = state.get('users', name) !== undefined;
   const user = is_hidden ? null : identifyByPassword(users, name, password);
-  // The counts are kept by name, and a header may be many kilobytes long.
+  // The name is truncated because failures are counted by name, and a header may be many kilobytes long.
   refuseIfWaiting(
     await deps.noteLogin({ type: user ? 'right' : 'wrong', name: name.slice(0, 255), address }),
   );
   if (user) return user;
   const reason = is_hidden ? 'the name belongs to a user of the cluster' : 'wrong name or password';
-  // An unknown name may be a password that was typed into the wrong field.
+  // An unknown name is not logged, because it may be a password that was typed into the wrong field.
   const known = is_hidden || users.has(name);
   deps.env.log('warn', `Basic authentication failed: ${reason}`, { user: known ? name : null, address });
   throw new HttpError(401, 'Unauthorized');

@@ -1,4 +1,4 @@
-/** Who has made a request, as routes see it. */
+/** The authenticated caller of a request, as the routes see it. */
 
 import type { Roles } from '../../../config/projects/roles.ts';
 import type { Login } from './sessions.ts';

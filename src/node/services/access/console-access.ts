@@ -10,7 +10,10 @@ export function mayUseConsole(who: Bearer, { name, project }: Instance): boolean
   return isAmong(name, allowed) || hasRole(who, project, 'operator');
 }
 
-/** Returns the UUID of the instance, if the caller may use its console. @throws HttpError */
+/**
+ * Returns the UUID of the instance, if the caller may use its console.
+ * @throws HttpError
+ */
 export function consoleOf(who: Bearer, word: string): string {
   const found = findNamedInstance(who.state, pinned(who, 'instance', 'read', word));
   if (!found) throw new HttpError(404, `instance ${shortened(word)} does not exist`);

@@ -34,7 +34,10 @@ export function refuseIfWaiting(wait_ms: number): void {
     });
 }
 
-/** Returns null if the password is wrong. A user of the cluster hides one of the file with the same name. */
+/**
+ * Returns null if the password is wrong. An entry of the users file is ignored if a cluster user has the same
+ * name.
+ */
 async function checkPassword(
   deps: AccountDeps,
   user: User | undefined,
@@ -50,8 +53,10 @@ async function checkPassword(
 }
 
 /**
- * @param needs_code whether a user who has TOTP must give a code
- * @throws HttpError 401 if they are wrong, 429 if the client must wait, 503 if they cannot be checked now
+ * Verifies the credentials of a login.
+ * @param needs_code Whether a user who has TOTP must give a code.
+ * @throws HttpError 401 if the credentials are wrong, 429 if the client must wait, or 503 if they cannot be
+ * checked now.
  */
 export async function verify(
   deps: AccountDeps,
@@ -69,7 +74,7 @@ export async function verify(
   const user = state.get('users', name);
   const verified = await checkPassword(deps, user, given).catch(undecided);
   if (verified === null) {
-    // An unknown name may be a password that was typed into the wrong field.
+    // An unknown name is not logged, because it may be a password that was typed into the wrong field.
     deps.env.log('warn', 'login failed: wrong name or password', { user: user?.name ?? null, address });
     throw new HttpError(401, 'Wrong user name or password', { info: because('wrong-password') });
   }
@@ -77,7 +82,8 @@ export async function verify(
     await note('success');
     return verified;
   }
-  // The password alone does not clear the failures, or it would buy more tries at the code.
+  // A correct password alone does not clear the failures, because that would give an attacker more guesses at
+  // the code.
   if (!needs_code) return note('undecided').then(() => verified);
   // Only the Raft log can tell that no other node has accepted the same code.
   if (stale_ms !== null)

@@ -7,8 +7,9 @@ import { backoffDelay } from '../../../runtime/backoff.ts';
 
 export interface LoginEvent {
   /**
-   * An `attempt` counts as a failure from the start, so that parallel requests get no more tries. `undecided`
-   * takes one attempt back. `success` also forgets the earlier failures of this name at this address.
+   * The kind of event. An `attempt` counts as a failure from the start, so that parallel requests get no
+   * extra tries. `undecided` cancels one attempt. `success` does that too, and also forgets the earlier
+   * failures of this name at this address.
    *
    * `right` and `wrong` are attempts whose outcome is already known. Basic authentication uses them, because
    * a client may send many requests with the right password at once.
@@ -23,8 +24,8 @@ interface Failures {
   readonly last_ms: number;
 }
 
-const free_of_pair = 5;
-const free_of_address = 20;
+const free_tries_per_pair = 5;
+const free_tries_per_address = 20;
 /** With this many failures for a name, each address gets only one try before it must wait. */
 const name_under_attack = 20;
 const first_wait_ms = 15_000;
@@ -32,7 +33,10 @@ const max_wait_ms = 15 * 60_000;
 const forget_ms = 60 * 60_000;
 const max_entries = 30_000;
 
-/** One IPv6 client usually owns a whole /64 network. */
+/**
+ * Returns the address under which a client's failures are counted. For IPv6 that is the /64 network, because
+ * one client usually owns all of it.
+ */
 export function clientNetwork(address: string): string {
   const plain = address.replace(/^::ffff:(?=\d+\.)/, '');
   if (!isIPv6(plain)) return plain;
@@ -55,16 +59,16 @@ export class LoginLimits {
     const [of_pair, of_address, of_name] = keys;
     const is_failure = type === 'attempt' || type === 'wrong';
     if (is_failure || type === 'right') {
-      const free = this.#get(of_name, now_ms).count >= name_under_attack ? 1 : free_of_pair;
+      const free = this.#get(of_name, now_ms).count >= name_under_attack ? 1 : free_tries_per_pair;
       const wait_ms = Math.max(
         waitOf(this.#get(of_pair, now_ms), free, now_ms),
-        waitOf(this.#get(of_address, now_ms), free_of_address, now_ms),
+        waitOf(this.#get(of_address, now_ms), free_tries_per_address, now_ms),
       );
       if (wait_ms > 0) return wait_ms;
     }
     for (const key of type === 'right' ? [] : keys) {
       const { count } = this.#get(key, now_ms);
-      // After an attempt that did not fail, the next one need not wait.
+      // If the attempt did not fail, backdate the last failure, so that the next attempt need not wait.
       const taken_back = { count: count - 1, last_ms: now_ms - max_wait_ms };
       this.#set(key, is_failure ? { count: count + 1, last_ms: now_ms } : taken_back);
     }

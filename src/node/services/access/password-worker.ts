@@ -1,5 +1,6 @@
 /**
- * Hashes passwords on a thread of their own, because the four threads of Node's pool also write the Raft log.
+ * Hashes passwords on a dedicated thread. The four threads of Node's pool must stay free, because they also
+ * write the Raft log.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -26,7 +27,7 @@ function endThread(): void {
 /** Only one call may be in progress. */
 export async function hashOnThread(task: HashTask): Promise<Buffer> {
   clearTimeout(idle_timer);
-  // The error of a thread that nobody waits for must not end the agent.
+  // Without an error handler, an error of the idle thread would crash the agent.
   thread ??= new Worker(entry, { execArgv: [] }).on('error', () => undefined);
   thread.ref();
   thread.postMessage(task);

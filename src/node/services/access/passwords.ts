@@ -15,8 +15,8 @@ const min_password_chars = 8;
 export const max_password_chars = 1024;
 
 /**
- * No password matches it. It is checked for an unknown user, so that the time of an answer does not reveal
- * who exists.
+ * A hash that no password matches. It is checked for unknown users, so that the response time does not reveal
+ * which users exist.
  */
 export const no_password = `${settings}$${'A'.repeat(22)}$${'A'.repeat(43)}`;
 
@@ -47,7 +47,7 @@ export async function hashPassword(password: string): Promise<string> {
   return `${salted}$${(await derive(password, salted, 'new passwords')).toString('base64url')}`;
 }
 
-/** @param address the client's IP address. Clients take turns. */
+/** @param address The client's IP address. Waiting clients are served in turn by address. */
 export async function matchesPassword(password: string, stored: string, address: string): Promise<boolean> {
   const expected = Buffer.from(stored.slice(stored.lastIndexOf('$') + 1), 'base64url');
   return timingSafeEqual(await derive(password, stored, clientNetwork(address)), expected);

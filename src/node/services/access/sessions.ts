@@ -1,7 +1,8 @@
 /**
- * Sessions are in the replicated state, so every node knows them. A login without a leader cannot be stored:
- * it is kept in this node's memory, is valid only where the local replica will do, and is stored once there
- * is a leader.
+ * Manages login sessions. They are stored in the replicated state, so every node knows them.
+ *
+ * A session cannot be stored while there is no leader. It is then kept in this node's memory, and is valid
+ * only for requests that accept the local copy of the state. It is stored once there is a leader again.
  */
 
 import { createHash } from 'node:crypto';
@@ -32,7 +33,7 @@ export interface Account extends Omit<User, 'password_hash'> {
 }
 
 /**
- * A valid session with its user. `pending` means that it was made without a leader, and is not stored yet.
+ * A valid session with its user. `pending` means that it was created without a leader, and is not stored yet.
  */
 export type Login = { readonly secret: string; readonly session: Session; readonly pending: boolean } & (
   | { readonly user: Account; readonly file_user: null }
@@ -48,7 +49,10 @@ const digest = (...parts: readonly string[]): string =>
   createHash('sha256').update(JSON.stringify(parts)).digest('hex');
 
 const idOf = (secret: string): string => digest('session', secret);
-/** It depends on the cookie's value, so nobody can test passwords of the users file against the state. */
+/**
+ * Returns the fingerprint of a users file entry that is stored with a session. It is keyed with the session's
+ * cookie, so that nobody can use the state to test guesses of the password.
+ */
 const entryOf = (secret: string, user: FileUser): string => digest('file', secret, ha1Of(user));
 export const csrfTokenOf = (secret: string): string => digest('csrf', secret);
 
@@ -79,7 +83,7 @@ function externalAccount(state: StateView, id: string, wall_s: number): Account 
   };
 }
 
-/** `secret` is always the value of the session's cookie. */
+/** In all methods, `secret` is the value of the session's cookie. */
 export class Sessions {
   readonly deps: AccountDeps;
   readonly realms: RealmLogins;
@@ -90,7 +94,7 @@ export class Sessions {
     this.realms = new RealmLogins(deps);
   }
 
-  /** Makes a session. Rejects as {@link verify} does. */
+  /** Creates a session. Rejects as {@link verify} does. */
   async logIn(given: Credentials): Promise<{ readonly login: Login; readonly stale_ms: number | null }> {
     const { env } = this.deps;
     const reading = await this.deps.read(true);
@@ -118,7 +122,7 @@ export class Sessions {
     return { login: { secret, session, pending: stale_ms !== null, ...found }, stale_ms };
   }
 
-  /** Makes a session for a user of a realm. Rejects as {@link RealmLogins.verify} does. */
+  /** Creates a session for a user of a realm. Rejects as {@link RealmLogins.verify} does. */
   async logInToRealm(realm: Realm, question: Question, address: string): Promise<Login> {
     const { env } = this.deps;
     const user = await this.realms.verify(realm, question, address);
@@ -143,8 +147,8 @@ export class Sessions {
   }
 
   /**
-   * Reads the state as {@link AccountDeps.read} does, after storing this session if it was made without a
-   * leader.
+   * Reads the state as {@link AccountDeps.read} does. If this session was created without a leader and there
+   * is one now, it is stored first.
    */
   async read(secret: string, stale_ok: boolean): Promise<Reading> {
     const reading = await this.deps.read(stale_ok);

@@ -6,10 +6,15 @@ import { HttpError } from '../../base/api/http-error.ts';
 import { api_methods } from '../api/api-methods.ts';
 import type { ApiMethods } from '../api/api-types.ts';
 
-/** Stands before every call: refuses it, or passes it on, maybe changed. */
+/**
+ * Intercepts every API call. It refuses the call, or passes it on with parameters that it may have changed.
+ */
 export type Guard = (method: keyof ApiMethods, params: object, pass: Pass<object>) => Promise<unknown>;
 
-/** @param bearer asked at each call: a request may take long to arrive, and its token be gone by then */
+/**
+ * @param bearer Returns the caller. It is evaluated for each call, because a request may take long to arrive,
+ * and its token may have been revoked by then.
+ */
 export function tokenGuard(bearer: () => Bearer): Guard {
   return async (method, params, pass) => {
     const who = bearer();
@@ -22,7 +27,10 @@ export function tokenGuard(bearer: () => Bearer): Guard {
   };
 }
 
-/** For a user of the users file, whose rights the route checks: only records who submits a job. */
+/**
+ * The guard for a user of the users file. The route checks that user's rights, so this guard only records who
+ * submits a job.
+ */
 export function markJobs(name: string): Guard {
   return (method, params, pass) => {
     if (method !== 'submit') return pass(params);

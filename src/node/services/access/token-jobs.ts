@@ -33,7 +33,7 @@ export const hasJobRole = (who: Bearer, id: number, role: Role): boolean =>
 export function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
   if (hasJobRole(who, id, verb === 'read' ? 'viewer' : 'operator')) return;
   const job = findJob(who, id);
-  // Whoever has lost the role has also lost the jobs that they submitted with it.
+  // A member who has lost their role also loses access to the jobs that they submitted with it.
   if (!job || job.project !== undefined || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
 }
 
@@ -47,7 +47,10 @@ function permitOps(who: Bearer, ops: readonly OpInput[]): Pick<NewJob, 'ops' | '
   }
 }
 
-/** Checks the jobs, and records in each who has submitted it. @throws HttpError 403 */
+/**
+ * Checks that the caller may submit the jobs, and records the submitter in each job's reason trail.
+ * @throws HttpError 403
+ */
 export function permitJobs<P extends { jobs: readonly NewJob[] }>(who: Bearer, params: P): P {
   const jobs = params.jobs.map(({ project: _claimed, ...job }) => {
     const { priority = 0, depends = [], reason = [] } = job;

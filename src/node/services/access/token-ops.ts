@@ -22,7 +22,10 @@ const everywhere = ['OP_ID', 'dry_run', 'comment', 'iallocator', 'opportunistic_
 const isEmpty = (value: unknown): boolean =>
   value === undefined || value === null || (typeof value === 'object' && Object.keys(value).length === 0);
 
-/** Clients send parameters with their defaults, too. */
+/**
+ * Requires `cluster:modify` for each parameter that is not in `allowed`. Empty and default values are exempt,
+ * because clients also send parameters that the user has not set.
+ */
 function needParams(who: Bearer, op: OpInput, allowed: readonly string[]): void {
   const table = paramsOf(opcodes.get(op.OP_ID)!);
   for (const [key, value] of Object.entries(op)) {
@@ -33,10 +36,13 @@ function needParams(who: Bearer, op: OpInput, allowed: readonly string[]): void 
   }
 }
 
-/** New NICs, or changes to some. Who names a bridge or a MAC gets at the traffic of others. */
+/**
+ * Checks the fields of new or changed NICs. Naming a bridge or a MAC address needs `cluster:modify`, because
+ * it can give access to the traffic of other guests.
+ */
 function needNics(who: Bearer, nics: unknown): void {
   for (const [key, value] of [nics].flat(2).filter(isObject).flatMap(Object.entries)) {
-    // Null removes a filter.
+    // Null normally means "not set". For a filter it means removal, so it must be checked.
     if (value === null && !isFilterName(key)) continue;
     if (key === 'name' || key === 'ip' || (key === 'mac' && value === 'auto')) continue;
     if (key !== 'network') needAll(who, 'cluster', 'modify', `${shortened(key)} of a NIC`);
@@ -45,8 +51,9 @@ function needNics(who: Bearer, nics: unknown): void {
 }
 
 /**
- * A new or replaced NIC would evade the filters that an administrator has set, and a new address would pass
- * them.
+ * Requires `cluster:modify` for NIC changes other than a rename if the instance has filters. A new or
+ * replaced NIC would evade the filters that an administrator has set, and they would let a new address
+ * through.
  */
 function needFilteredNics(who: Bearer, op: OpInput): void {
   const changes = nic_changes.read(op['nics']) ?? [];
@@ -62,8 +69,8 @@ function needFilteredNics(who: Bearer, op: OpInput): void {
 }
 
 /**
- * The other fields of a disk can name any volume of a host, a storage server, or the parameters of a script
- * that root runs.
+ * Requires `cluster:modify` for all but the basic fields of a disk. The others can name any volume of a host,
+ * a storage server, or the parameters of a script that root runs.
  */
 function needDisks(who: Bearer, disks: unknown): void {
   for (const [key, value] of [disks].flat(2).filter(isObject).flatMap(Object.entries))
@@ -72,12 +79,13 @@ function needDisks(who: Bearer, disks: unknown): void {
 }
 
 /**
- * A detached disk is its last instance's: to give it to another one is to change that one and to carry its
- * data off. Answers the changes with each disk as it was judged. One that is not there is refused as
- * another's is.
+ * Checks the disks that an opcode attaches. A detached disk still belongs to its last instance, so attaching
+ * it to another instance needs the rights `modify` and `export` for the last one. Returns the changes with
+ * each attached disk pinned to the UUID that was checked. A missing disk gets the same refusal as a forbidden
+ * one.
  */
 function pinnedDisks(who: Bearer, op: OpInput): unknown {
-  // This comes first, or a refusal would reveal the disks of another instance.
+  // Check the right to the instance first. Otherwise a refusal would reveal the disks of another instance.
   pinned(who, 'instance', 'modify', op['instance_name']);
   const changes = disk_changes.read(op['disks']);
   if (!changes?.some(({ verb }) => verb === 'attach')) return op['disks'];
@@ -119,7 +127,8 @@ const checksOf = (who: Bearer): RightsCheck => ({
 });
 
 /**
- * The opcode as it is to be submitted. Roles do not count here, because they allow fewer parameters.
+ * Checks the caller's rights for an opcode, and returns it in the form in which it is submitted. Project
+ * roles do not count here, because they allow fewer parameters.
  * @throws HttpError 403
  */
 export function permitOp({ roles: _roles, ...who }: Bearer, op: OpInput): OpInput {
@@ -135,18 +144,21 @@ export function permitOp({ roles: _roles, ...who }: Bearer, op: OpInput): OpInpu
   needNics(who, op['nics']);
   if (kind === 'instance' && verb === 'modify') needFilteredNics(who, op);
   needDisks(who, op['disks']);
-  // Root on a host would read any file or URL for it, into a disk that it can read.
+  // An image path or URL needs `cluster:modify`. Root on a host would otherwise copy any file or URL into a
+  // disk that the caller can read.
   if (isObject(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))
     needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);
   const permitted = rights.permit ? rights.permit(checksOf(who), op) : op;
-  // Or it would come under other rights of this token.
+  // A new name needs rights for both names. Otherwise a token could rename or copy an object to a name for
+  // which it has more rights.
   if ('new_name' in op) {
     pinned(who, kind, rights.copies ? 'export' : 'remove', op[key]);
     needName(who, kind, 'create', op['new_name']);
   }
   if (verb !== 'create') return { ...permitted, [key]: pinned(who, kind, verb, op[key]) };
   needName(who, kind, verb, op[key]);
-  // The reservation may be somebody else's work, with their NICs and private parameters.
+  // Creating a forthcoming instance also needs `modify`, because somebody else may have reserved it, with
+  // their NICs and private parameters.
   if (op['commit']) needName(who, kind, 'modify', op[key]);
   if (!isEmpty(op['tags'])) needName(who, kind, 'tag', op[key]);
   if ((op['mode'] ?? 'create') !== 'create') needAll(who, 'cluster', 'modify', 'an import');

@@ -28,7 +28,8 @@ export async function guardRows<P extends { what: QueryKind; fields?: readonly s
     return { ...found, fields: found.fields.slice(1), data };
   }
   const access = Object.hasOwn(resources, what) ? resources[what].access : 'everything';
-  // A former member no longer sees the jobs that they submitted for the project.
+  // Job queries are always filtered by role once there are projects, so that a former member no longer sees
+  // the jobs that they submitted for a project.
   const by_roles = isMember(who) || (what === 'job' && who.state.count('projects') > 0);
   if (by_roles && query_scopes.has(what) && !readsAll(who, access))
     return pass({ ...params, reader: readerOf(who) });

@@ -1,4 +1,4 @@
-/** Tokens as clients have them, `skein_NAME_SECRET`, and whose one is. Pure. */
+/** Creates and verifies API tokens, which clients send in the form `skein_NAME_SECRET`. Pure. */
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { isConfirmed } from '../../../config/access/external-users.ts';
@@ -8,18 +8,18 @@ import type { ApiToken } from '../../../config/model.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { HttpError } from '../../base/api/http-error.ts';
 
-/** Too many to guess, so that a fast hash without salt will do. */
+/** The secret is too long to guess, so a fast hash without a salt is enough. */
 const secret_bytes = 32;
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest();
 
-/** `text` is for the client, the hash for the state. */
+/** Creates a token. `text` is given to the client, and only `secret_hash` is stored in the state. */
 export function makeToken(name: string, env: Pick<Env, 'secret'>): { text: string; secret_hash: string } {
   const text = `skein_${name}_${Buffer.from(env.secret(secret_bytes)).toString('hex')}`;
   return { text, secret_hash: sha256(text).toString('hex') };
 }
 
-/** The token in an `Authorization` header; null: it is of another scheme. */
+/** Returns the token in an `Authorization` header, or null if the header uses another scheme than Bearer. */
 export function bearerOf(header = ''): string | null {
   return /^bearer +(\S+)$/i.exec(header)?.[1] ?? null;
 }

@@ -15,7 +15,9 @@ import type { Member } from '../../base/member-types.ts';
 const secret_bytes = 20;
 const period_s = 30;
 
-/** Makes a secret for an authenticator app. Nothing is stored until a code confirms that the app has it. */
+/**
+ * Generates a secret for an authenticator app. Nothing is stored until a code confirms that the app has it.
+ */
 export function offerTotp(name: string, state: StateView, env: Pick<Env, 'secret'>): TotpOffer {
   const secret = Secret.fromHex(Buffer.from(env.secret(secret_bytes)).toString('hex'));
   const issuer = `Skein ${state.get('cluster', cluster_key)?.cluster_name ?? ''}`;
@@ -32,8 +34,8 @@ export function stepOfCode(secret: string, code: string, wall_s: number): number
 }
 
 /**
- * Returns what is stored for an offered secret.
- * @throws ApiFailure `invalid` unless the code belongs to it
+ * Confirms an offered secret, and returns the TOTP record to store for the user.
+ * @throws ApiFailure `invalid` if the code does not match the secret.
  */
 export async function confirmTotp(
   { env, seal }: Pick<Member, 'seal'> & { readonly env: Pick<Env, 'wall_s'> },

@@ -1,4 +1,7 @@
-/** The file of users, read anew whenever it has changed: no signal, no restart. */
+/**
+ * Loads the users file of the remote API. The file is read again whenever it has changed, without a signal or
+ * a restart.
+ */
 import { readFile, stat } from 'node:fs/promises';
 import type { Env } from '../../../runtime/env.ts';
 import { decodeFile, TextError } from '../../../text/decode.ts';
@@ -6,7 +9,7 @@ import { input_limits } from '../../../text/input-limits.ts';
 import { parseUsers, type User, type Users } from './users.ts';
 
 export interface UsersFile {
-  /** As the file is now. One that is missing has no users. */
+  /** Returns the users that the file has now. A missing file has no users. */
   users(): Promise<ReadonlyMap<string, User>>;
 }
 
@@ -19,7 +22,7 @@ async function readUsers(path: string): Promise<Users> {
   }
 }
 
-/** @param paths the first that exists counts. */
+/** @param paths The possible locations of the file. The first one that exists is used. */
 export function openUsersFile(paths: readonly string[], env: Pick<Env, 'log'>): UsersFile {
   let seen = '';
   let users: ReadonlyMap<string, User> = new Map();

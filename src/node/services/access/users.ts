@@ -1,13 +1,16 @@
 /**
- * Ganeti's file of users: `NAME PASSWORD [read,write]` a line. Who a request is from, and whether it may.
- * Pure.
+ * Pure functions that parse Ganeti's users file, identify the user of a request, and check that user's
+ * access. Each line of the file has the form `NAME PASSWORD [read,write]`.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { undecodable } from '../../../text/decode.ts';
 
 export const realm = 'Ganeti Remote API';
 
-/** `any`: also who gives no name. `read`: who may read or write. */
+/**
+ * The access level that a route requires. `any` also admits anonymous requests. `read` admits users who have
+ * `read` or `write`.
+ */
 export type Access = 'any' | 'read' | 'write';
 
 /** Who may use a route. */
@@ -18,17 +21,17 @@ export interface RouteAccess {
    * overview.
    */
   readonly stale_ok?: true;
-  /** It concerns only the caller's own account, so it needs credentials but no right. */
+  /** The route concerns only the caller's own account, so it needs credentials but no right. */
   readonly own_account?: true;
-  /** Its body holds the credentials, so it needs no others. */
+  /** The request's body has the credentials, so the route needs no other authentication. */
   readonly login?: true;
-  /** The login page uses it, so it needs no credentials. */
+  /** The login page uses the route, so it needs no credentials. */
   readonly before_login?: true;
 }
 
 export interface User {
   readonly name: string;
-  /** Of a password as it is, or of what `{ha1}` was followed by. */
+  /** Whether `secret` is the password itself, or the hash that followed `{ha1}` in the file. */
   readonly scheme: 'cleartext' | 'ha1';
   readonly secret: string;
   readonly rights: ReadonlySet<string>;
@@ -37,8 +40,8 @@ export interface User {
 export interface Users {
   readonly users: ReadonlyMap<string, User>;
   /**
-   * Of each line that means nothing, and lets nobody in: which it is and what was expected; never its
-   * password.
+   * One message for each invalid line, with the line number and what was expected. Such a line lets nobody
+   * in. The messages never contain a password.
    */
   readonly problems: readonly string[];
 }
@@ -51,7 +54,7 @@ export function parseUsers(text: string): Users {
     if (name === '' || name.startsWith('#')) continue;
     const user = parseUser(name, password, options.join(' '));
     if (typeof user === 'string') {
-      // Any word of a malformed line may be the password, the first one too.
+      // The message quotes nothing, because any word of a malformed line may be the password, even the first.
       problems.push(`line ${at + 1}: expected ${user}`);
       users.delete(name);
     } else users.set(name, user);
@@ -59,7 +62,7 @@ export function parseUsers(text: string): Users {
   return { users, problems };
 }
 
-/** What was expected instead, when it is a text. */
+/** Returns the user, or a string that says what was expected if the line is invalid. */
 function parseUser(name: string, password: string | undefined, options: string): User | string {
   // Basic authentication ends the name at the first colon, so such a user could never log in.
   if (password === undefined || name.includes(':')) return 'NAME PASSWORD [read,write], separated by spaces';
@@ -75,7 +78,10 @@ function parseUser(name: string, password: string | undefined, options: string):
   return { name, scheme, secret, rights: new Set(rights) };
 }
 
-/** Compared with when there is no such user, so that the time of an answer does not tell who there is. */
+/**
+ * A dummy user to compare with if the name is unknown, so that the response time does not reveal which users
+ * exist.
+ */
 const nobody: User = { name: '', scheme: 'cleartext', secret: '', rights: new Set() };
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest();
@@ -92,7 +98,9 @@ export function basicCredentials(
   return { name: given.slice(0, colon), password: given.slice(colon + 1) };
 }
 
-/** Who an `Authorization` header proves to be; null: nobody that is known. */
+/**
+ * Returns the user that an `Authorization` header authenticates, or null if the credentials match no user.
+ */
 export function identify(users: ReadonlyMap<string, User>, header: string): User | null {
   const given = basicCredentials(header);
   return given && identifyByPassword(users, given.name, given.password);
@@ -101,7 +109,9 @@ export function identify(users: ReadonlyMap<string, User>, header: string): User
 const ha1 = (name: string, password: string) =>
   createHash('md5').update(`${name}:${realm}:${password}`).digest('hex');
 
-/** The same for both ways of writing a password in the file. */
+/**
+ * Returns the user's HA1 hash. It is the same whether the file has the password in clear text or as a hash.
+ */
 export function ha1Of({ name, scheme, secret }: User): string {
   return scheme === 'ha1' ? secret.toLowerCase() : ha1(name, secret);
 }
@@ -118,7 +128,7 @@ export function identifyByPassword(
   return timingSafeEqual(sha256(shown), sha256(expected)) && user !== nobody ? user : null;
 }
 
-/** The rights of a token that correspond to the user's. */
+/** Returns the token rights that correspond to the rights of a user of the file. */
 export function rightsOf({ rights }: User): readonly string[] {
   if (rights.has('write')) return ['*:*'];
   return rights.has('read') ? ['*:read'] : [];

@@ -28,7 +28,8 @@ function instancesOf({ state }: Bearer, { ops }: Job): readonly string[] {
 }
 
 /**
- * Many changes have no event but that of their job. The reader learns of the change, and nothing about the
+ * Returns what the reader sees of a job event. Many changes have no event other than that of their job. A
+ * reader who may see the instance but not the job therefore gets an instance event without any details of the
  * job.
  */
 function jobEvents(who: Bearer, event: ClusterEvent): readonly ClusterEvent[] {
@@ -41,13 +42,16 @@ function jobEvents(who: Bearer, event: ClusterEvent): readonly ClusterEvent[] {
     .map((name) => ({ index, time, kind: 'instance', name, text: 'a job has finished' }));
 }
 
-/** What the reader gets for an event. Kinds that are not listed here need the right to read everything. */
+/**
+ * Returns the events that the reader gets in place of `event`. Kinds that are not listed here need the right
+ * to read everything.
+ */
 export function visibleEvents(who: Bearer, event: ClusterEvent, project?: string): readonly ClusterEvent[] {
   const { index, time, kind, name, text, summary } = event;
   if (kind === 'job') return jobEvents(who, event);
   if (kind === 'node' || kind === 'leader') return mayRead(who, 'node')(name) ? [event] : [];
   const by_role = projectsOf(who).some(({ uuid }) => uuid === project);
   if (kind !== 'instance' || !(by_role || mayRead(who, 'instance')(name))) return [];
-  // The reason for ballooning or for a move may name another instance or its job.
+  // Cut off the reason for ballooning or for a move, because it may name another instance or its job.
   return [{ index, time, kind, name, text: summary ?? text }];
 }

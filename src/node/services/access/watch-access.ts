@@ -1,8 +1,8 @@
-/** An event stream or a console does not outlast the right to it. */
+/** Ends an event stream or a console as soon as its caller loses the right to it. */
 import type { Env } from '../../../runtime/env.ts';
 import { startTask } from '../../../runtime/task.ts';
 
-/** Long before a proxy or the server's own limit takes a stream for dead. */
+/** The keep-alive interval. It is much shorter than the idle timeouts of proxies and of the server itself. */
 const beat_ms = 15_000;
 
 export interface WatchDeps {
@@ -21,7 +21,10 @@ export interface Watch {
   onLost(error: unknown): void;
 }
 
-/** Checks the local replica after every change, and calls `admit` with every beat. Returns what stops it. */
+/**
+ * Checks the caller's rights against the local copy of the state after every change, and calls `admit` at
+ * every keep-alive. Returns a function that stops the checks.
+ */
 export function watchAccess(deps: WatchDeps, { client, admit, beat, onLost }: Watch): () => void {
   const task = startTask(deps.env, null, {
     every_ms: beat_ms,

@@ -23,7 +23,7 @@ import { forwardConflict } from './http-challenge.ts';
 export interface AcmeStatus extends Omit<AcmeSettings, 'ca'>, Pick<Acme, 'ordering' | 'failure'> {
   readonly enabled: true;
   readonly certificate: Omit<AcmeCertificate, 'pem'> | null;
-  /** Null while an order is requested or open. */
+  /** When the next order is due, in Unix seconds. Null while an order is requested or open. */
   readonly next_order: number | null;
 }
 
@@ -31,7 +31,10 @@ const binding = z
   .object({ key_id: is.name, secret: is.text.regex(/^[\w+/-]+=*$/, 'expected a key in base64url') })
   .nullable();
 
-/** Keeps the account if it can, because many CAs accept each binding only once. */
+/**
+ * Returns the ACME account to use. It keeps the existing account if possible, because many CAs accept each
+ * external account binding only once.
+ */
 async function accountFor(
   member: Member,
   directory: string,

@@ -1,5 +1,6 @@
 /**
- * Opens the port for HTTP-01 on every node while an order is open, because a name may point at any of them.
+ * Serves ACME's HTTP-01 challenge. While an order is open, every node listens on the port, because a domain
+ * name may point at any of them.
  */
 import { type AcmeSettings, acme_key } from '../../../config/acme/acme-schemas.ts';
 import { serveChallenges } from '../../../drivers/acme/challenge-server.ts';
@@ -10,7 +11,10 @@ import type { Member } from '../../base/member-types.ts';
 const peer_timeout_ms = 5_000;
 const advice = 'free the port, or use --http-port or --dns-script';
 
-/** A port forward would send the CA's requests for the master IP to a guest. Null if there is none. */
+/**
+ * Returns an error message if a port forward would send the CA's requests for the master IP to a guest.
+ * Returns null if there is no such forward.
+ */
 export function forwardConflict({ state }: Member, { challenge }: AcmeSettings): string | null {
   if (challenge.type !== 'http-01') return null;
   const network = state
@@ -39,7 +43,9 @@ export async function openChallengePorts(member: Member, settings: AcmeSettings)
   if (problem) throw new Error(`${problem}; ${advice}`);
 }
 
-/** Lets the leader open this node's port. Returns what closes it. */
+/**
+ * Handles the leader's requests to open this node's challenge port. Returns a function that closes the port.
+ */
 export function answerChallenges({ env, state, mesh, replica, onApplied }: Member): () => void {
   let close: () => void = () => undefined;
   mesh.handle('acme.listen', async (_from, { index }) => {
@@ -51,7 +57,8 @@ export function answerChallenges({ env, state, mesh, replica, onApplied }: Membe
     const unwatch = onApplied(() => {
       if (state.get('acme', acme_key)?.revision !== acme.revision) close();
     });
-    // A node that is cut off never learns that the order has ended.
+    // Close the port after a timeout too, because a node that is cut off never learns that the order has
+    // ended.
     const cancel = env.after(order_timeout_ms, () => close());
     close = () => {
       unwatch();

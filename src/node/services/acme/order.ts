@@ -1,6 +1,6 @@
 /**
- * One order, as the leader runs it. It is recorded before the CA is contacted, so a deposed leader cannot
- * begin one.
+ * Places one ACME certificate order on the leader. The order is recorded in the Raft log before the CA is
+ * contacted, so a deposed leader cannot begin one.
  */
 import { type Acme, type AcmeCertificate, acme_key } from '../../../config/acme/acme-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -54,8 +54,8 @@ export async function recordFailure(member: Member, acme: Acme, message: string)
 }
 
 /**
- * Ends early if the settings change or a new leader ends the order. Rejects if the outcome cannot be
- * recorded.
+ * Places an order and records its outcome. It ends early if the settings change or a new leader ends the
+ * order. Rejects if the outcome cannot be recorded.
  */
 export async function placeOrder(member: Member, due: Acme, stopped: AbortSignal): Promise<void> {
   const begin = stepAfter(member, due);

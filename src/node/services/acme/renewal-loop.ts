@@ -7,13 +7,13 @@ import { answerChallenges } from './http-challenge.ts';
 import { placeOrder, recordFailure } from './order.ts';
 import { isOrderDue } from './schedule.ts';
 
-const look_every_ms = 1_000;
+const check_interval_ms = 1_000;
 
-/** Returns what stops it. */
+/** Starts the renewal loop, and returns a function that stops it. */
 export function startAcme(member: Member): () => void {
   const { env, state, replica } = member;
 
-  async function look(signal: AbortSignal): Promise<void> {
+  async function check(signal: AbortSignal): Promise<void> {
     const acme = state.get('acme', acme_key);
     const { role, established } = replica.status();
     if (!acme || role !== 'leader' || !established) return;
@@ -24,9 +24,9 @@ export function startAcme(member: Member): () => void {
 
   const closePort = answerChallenges(member);
   const task = startTask(env, 'acme', {
-    every_ms: () => (state.count('acme') > 0 ? look_every_ms : null),
+    every_ms: () => (state.count('acme') > 0 ? check_interval_ms : null),
     on_failure: ['info', 'cannot record the ACME order'],
-    run: look,
+    run: check,
   });
   const unwatch = member.onApplied(task.resume);
   return () => {

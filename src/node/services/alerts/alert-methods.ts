@@ -16,7 +16,7 @@ import { owedTo, type Sender, testMessage } from './message.ts';
 import { mailOf, needTarget, sealTarget, settingsOf } from './stored-target.ts';
 import { changedSettings, parseSettings, target_changes } from './target-settings.ts';
 
-/** Resolves with the recipients that were refused. */
+/** Sends a message to a target. Resolves with the recipients that the server refused. */
 type Post = (target: AlertTarget, write: (sender: Sender) => Message) => Promise<readonly string[]>;
 
 const leader_timeout_ms = 2_000;
@@ -56,7 +56,7 @@ async function testTarget(post: Post, target: AlertTarget): Promise<TestResult> 
 }
 
 type AlertListing = Pick<Health, 'problems' | 'problems_omitted' | 'stale_s'> &
-  // Release 0.2.0 lacks these.
+  // Release 0.2.0 does not return these fields.
   Partial<Pick<Health, 'failures' | 'failures_omitted'>> & {
     raised: readonly string[];
     targets: readonly TargetStatus[];
@@ -143,7 +143,7 @@ export const alert_methods = {
     params: z.object({ names: z.array(z.string()).max(100) }),
     access: administers,
     async run({ member, collector, post }: AlertDeps, { names }) {
-      // This waits for a target that was just added, but needs no leader.
+      // This read catches up with a target that was just added, but also works without a leader.
       const { self } = await collector.read();
       for (const name of names) needTarget(member, name);
       const targets = member.state

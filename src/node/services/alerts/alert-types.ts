@@ -13,14 +13,14 @@ export interface TargetStatus
   extends Pick<AlertTarget, 'name' | 'kind' | 'destination' | 'min_severity' | 'sent_at'> {
   /** Null for mail. */
   readonly format: WebhookFormat | null;
-  /** The number of alerts that it has not been told of yet. */
+  /** The number of alerts that have not been sent to the target yet. */
   readonly pending: number;
   /** Null if the leader's last attempt succeeded, or it has made none, or there is no leader. */
   readonly failure: DeliveryFailure | null;
 }
 
 export interface TargetRow extends TargetStatus {
-  /** The settings of a mail target that are no secret. Null for a webhook. */
+  /** The settings of a mail target that are not secret. Null for a webhook. */
   readonly mail:
     | (Pick<MailSettings, 'host' | 'port' | 'tls' | 'from' | 'to'> & { readonly user: string | null })
     | null;

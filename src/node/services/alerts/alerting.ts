@@ -27,23 +27,23 @@ export interface Alerting {
   stop(): void;
 }
 
-const look_every_ms = 2_000;
+const check_interval_ms = 2_000;
 
-/** Calls `look` again and again while there are targets. Returns what stops it. */
+/** Calls `check` periodically while there are alert targets. Returns a function that stops it. */
 function whileTargets(
   { env, state, onApplied }: Member,
   name: string,
-  look: () => Promise<void>,
+  check: () => Promise<void>,
 ): () => void {
   const cluster = () => (state.count('alert_targets') > 0 ? state.get('cluster', cluster_key) : undefined);
   const task = startTask(env, name, {
     first_ms: null,
-    every_ms: () => (cluster() ? look_every_ms * timeScale(cluster()!) : null),
+    every_ms: () => (cluster() ? check_interval_ms * timeScale(cluster()!) : null),
     on_failure: ['info', 'cannot update the alerts; retrying'],
-    run: () => (cluster() ? look() : null),
+    run: () => (cluster() ? check() : null),
   });
   function wake(): void {
-    if (task.isIdle() && cluster()) task.wake(look_every_ms);
+    if (task.isIdle() && cluster()) task.wake(check_interval_ms);
   }
   const off = onApplied(wake);
   wake();
@@ -65,7 +65,8 @@ export function startAlerting(member: Member, notify: Notify): Alerting {
   }
   const send: CourierPorts['send'] = async (target, alerts) => {
     const manual_url = manualUrl(member.options.rapi, state.get('nodes', member.node_uuid)?.primary_ip);
-    // Another attempt would repeat the mail for the recipients that have it.
+    // Refused recipients are only logged, because a retry would send the mail again to those who already have
+    // it.
     const refused = await post(target, (sender) => alertMessage(sender, alerts, manual_url));
     if (refused.length > 0)
       env.log('warn', 'the mail server refused some recipients', { target: target.name, refused });

@@ -1,7 +1,7 @@
 /**
- * Delivers alerts at least once. Each target has at most one message under way and its own backoff, so a dead
- * target delays no other. There is no queue of messages: each attempt is made from the alerts that the target
- * is still owed.
+ * Delivers alerts at least once. Each target has at most one message in flight and its own backoff, so a dead
+ * target delays no other. There is no queue of messages: each attempt builds its message from the alerts that
+ * the target has not received yet.
  */
 import type { Alert, AlertTarget } from '../../../config/alerts/alert-schemas.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
@@ -15,30 +15,40 @@ export interface CourierPorts {
   readonly gather_ms: number;
   send(target: AlertTarget, alerts: readonly Alert[]): Promise<void>;
   /**
-   * Records durably that the target is owed nothing up to `serial`.
-   * @param sent whether that took a message
+   * Records durably that the target has all alerts up to `serial`.
+   * @param sent Whether a message was sent for this. It is false if none of the alerts was meant for the
+   * target.
    */
   record(target: AlertTarget, serial: number, sent: boolean): Promise<void>;
 }
 
-/** What a courier remembers of one target. */
+/** The delivery state of one target. */
 interface Route {
   busy: boolean;
-  /** The newest serial that it has seen, when it saw it, and since when anything is owed. */
+  /**
+   * Set while alerts wait for delivery: the newest serial, when it was first seen, and since when any alert
+   * has been waiting.
+   */
   waiting: { serial: number; changed_ms: number; since_ms: number } | null;
-  /** A message for this serial was accepted. It is not sent again if only its record is missing. */
+  /**
+   * The serial of the last message that the target accepted. The message is not sent again if only recording
+   * it has failed.
+   */
   accepted: number;
   not_before_ms: number;
   repeat_at_ms: number;
   failure: Omit<DeliveryFailure, 'retry_in_s'> | null;
 }
 
-/** Changes that never stop are sent after this many times of gathering. */
-const most_gatherings = 6;
+/** If the alerts keep changing, they are sent anyway after this many times `gather_ms`. */
+const max_gatherings = 6;
 const between_messages_ms = 30_000;
 const repeat_every_ms = 60_000;
 
-/** Alertmanager forgets an active alert unless it is sent again and again. */
+/**
+ * Returns the active alerts that must be sent again periodically, because Alertmanager would otherwise forget
+ * them.
+ */
 function toRepeat(target: AlertTarget, alerts: readonly Alert[]): readonly Alert[] {
   if (target.format !== 'alertmanager') return [];
   return owedTo(target, 0, alerts).filter(({ resolved_at }) => resolved_at === null);
@@ -55,7 +65,10 @@ export class Courier {
     this.#ports = ports;
   }
 
-  /** Starts the deliveries that are due, and waits for none. @param scale multiplies all times */
+  /**
+   * Starts the deliveries that are due, without waiting for them.
+   * @param scale A factor that is applied to all delays.
+   */
   look(targets: readonly AlertTarget[], alerts: readonly Alert[], scale: number): void {
     const now_ms = this.#ports.env.now_ms();
     const serial = alerts.reduce((highest, alert) => Math.max(highest, alert.serial), 0);
@@ -75,7 +88,7 @@ export class Courier {
       const gather_ms = this.#ports.gather_ms * scale;
       const due_ms = Math.min(
         route.waiting.changed_ms + gather_ms,
-        route.waiting.since_ms + most_gatherings * gather_ms,
+        route.waiting.since_ms + max_gatherings * gather_ms,
       );
       if (now_ms < Math.max(due_ms, route.not_before_ms)) continue;
       const owed = owedTo(target, Math.max(target.delivered, route.accepted), alerts);
@@ -83,7 +96,7 @@ export class Courier {
     }
   }
 
-  /** By the UUID of the target. */
+  /** Returns the current delivery failures, each with the UUID of its target. */
   failures(): readonly (readonly [string, DeliveryFailure])[] {
     const now_ms = this.#ports.env.now_ms();
     return [...this.#routes].flatMap(([uuid, { failure, not_before_ms }]) => {

@@ -14,7 +14,7 @@ import { isUndecided } from './undecided.ts';
 export interface LeaderAlerts {
   readonly term: number;
   readonly courier: Courier;
-  /** Call it regularly, one call at a time. */
+  /** Updates the alerts and starts due deliveries. Call it regularly, one call at a time. */
   look(): Promise<void>;
 }
 
@@ -30,7 +30,10 @@ export function createLeaderAlerts(
   const { env, state, mesh } = member;
   let memory = no_memory;
 
-  /** It goes to this node alone: what a deposed leader has decided must not reach its successor. */
+  /**
+   * Proposes a command to this node only. It is not forwarded, because the decision of a deposed leader must
+   * not reach its successor.
+   */
   async function propose(command: Command): Promise<void> {
     await mesh.call(
       member.replica.status().id,

@@ -12,12 +12,12 @@ export interface Sender {
   readonly time: number;
 }
 
-/** Further alerts are only counted and named. */
-const most_in_full = 10;
-const most_named = 10;
-const most_in_json = 100;
+/** How many alerts a message describes in full. Further alerts are only counted and named. */
+const max_in_full = 10;
+const max_named = 10;
+const max_in_json = 100;
 
-/** The alerts that a target has not been told of and wants to hear of. */
+/** Returns the alerts that have not been sent to a target yet and that are severe enough for it. */
 export function owedTo(
   target: Pick<AlertTarget, 'min_severity'>,
   delivered: number,
@@ -35,7 +35,10 @@ const label = ({ resolved_at, severity }: Alert): string =>
   resolved_at === null ? severity.toUpperCase() : 'RESOLVED';
 const firstSentence = (text: string): string => text.split(/\.(?: |$)/)[0] ?? text;
 
-/** Active before resolved, critical before warnings, and causes before their effects. */
+/**
+ * Sorts active alerts before resolved ones, critical ones before warnings, and causes (cluster, node) before
+ * their effects (instance).
+ */
 function rank({ resolved_at, severity, subject }: Alert): number {
   const scope = ['cluster', 'node', 'instance'].indexOf(subject.type);
   return (resolved_at === null ? 0 : 100) + (severity === 'critical' ? 0 : 10) + scope;
@@ -60,8 +63,8 @@ function inFull(alert: LinkedAlert, at: number, all: readonly LinkedAlert[]): st
 function inShort(alerts: readonly Alert[]): string {
   const groups = Map.groupBy(alerts, (alert) => `${label(alert)} ${alert.kind}`);
   const lines = [...groups].map(([title, group]) => {
-    const names = group.slice(0, most_named).map(({ subject }) => subject.name);
-    const more = group.length > most_named ? ` and ${group.length - most_named} more` : '';
+    const names = group.slice(0, max_named).map(({ subject }) => subject.name);
+    const more = group.length > max_named ? ` and ${group.length - max_named} more` : '';
     return `  ${title}: ${names.join(', ')}${more}`;
   });
   return [`${counted(alerts.length, 'more alert')}:`, ...lines].join('\n');
@@ -79,8 +82,8 @@ function others(alerts: readonly Alert[]): string {
 const footer = ({ cluster, node }: Sender): string => `Sent by node ${node} of the Skein cluster ${cluster}.`;
 
 /**
- * @param given at least one alert
- * @param manual_url where the sender serves the manual
+ * @param given The alerts, at least one.
+ * @param manual_url The URL at which the sending node serves the manual.
  */
 export function alertMessage(
   sender: Sender,
@@ -94,9 +97,9 @@ export function alertMessage(
       return { ...alert, runbook: runbook && runbookLink(runbook, manual_url) };
     });
   const first = alerts[0]!;
-  const rest = alerts.slice(most_in_full);
+  const rest = alerts.slice(max_in_full);
   const paragraphs = [
-    ...alerts.slice(0, most_in_full).map(inFull),
+    ...alerts.slice(0, max_in_full).map(inFull),
     ...(rest.length > 0 ? [inShort(rest)] : []),
   ];
   const subject = `[${sender.cluster}] ${label(first)}: ${firstSentence(first.text)}${others(alerts.slice(1))}`;
@@ -107,11 +110,11 @@ export function alertMessage(
     fields: {
       ...sender,
       status: first.resolved_at === null ? 'firing' : 'resolved',
-      alerts: alerts.slice(0, most_in_json).map(({ serial: _, ...alert }) => ({
+      alerts: alerts.slice(0, max_in_json).map(({ serial: _, ...alert }) => ({
         status: alert.resolved_at === null ? 'firing' : 'resolved',
         ...alert,
       })),
-      alerts_omitted: Math.max(0, alerts.length - most_in_json),
+      alerts_omitted: Math.max(0, alerts.length - max_in_json),
     },
   };
 }

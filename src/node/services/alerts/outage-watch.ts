@@ -1,6 +1,6 @@
 /**
- * Reports a lost quorum. The alert cannot go into the Raft log, so the node keeps it in a file that outlasts
- * its agent.
+ * Sends an alert when the quorum is lost. That alert cannot be written to the Raft log, so the node keeps it
+ * in a file that survives a restart of the agent.
  */
 import { join } from 'node:path';
 import type { Alert } from '../../../config/alerts/alert-schemas.ts';
@@ -14,26 +14,32 @@ import { nextOutage, reporters } from './outage.ts';
 
 interface Outage {
   readonly alert: Alert;
-  /** The serial that each target has been told of, by its UUID. A target that was added later is absent. */
+  /**
+   * The last serial that was delivered to each target, by the target's UUID. A target that was added after
+   * the alert has no entry.
+   */
   readonly delivered: Readonly<Record<string, number>>;
 }
 
 const leader_timeout_ms = 2_000;
 
-/** Returns what to call regularly, one call at a time, while the cluster has alert targets. */
+/** Returns a function to call regularly, one call at a time, while the cluster has alert targets. */
 export function createOutageWatch(
   member: Member,
   collector: FactCollector,
   send: CourierPorts['send'],
 ): () => Promise<void> {
   const { env, state } = member;
-  // A host may leave and join another cluster.
+  // The file name has the node's UUID, because a host may leave and join another cluster.
   const path = join(member.options.data_dir, `quorum-alert-${member.node_uuid}.json`);
   let outage: Outage | null | undefined;
   let contact: { readonly led: boolean; readonly since_ms: number } | null = null;
   const saving = createQueue();
 
-  /** A full or broken disk may be why the quorum is lost, so the alert does not depend on the file. */
+  /**
+   * A failure to write the file is only logged. A full or broken disk may be why the quorum is lost, so the
+   * alert must not depend on the file.
+   */
   function save(next: Outage): void {
     outage = next;
     saving
@@ -67,7 +73,8 @@ export function createOutageWatch(
       () => false,
     );
     if (contact?.led !== led) contact = { led, since_ms: env.now_ms() };
-    // A copy of a running node reaches no leader, although the cluster has one.
+    // Raise no alert if this host is a duplicate of a running node. It reaches no leader although the cluster
+    // has one.
     if (!led && member.hasRival()) return;
     const alert = nextOutage(collector.basic(led), env.now_ms() - contact.since_ms, outage?.alert ?? null);
     if (alert === null) return;

@@ -10,7 +10,9 @@ import { quorumProblem } from '../health/cluster-problems.ts';
 import type { Facts } from '../health/facts.ts';
 import { calmMs, toAlert } from './review.ts';
 
-/** They report if all voters are gone. */
+/**
+ * The number of non-voters that also watch the quorum, so that it is reported even if all voters are down.
+ */
 const spare_reporters = 2;
 
 /** The nodes that watch the quorum, in the order in which they report: the voters, then a few others. */
@@ -23,9 +25,9 @@ export function reporters({ state, voters }: Facts): readonly Node[] {
 }
 
 /**
- * This node's alert about the quorum after a look, or null if it does not change. Of the nodes that reach
- * each other, only the first reporter raises one, and the same node resolves it.
- * @param for_ms how long a leader has been answering, or has not (`facts.leader` says which)
+ * Returns this node's new or resolved alert about the quorum, or null if nothing changes. Among the nodes
+ * that reach each other, only the first reporter raises an alert, and the same node resolves it.
+ * @param for_ms For how long the leader has been reachable or unreachable. `facts.leader` says which.
  */
 export function nextOutage(facts: Facts, for_ms: number, last: Alert | null): Alert | null {
   const scale = timeScale(facts.cluster);

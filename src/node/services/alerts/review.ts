@@ -9,13 +9,14 @@ import type { Finding } from '../health/facts.ts';
 import { toProblem } from '../health/find-problems.ts';
 
 /**
- * By the id of the problem, on the leader's own clock. A new leader starts with none, which only delays it.
+ * What the leader remembers between reviews. The keys are problem IDs, and the times are on the leader's own
+ * clock. A new leader starts with an empty memory, which only delays its alerts.
  */
 export interface ReviewMemory {
   readonly found_ms: ReadonlyMap<string, number>;
-  /** Since when the problem of an active alert is gone. */
+  /** For each active alert whose problem has disappeared, the time at which it did. */
   readonly gone_ms: ReadonlyMap<string, number>;
-  /** When each was last active, and how often it has come back soon after it was resolved. */
+  /** When each alert was last active, and how often it has come back soon after it was resolved. */
   readonly history: ReadonlyMap<string, { readonly active_ms: number; readonly relapses: number }>;
   /** The alerts that were active at the last review. */
   readonly active: ReadonlySet<string>;
@@ -31,12 +32,15 @@ export const no_memory: ReviewMemory = {
 export interface ReviewView {
   readonly now_ms: number;
   readonly wall_s: number;
-  /** Multiplies all times (`timeScale`). */
+  /** A factor that is applied to all delays (see `timeScale`). */
   readonly scale: number;
-  /** The worst first. */
+  /** The current problems, the worst first. */
   readonly findings: readonly Finding[];
   readonly alerts: readonly Alert[];
-  /** Whether the facts say nothing about an alert now. It then stays active. */
+  /**
+   * Returns whether the current facts cannot tell if an alert's problem persists. The alert then stays
+   * active.
+   */
   isUndecided(alert: Alert): boolean;
 }
 
@@ -57,7 +61,7 @@ export const calmMs = (relapses: number): number => backoffDelay(60_000, hour_ms
 const clip = (text: string): string =>
   text.length <= limits.alert_chars ? text : `${text.slice(0, limits.alert_chars - 1).toWellFormed()}…`;
 
-/** @param found_s when the problem was first seen, in case it does not know its own beginning */
+/** @param found_s When the problem was first seen. It is used if the finding has no start time of its own. */
 export function toAlert(finding: Finding, found_s: number): NewAlert {
   const problem = toProblem(finding, true);
   return { ...problem, id: clip(problem.id), text: clip(problem.text), since: problem.since ?? found_s };

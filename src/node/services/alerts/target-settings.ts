@@ -1,6 +1,6 @@
 /**
- * Checks the settings of an alert target. No message repeats a value, because any of them may be a secret.
- * Pure.
+ * Validates the settings of an alert target. No error message quotes a value, because any of them may be a
+ * secret. Pure.
  */
 import * as z from 'zod';
 import { type AlertTarget, severity, webhookFormat } from '../../../config/alerts/alert-schemas.ts';
@@ -57,8 +57,8 @@ const mail = z
 export const target_settings = z.discriminatedUnion('kind', [webhook, mail]);
 
 /**
- * Whatever decides which server gets a message can only be changed through `settings`, which replaces the
- * secrets too. A stored secret therefore never reaches a new address.
+ * The allowed changes of a target. The fields that select the receiving server can only be changed through
+ * `settings`, which replaces the secrets too. A stored secret therefore never reaches a new address.
  */
 export const target_changes = z
   .strictObject({
@@ -106,7 +106,10 @@ export function formatOf(settings: NotifySettings): Pick<AlertTarget, 'format'> 
   return format === undefined || format === 'json' ? {} : { format };
 }
 
-/** What lists show. The path of a webhook's URL is often its secret. */
+/**
+ * Returns the destination as lists show it. A webhook's URL is reduced to its origin, because the path is
+ * often a secret.
+ */
 export function destinationOf(settings: NotifySettings): string {
   if (settings.kind === 'webhook') return new URL(settings.url).origin;
   const host = settings.host.includes(':') ? `[${settings.host}]` : settings.host;

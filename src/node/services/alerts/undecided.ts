@@ -1,4 +1,7 @@
-/** A problem that cannot be seen is not gone: a full pool is not resolved by the death of its node. Pure. */
+/**
+ * Decides whether the facts that an alert depends on are currently missing, in which case the alert stays
+ * active. For example, the alert for a full pool is not resolved because its node has died. Pure.
+ */
 
 import type { Alert } from '../../../config/alerts/alert-schemas.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';

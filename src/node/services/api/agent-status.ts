@@ -1,5 +1,6 @@
 /**
- * What an agent says about itself without a quorum: `status`, the status page, and the notice on API answers.
+ * Builds the status that an agent reports about itself, which needs no quorum: the `status` method, the
+ * status page, and the notice that accompanies API answers.
  */
 
 import { disarmedLeft_s, timeOnlyReason } from '../../../config/ha/fencing.ts';
@@ -28,7 +29,10 @@ import { ownAddresses } from '../../cluster/membership/own-address.ts';
 import { superseded_next, supersededText, unseenWarnings } from '../../cluster/recovery/recover-api.ts';
 import type { HostDrivers } from '../../start/make-drivers.ts';
 
-/** Longest wait of `status` for a hypervisor: whoever asks wants to know that it hangs. */
+/**
+ * How long `status` waits for a hypervisor. It is short, because the user wants to learn that the hypervisor
+ * hangs.
+ */
 const status_list_timeout_ms = 2_000;
 
 export interface StatusDeps {
@@ -40,13 +44,15 @@ export interface StatusDeps {
   readonly version: string;
   readonly runtime: Pick<AgentStatus, 'node_version' | 'pid' | 'keeper_pid'>;
   member(): Member | null;
-  /** The membership of a host whose cluster was recovered without it. */
+  /**
+   * Returns the former membership of this host if its cluster was recovered without it, and otherwise null.
+   */
   stood(): MemberFile | null;
 }
 
 /**
- * Without a standing link, only the replicated state knows whether a node is up. It is current while the
- * leader is connected.
+ * Returns whether a peer is up. If this node keeps no permanent link to the peer, only the replicated state
+ * can tell. That state is current as long as the leader is connected.
  */
 function isPeerUp(mesh: Member['mesh'], { member, health }: Node, leader: number): boolean {
   if (mesh.isUp(member)) return true;
@@ -136,7 +142,10 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
   };
 }
 
-/** The agent works without it, for example when the port is in use. */
+/**
+ * Starts the status page. Returns null if that fails, for example because the port is in use. The agent works
+ * without the page.
+ */
 export async function startStatusPage(
   {
     options,

@@ -1,7 +1,7 @@
 /**
- * The client's end of the agent's unix-socket API (api-types.ts), for the CLI, the lab and tests. It needs
- * nothing but node:net, since its load time is part of every command. A request that may have reached the
- * agent without an answer ends with `unknown-outcome`, never with a guess.
+ * The client for the agent's API on its Unix socket (api-types.ts). The CLI, the lab and tests use it. It
+ * depends on little more than node:net, because its load time is part of every command. If a request may have
+ * reached the agent but got no answer, the call fails with `unknown-outcome`.
  */
 
 import { connect, type Socket } from 'node:net';
@@ -13,10 +13,16 @@ import { input_limits } from '../../../text/input-limits.ts';
 import type { ApiError } from '../../base/api/api-data.ts';
 import type { ApiMethods } from './api-types.ts';
 
-/** Longest line an agent may send; beyond it the connection is ended instead of memory. */
+/**
+ * The longest line that an agent may send. A longer line closes the connection, so that it cannot exhaust the
+ * memory.
+ */
 const max_line_bytes = 256 * 1024 * 1024;
 
-/** An error of the API, or of the way to it (`unavailable`, `timeout`, `unknown-outcome`). */
+/**
+ * An error that the API has returned, or a failure of the connection to it (`unavailable`, `timeout`,
+ * `unknown-outcome`).
+ */
 export class ApiCallError extends Error {
   readonly code: ApiError['code'];
   readonly next: string;
@@ -34,15 +40,19 @@ export const callErrorOf = (error: ApiError): ApiCallError =>
   new ApiCallError(error.code, error.message, error.next ?? '', receivedInfo(error, error.message));
 
 export interface CallOptions {
-  /** Until the final answer; null for streams that end when they end. Default 60,000. */
+  /**
+   * How long to wait for the final answer. The default is 60,000. Null means no timeout, which is meant for
+   * streams.
+   */
   readonly timeout_ms?: number | null;
-  /** Gets what a streaming method sends before its result. */
+  /** Receives the events that a streaming method sends before its result. */
   readonly onEvent?: (event: unknown) => void;
 }
 
 export interface ConsoleStream extends ByteStream {
   /**
-   * Why it has closed, unless the guest closed it. With the code `unavailable`, another node may serve it.
+   * Returns why the stream has closed, or null if the guest closed it. With the code `unavailable`, another
+   * node may be able to serve the console.
    */
   failure?(): ApiCallError | null;
 }
@@ -59,9 +69,9 @@ export interface ApiClient {
     instance: string,
     timeout_ms: number,
   ): Promise<{ readonly result: ApiMethods['instance.console']['result']; readonly stream: ConsoleStream }>;
-  /** What the agent had to say beside its last answer; '' for nothing. */
+  /** Returns the notice that the agent attached to its last answer, or '' if there was none. */
   notice?(): string;
-  /** Ends the connection; calls that wait end with `unknown-outcome`. */
+  /** Closes the connection. Pending calls fail with `unknown-outcome`. */
   close(): void;
 }
 
@@ -143,7 +153,7 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
       return;
     }
     const call = pending.get(line.id ?? 0);
-    // An answer that comes after its call timed out has nobody waiting: nothing to do.
+    // Ignore an answer that arrives after its call has timed out.
     if (!call) return;
     if ('event' in line) {
       call.onEvent?.(line.event);
@@ -189,7 +199,8 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
       }
       const id = next_id++;
       const line = JSON.stringify({ id, method, params });
-      // The agent would hang up in the middle of it, which looks like a fault that is worth a retry.
+      // Check the limits here. The agent would close the connection in the middle of an oversized request,
+      // which looks like a temporary fault.
       try {
         checkSize(Buffer.byteLength(line), input_limits.request);
         checkRequestJson(line);
@@ -249,7 +260,7 @@ export class LineDecoder {
   private bytes = 0;
   private lines: Buffer[] = [];
 
-  /** False when the line under way is too long. */
+  /** Adds received bytes. Returns false if the incomplete line has become too long. */
   push(chunk: Buffer): boolean {
     let start = 0;
     for (let at = chunk.indexOf(10); at >= 0; at = chunk.indexOf(10, start)) {
@@ -270,9 +281,10 @@ export class LineDecoder {
     return this.lines.shift()?.toString('utf8') ?? null;
   }
 
-  /** What follows the last taken line, as bytes. */
+  /** Returns and removes all bytes after the last line that `next` has returned. */
   rest(): Buffer {
-    // Lines after the upgrade are the guest's own output, cut at its newlines: put them together again.
+    // After the switch to a console stream, the remaining lines are the guest's output. Restore their
+    // newlines.
     const lines = this.lines.splice(0).flatMap((line) => [line, newline]);
     return Buffer.concat([...lines, ...this.chunks.splice(0)]);
   }

@@ -44,7 +44,7 @@ import { token_methods } from './methods/token-methods.ts';
 import { upload_methods } from './methods/upload-methods.ts';
 import { user_methods } from './methods/user-methods.ts';
 
-/** The subjects whose methods need only the member. */
+/** The groups of methods that depend only on the cluster member. */
 const member_methods = {
   ...query_methods,
   ...audit_methods,
@@ -75,7 +75,10 @@ const member_methods = {
   ...test_methods,
 };
 
-/** The other subjects are bound by the part of the agent that has their dependencies. */
+/**
+ * All methods. Those outside of `member_methods` are bound by the part of the agent that has their
+ * dependencies.
+ */
 export const api_methods = {
   ...member_methods,
   ...storage_methods,
@@ -96,7 +99,7 @@ export function memberMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   ]);
 }
 
-/** Answers the methods that need a cluster on a host that has none. */
+/** Returns the handlers for a host that is not in a cluster. They refuse every method that needs one. */
 export function withoutCluster(superseded: () => MemberFile | null): ReadonlyMap<string, ApiHandler> {
   const refuse: ApiHandler = async () => {
     const stood = superseded();

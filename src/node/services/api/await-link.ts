@@ -1,11 +1,12 @@
 /**
- * For what a person asks of another host through this one: an agent that has just started, or a link that was
- * cut a moment ago, may need another moment. Agents themselves do not wait: they look again.
+ * Waits briefly for the link to another host, for requests that a person makes through this node. An agent
+ * that has just started, or a link that was just interrupted, may need a moment. Requests between agents do
+ * not use this, because they are retried anyway.
  */
 import type { Member } from '../../base/member-types.ts';
 
-/** A dial, its back-off and another one. */
-const patience_ms = 5_000;
+/** Enough time for one connection attempt, its backoff and a second attempt. */
+const timeout_ms = 5_000;
 
 interface Here {
   readonly file: Pick<Member['file'], 'member'>;
@@ -13,7 +14,10 @@ interface Here {
   readonly env: Pick<Member['env'], 'after'>;
 }
 
-/** Resolves when the link to a member is up, or should have been: what is called then says what is wrong. */
+/**
+ * Resolves when the link to a member is up, or after a timeout. It never rejects, because the call that
+ * follows reports the problem.
+ */
 export function awaitLink({ mesh, env, file }: Here, member: number): Promise<void> {
   if (member === file.member || mesh.isUp(member) || mesh.relayTo(member) !== null) return Promise.resolve();
   mesh.connect(member);
@@ -23,7 +27,7 @@ export function awaitLink({ mesh, env, file }: Here, member: number): Promise<vo
       stop();
       resolve();
     };
-    const cancel = env.after(patience_ms, done);
+    const cancel = env.after(timeout_ms, done);
     const stop = mesh.onPeer((peer, up) => {
       if (up && peer === member) done();
     });

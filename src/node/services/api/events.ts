@@ -1,6 +1,6 @@
 /**
- * What happened, in words, from the changes of the replicated state: numbered by log index, so that a client
- * can go on from where it was. The last events are kept in memory, bounded.
+ * Turns changes of the replicated state into readable events. Each event has its Raft log index, so that a
+ * client can resume where it stopped. A limited number of recent events is kept in memory.
  */
 import type { Change } from '../../../config/api.ts';
 import { faultOn } from '../../../config/disks/generations.ts';
@@ -13,19 +13,20 @@ import { jobSummary, opSubject } from '../../base/api/job-summary.ts';
 const kept_events = 5000;
 
 /**
- * `project` is the UUID of the project that owned the instance at that time. Its name may now be another's.
+ * `project` is the UUID of the project that owned the instance at the time of the event. The project's name
+ * may since have been reused.
  */
 type Follower = (event: ClusterEvent, project?: string) => void;
 
 type Description = Pick<ClusterEvent, 'text' | 'summary' | 'job'>;
 
 export interface EventLog {
-  /** @param before the object that the change replaced, if it is known. */
+  /** Adds the events that describe a change of the state, if there are any. */
   add(index: number, time: number, change: Change): void;
   note(index: number, time: number, kind: string, name: string, text: string): void;
   /**
-   * Events after `index`, oldest first; then `handler` for each new one until the returned function is
-   * called.
+   * Calls `handler` with the stored events after the index `since`, oldest first, unless `since` is 0. Then
+   * it calls it with each new event, until the returned function is called.
    */
   follow(since: number, handler: Follower): () => void;
 }
@@ -102,7 +103,10 @@ function describeJob(job: Job): Description {
   return { text: `${job.status} ${jobSummary(job)}`, job: { status: job.status, ops } };
 }
 
-/** Which copies of a mirrored disk count, where that has changed. */
+/**
+ * Describes a change in the replicas of a mirrored disk or in their sync state. Returns null if there is
+ * none.
+ */
 function describeCopies(
   disk: Disk,
   before: Disk | undefined,
@@ -125,7 +129,10 @@ function describeCopies(
     : `${iv_name} is out of sync on ${behind.join(' and ')}: only the replica on ${mirror.in_sync.map(nodeName).join(' and ')} is up to date (epoch ${mirror.epoch})`;
 }
 
-/** What an agent knows when it starts: without it the first change of everything would read as its making. */
+/**
+ * The objects that exist when the agent starts. Without them, the first change of each object would be
+ * reported as its creation.
+ */
 export interface KnownObjects {
   readonly nodes: readonly Node[];
   readonly instances: readonly Instance[];
@@ -162,7 +169,7 @@ export function createEventLog(
     for (const follower of followers) follower(event, project);
   }
 
-  /** Each project learns only of its own half. */
+  /** Notes a move between projects as two events, so that neither project learns the name of the other. */
   function noteMove(index: number, time: number, before: Instance, after: Instance): void {
     if (before.project) note(index, time, 'instance', before.name, `left project ${before.project}`, before);
     if (after.project) note(index, time, 'instance', after.name, `joined project ${after.project}`, after);

@@ -1,4 +1,6 @@
-/** Reads the question of `skein firewall check`, and answers it. Pure. */
+/**
+ * Parses the connection that `skein firewall check` asks about, and determines whether it is allowed. Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { chooseEndpoints, type NamedEnd, nicEndpoints } from '../../../config/firewall/endpoints.ts';
 import { explainConnection } from '../../../config/firewall/explain.ts';

@@ -1,12 +1,12 @@
 /**
- * Names of removed nodes. The configuration forgets them, but the evidence of a change of owner names the
- * former one.
+ * Recovers the name of a removed node from an instance's owner log. The configuration no longer has the name,
+ * but the evidence text of an owner change mentions it.
  */
 
 import type { OwnerChange } from '../../../config/model.ts';
 import { nodeInEvidence } from '../../../errors/released-messages.ts';
 
-/** Undefined: the log does not tell. */
+/** Returns undefined if no evidence in the owner log names the node. */
 export function formerName(owner_log: readonly OwnerChange[], node_uuid: string): string | undefined {
   return owner_log
     .filter(({ from }) => from?.node === node_uuid)

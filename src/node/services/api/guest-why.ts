@@ -12,11 +12,11 @@ import { isStarting } from '../query/guest-condition.ts';
 
 export interface GuestWhy {
   readonly lines: readonly string[];
-  /** The instance's node still has the console output from before the ending. */
+  /** True if the instance's node still has the console output from before the guest ended. */
   readonly has_last_words: boolean;
 }
 
-/** After these, the console output on the instance's node is that of another process. */
+/** These opcodes start a new guest process, which replaces the console output on the instance's node. */
 const new_process = /^OP_INSTANCE_(STARTUP|REBOOT|FAILOVER|MIGRATE|MOVE|REINSTALL|REMAKE)$/;
 
 function endingLine(state: StateView, instance: Instance, report: LiveNode | undefined): GuestWhy {
@@ -37,7 +37,10 @@ function endingLine(state: StateView, instance: Instance, report: LiveNode | und
   };
 }
 
-/** @param report that of the instance's node @param time Unix seconds */
+/**
+ * @param report The report of the instance's node.
+ * @param time Unix seconds.
+ */
 export function guestWhy(
   state: StateView,
   instance: Instance,

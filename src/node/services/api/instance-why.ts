@@ -1,7 +1,10 @@
 /**
- * Why an instance is where it is, and why nobody starts it where it does not run: the first line says how it
- * stands, each other one names a reason. Pure. It must name every rule that keeps repair from starting what
- * is declared up on a node that is gone (docs/reference/repair.md); an unexplained standstill is a bug.
+ * Builds the explanation of `skein instance why`: why an instance is on its node, and why it is not being
+ * restarted if it is down. The first line gives its state, and each further line gives one reason. Pure.
+ *
+ * The output must name every rule that keeps automatic repair from starting an instance that should be up and
+ * whose node is lost (docs/reference/repair.md). It is a bug if such an instance stays down without an
+ * explanation.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -40,9 +43,9 @@ import { fenceConfirmationText, powerOffText } from './events.ts';
 const not_guarded =
   'not HA-managed: there is no automatic failover if its node becomes unreachable. This is decided when the instance starts; after a change of settings, run skein instance reboot';
 
-const most_named = 8;
+const max_named = 8;
 
-/** @param time Unix seconds, for suspensions that end */
+/** @param time The current time in Unix seconds, to check whether timed suspensions have ended. */
 export function whyRemarks(state: StateView, instance: Instance, time: number): readonly Remark[] {
   const { owner } = instance;
   const node = state.get('nodes', owner.node);
@@ -134,7 +137,7 @@ function ofNode(state: StateView, node: Node): readonly Remark[] {
   ];
 }
 
-/** What keeps it from being started on another node. */
+/** Returns the reasons why the instance is not started on another node. */
 function staying(
   state: StateView,
   instance: Instance,
@@ -155,7 +158,7 @@ function staying(
     lines.push(
       `its admin state is down, so it does not fail over automatically; to run it on another node: skein instance failover ${instance.name}, then skein instance startup ${instance.name}`,
     );
-  lines.push(...behind(state, instance, disks), ...kept(state, instance));
+  lines.push(...outOfSyncLines(state, instance, disks), ...kept(state, instance));
   const cluster = state.get('cluster', 'cluster');
   const group = (node && state.get('groups', node.group)) ?? null;
   const policy =
@@ -165,7 +168,7 @@ function staying(
     lines.push(...remaking(state, instance, cluster, time));
   if (policy !== null && !permitsFailover(policy))
     lines.push(
-      // No tag can set the policy `off`.
+      // No tag can set the policy `off`, so it means a suspension unless it is the cluster's own setting.
       policy === 'off' && cluster?.ha.autorepair !== 'off'
         ? 'automatic failover is not allowed while repair is suspended, and neither is a migration; see skein repair status'
         : 'automatic failover is not allowed by the autorepair policy (set by a tag or for the cluster)',
@@ -175,7 +178,7 @@ function staying(
   return [...lines, ...lastRepair(state, instance)];
 }
 
-/** Repair does not even try while no other node is well. */
+/** Returns a line if no other node is usable. Automatic repair does not even try a failover then. */
 function nowhereToGo(state: StateView, node: Node): readonly string[] {
   const others = state.list('nodes').filter(({ uuid }) => uuid !== node.uuid);
   const problems = others.flatMap(({ name, offline, vm_capable, health }) => {
@@ -184,13 +187,16 @@ function nowhereToGo(state: StateView, node: Node): readonly string[] {
     return health === 'member' || health === 'returning' ? [] : [`${name} is ${health}`];
   });
   if (problems.length < others.length) return [];
-  const more = problems.length > most_named ? `; and ${problems.length - most_named} more` : '';
+  const more = problems.length > max_named ? `; and ${problems.length - max_named} more` : '';
   return [
-    `there is no node to start it on: ${problems.slice(0, most_named).join('; ') || 'the cluster has no other nodes'}${more}`,
+    `there is no node to start it on: ${problems.slice(0, max_named).join('; ') || 'the cluster has no other nodes'}${more}`,
   ];
 }
 
-/** What keeps it from being made anew, where the policy would have it. */
+/**
+ * Says whether the instance will be reinstalled on another node, or what prevents that. It is only called if
+ * the repair policy allows a reinstall.
+ */
 function remaking(state: StateView, instance: Instance, cluster: Cluster, time: number): readonly string[] {
   if (isReachableEverywhere(instance, [])) return [];
   const problem = remakeProblem(remakeView(cluster, state), instance, time);
@@ -199,8 +205,8 @@ function remaking(state: StateView, instance: Instance, cluster: Cluster, time: 
   ];
 }
 
-/** Mirrored disks whose second copy does not count. */
-function behind(state: StateView, instance: Instance, disks: readonly Disk[]): readonly Remark[] {
+/** Returns lines about mirrored disks whose secondary replica is missing or out of sync. */
+function outOfSyncLines(state: StateView, instance: Instance, disks: readonly Disk[]): readonly Remark[] {
   if (nodesInSync(disks)?.size !== 1) return [];
   const name = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
   const choice = openChoice(state, instance);
@@ -233,7 +239,8 @@ function behind(state: StateView, instance: Instance, disks: readonly Disk[]): r
 }
 
 /**
- * It is offered only when the primary node has been given up, because waiting for that node loses nothing.
+ * Suggests a failover to the out-of-sync replica. It is offered only after a manual fence confirmation of the
+ * primary node, because waiting for that node loses no data.
  */
 function lastReplica(state: StateView, { name, owner }: Instance, disks: readonly Disk[]): readonly Remark[] {
   const secondary = state.get('nodes', disks[0]?.mirror?.nodes.find((uuid) => uuid !== owner.node) ?? '');
@@ -260,7 +267,7 @@ function kept(state: StateView, instance: Instance): readonly Remark[] {
   });
 }
 
-/** What becomes of a second copy whose host is lost. */
+/** Explains what will happen to a secondary replica whose node is lost. */
 function lostCopy(
   state: StateView,
   instance: Instance,
@@ -281,11 +288,11 @@ function lostCopy(
     ];
   if (instance.admin_state !== 'up')
     return [remark('node-down', `${lost}; the replica is replaced when the instance is started again`)];
-  const patience_s = Math.round(copyPatienceMs(cluster.ha) / 1000);
+  const timeout_s = Math.round(copyPatienceMs(cluster.ha) / 1000);
   return [
     remark(
       'node-down',
-      `${lost}; the replica is re-created on another node after ${patience_s} s without a heartbeat (to do it now: skein instance replace-disks ${instance.name})`,
+      `${lost}; the replica is re-created on another node after ${timeout_s} s without a heartbeat (to do it now: skein instance replace-disks ${instance.name})`,
     ),
   ];
 }
@@ -298,16 +305,17 @@ interface Tried {
 }
 
 /**
- * What was tried last, if it failed: no node has the memory, say. Repair tries again, at most 5 minutes
- * later. What repair met with is told also when somebody has tried since: to start it where it was, mostly,
- * which says nothing of other nodes.
+ * Describes the last repair or manual start if it failed, for example because no node has enough memory.
+ * Automatic repair tries again after at most 5 minutes. A failed repair is still reported after a later
+ * manual start has failed, because that start usually tried only the instance's own node.
  */
 function lastRepair(state: StateView, { name }: Instance): readonly Remark[] {
   const last: { repair: Tried | null; somebody: Tried | null } = { repair: null, somebody: null };
   let elsewhere: Tried | null = null;
   for (const job of state.list('jobs'))
     for (const op of job.ops) {
-      // Its error is about other nodes, and must not hide why the guest did not start on its own.
+      // Track this failover separately. Its error is about other nodes, and must not hide why the guest did
+      // not start on its own node.
       if (op.input['skein_cause'] === 'does-not-start' && op.status === 'error') {
         if (op.input.instance_name === name) elsewhere = { job, op };
         continue;
@@ -334,7 +342,7 @@ function lastRepair(state: StateView, { name }: Instance): readonly Remark[] {
   ];
 }
 
-/** The words of Ganeti's `[class, [message, code]]`. */
+/** Returns the message of an error in Ganeti's format `[class, [message, code]]`. */
 function errorText(result: unknown): string {
   const message: unknown = Array.isArray(result) && Array.isArray(result[1]) ? result[1][0] : null;
   return typeof message === 'string' ? message : JSON.stringify(result);

@@ -1,7 +1,7 @@
-/** What a job that runs is at: the answer to `it hangs`. Pure. */
+/** Describes the steps that a running job is waiting for, which helps when it seems to hang. Pure. */
 import type { StateView } from '../../../config/api.ts';
 
-/** `running: "start" on node n3`; null: none of its steps is open. */
+/** Returns a text such as `running: "start" on node n3`, or null if the job has no open step. */
 export function stepsUnderWay(state: StateView, job: number): string | null {
   const open = state.list('steps').filter((step) => step.job === job && step.status === 'open');
   if (open.length === 0) return null;

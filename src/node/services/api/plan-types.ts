@@ -1,4 +1,4 @@
-/** Answers about plans, failures and pools. The web interface uses these types too. */
+/** The types of API answers about plans, node failures and storage pools. The web interface uses them too. */
 import type { Failover, NodeEvent } from '../../../config/ha/failovers.ts';
 
 export type StepKind =
@@ -16,7 +16,7 @@ export type StepKind =
 export interface PlanStep {
   /** `failover` restarts a running guest on another node. `reassign` moves a stopped instance. */
   readonly kind: StepKind;
-  /** null for a step that concerns a node. */
+  /** The name of the instance, or null for a step that concerns a node. */
   readonly instance: string | null;
   /** The node that the step concerns, or that the instance leaves. */
   readonly node: string;
@@ -36,11 +36,13 @@ export interface Plan {
     readonly needs_local_disks?: boolean;
   }[];
   readonly warnings: readonly string[];
-  /** Why the job would not start; null if it would. */
+  /** Why the job would not start, or null if it would. */
   readonly refused: string | null;
-  /** A rough estimate; null if there is none. */
+  /** A rough estimate of the duration, or null if there is none. */
   readonly duration_s: number | null;
-  /** The opcode that carries the plan out. That of a rolling reboot plans each batch again. */
+  /**
+   * The opcode that carries out the plan. The opcode of a rolling reboot plans each batch again when it runs.
+   */
   readonly op: { readonly OP_ID: string; readonly [parameter: string]: unknown };
 }
 
@@ -48,7 +50,7 @@ export interface WhatIf {
   readonly node: string;
   /** Without a quorum nothing fails over, and HA-managed guests pause on the other nodes too. */
   readonly quorum: { readonly survives: boolean; readonly voters: number; readonly voters_left: number };
-  /** Why the quorum is lost, if this node alone would not cause that. */
+  /** Why the quorum is lost, if this node's failure alone would not cause that. */
   readonly quorum_reason?: string;
   readonly restarted: readonly {
     readonly name: string;
@@ -56,8 +58,8 @@ export interface WhatIf {
     readonly warning: string | null;
   }[];
   /**
-   * For each target: the seconds since it checked that it can start its guests, or null if it has no current
-   * result.
+   * For each target node, the seconds since it checked that it can start its guests, or null if it has no
+   * current result.
    */
   readonly checks?: readonly { readonly node: string; readonly age_s: number | null }[];
   readonly stay_down: readonly { readonly name: string; readonly reason: string }[];
@@ -73,7 +75,7 @@ export interface StoragePoolRow {
   /** `file`, `lvm-vg`, `lvm-thin`, `sharedfile`, `gluster` or `rados`. */
   readonly type: string;
   readonly location: string;
-  /** null for a pool that nodes share. */
+  /** The node that has the pool, or null if the pool is shared. */
   readonly node: string | null;
   /** The sizes are null if no node has reported them. */
   readonly total_mib: number | null;
@@ -90,7 +92,7 @@ export interface TimelineEntry {
 }
 
 export interface FailoverReport extends Failover {
-  /** The record in words, oldest first. */
+  /** The failover as a list of readable events, oldest first. */
   readonly timeline: readonly TimelineEntry[];
 }
 
@@ -98,10 +100,11 @@ export interface BackupTargetRow {
   readonly name: string;
   readonly kind: string;
   readonly location: string;
-  /** The node of a local directory. */
+  /** The node that has the directory if the target is local, and otherwise null. */
   readonly node: string | null;
   /**
-   * How many instances have been backed up to it, or tried to be, and for how many the latest attempt failed.
+   * `instances` counts the instances for which a backup to this target was attempted. `failing` counts those
+   * whose latest attempt failed.
    */
   readonly instances: number;
   readonly failing: number;

@@ -1,7 +1,7 @@
 /**
- * The archive of jobs as if it were the cluster's. A host lacks what left the state before it joined, or
- * while it was away; jobs are numbered without gaps, so it knows which those are, and asks others. Nothing
- * that they send is kept.
+ * Presents the job archives of the hosts as one archive of the cluster. A host lacks the jobs that were
+ * archived before it joined or while it was away. Job IDs have no gaps, so it knows which jobs it lacks, and
+ * asks other hosts for them. It does not store their answers.
  */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey, meta_key } from '../../../config/keys.ts';
@@ -24,12 +24,13 @@ import { job_fields, withProjectName } from '../query/fields/job-fields.ts';
 import { compileFilter } from '../query/filter.ts';
 import type { QueryFilter } from '../query/types.ts';
 
-/** Archived jobs, wherever they are. */
+/** Reads archived jobs from this host and from others. */
 export interface SharedArchive {
   /**
-   * A host that does not answer is a warning in the log.
-   * @param ids null: any.
-   * @throws when they are too many
+   * Returns the archived jobs that match. A host that does not answer only causes a warning in the agent's
+   * log.
+   * @param ids The job IDs, or null for all jobs.
+   * @throws If too many jobs match.
    */
   read(ids: readonly number[] | null, filter: QueryFilter | null, pace?: Pace): Promise<readonly Job[]>;
 }
@@ -43,13 +44,13 @@ interface Deps {
 }
 
 const method = 'archive.read';
-const most_hosts = 3;
-/** How far back a list looks for gaps: about what an archive has room for. */
-const most_ids = 100_000;
+const max_hosts = 3;
+/** How many recent job IDs a listing checks for gaps. It is about the capacity of an archive. */
+const max_ids = 100_000;
 const ids_per_step = 512;
-/** The memory of a number in a set. */
+/** The memory that one number takes in a set. */
 const id_bytes = 32;
-/** Well within a frame of the mesh. */
+/** The size of one page of jobs. It is well below the frame size limit of the mesh. */
 const page_bytes = 2 << 20;
 const timeout_ms = 10_000;
 
@@ -65,11 +66,14 @@ function matcher(
   return (job) => runPaced(test({ ...withProjectName(state, job), archived: true }), pace);
 }
 
-/** The jobs that have left the state. @param ids null: the newest `most_ids` */
+/**
+ * Returns the IDs of the jobs that are no longer in the state.
+ * @param ids The IDs to check, or null for the newest `max_ids`.
+ */
 function* archivedIds(state: StateView, ids: readonly number[] | null): Steps<Set<number>> {
   const last = (state.get('meta', meta_key)?.next_job ?? 1) - 1;
   const gone = new Set<number>();
-  const count = ids?.length ?? Math.min(last, most_ids);
+  const count = ids?.length ?? Math.min(last, max_ids);
   for (let at = 0; at < count; at += 1) {
     const id = ids?.[at] ?? last - at;
     if (id <= last && state.get('jobs', jobKey(id)) === undefined) gone.add(id);
@@ -88,7 +92,10 @@ function* firstPage(found: readonly Job[]): Steps<PeerResult<typeof method>> {
   return { jobs: found.slice(0, count), more: found.slice(count).map(({ id }) => id) };
 }
 
-/** Also answers the other hosts, from `own` alone. */
+/**
+ * Creates the shared archive. It also answers the requests of other hosts, using only this host's archive
+ * `own`.
+ */
 export function shareArchive(
   own: Pick<JobArchive, 'read'>,
   { state, mesh, env, member, requests }: Deps,
@@ -99,7 +106,7 @@ export function shareArchive(
     ),
   );
 
-  /** Who has been a member longest has most. */
+  /** The hosts to ask. The oldest members come first, because their archives are the most complete. */
   const others = (): readonly number[] =>
     state
       .list('nodes')
@@ -107,7 +114,7 @@ export function shareArchive(
       .map((node) => node.member)
       .filter((other) => other !== member)
       .sort((a, b) => a - b)
-      .slice(0, most_hosts);
+      .slice(0, max_hosts);
 
   async function ask(
     other: number,
@@ -126,8 +133,8 @@ export function shareArchive(
       if (!(error instanceof RpcError)) throw error;
       if (error.code === 'invalid')
         throw new ApiFailure('invalid', error.message, "skein job list --archived 'id > NUMBER'");
-      // Unlike a node that is down, it will soon answer, so a list without its jobs would be needlessly
-      // incomplete.
+      // A busy node will soon answer again, unlike one that is down. Fail the request instead of returning an
+      // incomplete list.
       if (error.code === 'remote-busy') throw new Overloaded('a node with archived jobs is too busy', false);
       env.log('warn', 'cannot read the job archive of another node', {
         member: other,

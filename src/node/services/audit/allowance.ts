@@ -1,7 +1,7 @@
 /**
- * How much of the trail each member of a project has filled today. Without a limit, one of them could push
- * out all older records and then act unrecorded. The holders count what they store, and tell the nodes that
- * send them records.
+ * Tracks how much of the audit trail each project member has filled today. Without a limit, one member could
+ * push out all older records and then act unrecorded. The nodes that hold the trail count what they store,
+ * and return the totals to the nodes that send them records.
  */
 import type { AuditRecord } from './record.ts';
 import { day_s, type Retention } from './retention.ts';
@@ -26,7 +26,10 @@ function raise(totals: Map<string, number>, account: string, bytes: number): voi
 
 export class Allowances {
   readonly #stored = new Map<string, number>();
-  /** The highest total of any node. It may include records that this node has yet to count. */
+  /**
+   * For each account, the highest total that any node has reported. It may include records that this node has
+   * not counted yet.
+   */
   readonly #highest = new Map<string, number>();
 
   /**

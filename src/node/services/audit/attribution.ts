@@ -1,6 +1,6 @@
 /**
- * Which project a record belongs to. That project's admins can read it, so in case of doubt it belongs to
- * none. Pure.
+ * Determines which project an audit record belongs to. That project's admins can read the record, so in case
+ * of doubt it belongs to no project. Pure.
  */
 import type { StateView } from '../../../config/api.ts';
 import { jobKey } from '../../../config/keys.ts';

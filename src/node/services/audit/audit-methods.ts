@@ -1,4 +1,7 @@
-/** `audit.list` merges this node's records with those of the holders. It needs no leader. */
+/**
+ * The API method `audit.list`. It merges this node's records with those of the nodes that hold the whole
+ * trail (the holders). It needs no leader.
+ */
 
 import { ApiFailure } from '../../base/api/api-server.ts';
 import { hasRole, mayAll } from '../../base/api/bearer.ts';
@@ -11,7 +14,10 @@ import { type AuditPage, cursorOf, filter_schema, newest } from './record.ts';
 
 const timeout_ms = 20_000;
 
-/** The warnings and the moves of instances name nodes, which members do not see. */
+/**
+ * Removes node names from a page, because project members may not see nodes. They occur in warnings and in
+ * the moves of instances.
+ */
 function withoutNodes(page: AuditPage): AuditPage {
   const records = page.records.map((record) =>
     record.changes

@@ -1,6 +1,7 @@
 /**
- * The audit trail of a member: it takes events and the ends of jobs to the disk, the holders and syslog. No
- * failure leaves it.
+ * The audit trail on one cluster member. It writes events and job results to the local disk, and sends them
+ * to syslog and to the nodes that hold the whole trail (the holders). Its own failures are logged and never
+ * reach the caller.
  */
 
 import { join } from 'node:path';
@@ -57,7 +58,8 @@ export class Audit {
   constructor(member: Member) {
     const { env, mesh, options, file } = member;
     this.#member = member;
-    // A host that joins another cluster must not bring these records along.
+    // Each cluster has its own directory, so that a host that joins another cluster does not bring these
+    // records along.
     const dir = join(options.data_dir, 'audit', file.cluster_uuid);
     this.#files = new TrailFiles(dir, () => this.#retention());
     this.#countAges = countFileAges(join(dir, 'ages.json'), env.now_ms);
@@ -88,22 +90,25 @@ export class Audit {
   }
 
   /**
-   * Never rejects. After {@link stop} it still writes to this host's disk, because a recovery may fail after
-   * that.
+   * Records an event, and never rejects. After {@link stop} it still writes to this host's disk, because a
+   * cluster recovery may fail after that call and must be recorded.
    */
   async record(given: AuditEvent): Promise<void> {
     const project = eventProject(this.#member.state, given);
     const event = { ...given, sources: [], project: project && { name: project.name, uuid: project.uuid } };
-    // Users can always log in and change their own account, so a flood of that is counted like refusals.
+    // Logins and changes to one's own account are allowed even after the daily allowance is used up. They are
+    // then aggregated like refusals.
     const is_flood = given.sources === undefined && this.hasUsedAllowance(given);
     if (event.kind === 'refusal' || is_flood) return this.#refusals.add(event);
     const stored = this.#briefly(this.#publish(event));
-    // The holders learn of a job from the Raft log, even if this host dies now.
+    // A job's record need not be awaited. The holders learn of the job from the Raft log, even if this host
+    // dies now.
     if (event.kind !== 'job') await stored;
   }
 
   /**
-   * A method may answer before this node has applied its change. If the node cannot catch up, no values are
+   * Prepares to record the old and new values of a call. It catches up with the leader before each reading,
+   * because a method may answer before this node has applied its change. If that fails, no values are
    * recorded.
    */
   async watchCall(method: string, params: object): ReturnType<ChangeWatcher> {
@@ -146,7 +151,10 @@ export class Audit {
     };
   }
 
-  /** The outboxes report their own failures. */
+  /**
+   * Waits for `act` for a short time at most. Errors are ignored, because the outboxes report their own
+   * failures.
+   */
   async #briefly(act: Promise<unknown>): Promise<void> {
     await Promise.allSettled([within(this.#member.env.after, act, store_wait_ms, 'storing a record')]);
   }
@@ -197,7 +205,8 @@ export class Audit {
   async #prune(): Promise<void> {
     const { env, readBarrier } = this.#member;
     this.#unpruned = 0;
-    // A replica that is out of date may still have lower limits.
+    // Catch up with the leader before deleting, because an outdated copy of the state may still have lower
+    // retention limits.
     await this.#files.prune(env.wall_s(), () => readBarrier(barrier_timeout_ms, false), this.#countAges);
   }
 
@@ -223,8 +232,8 @@ export class Audit {
   }
 
   /**
-   * Tokens are removed without a request when their creator loses rights. Entries that are only replayed do
-   * not count.
+   * Records the tokens that were removed automatically because their creator lost rights. Only the
+   * established leader does this, so replayed entries are not recorded again.
    */
   #recordLostTokens(changes: readonly Change[]): void {
     if (!changes.some(({ table }) => ['external_users', 'realms', 'projects'].includes(table))) return;
@@ -262,7 +271,8 @@ export class Audit {
     };
     for (const member of others) this.#copies.set(member, new RemoteCopy(deps, member));
     if (was_holder || !this.#is_holder) return;
-    // The names in an old job may mean other objects by now, so only the job's own project counts.
+    // A new holder records the jobs that have already ended. Only a job's own `project` field is used,
+    // because the names in an old job may refer to other objects by now.
     for (const job of state.list('jobs'))
       if (job.end_timestamp !== null) void this.#local.add(endOfJob(job, projectByUuid(state, job.project)));
   }

@@ -14,7 +14,9 @@ const results_by_status: Readonly<Record<number, string>> = {
   404: 'not-found',
   429: 'rate-limited',
 };
-/** After any other error, the change may have taken effect. */
+/**
+ * The results that mean that nothing was changed. After any other error, the change may have taken effect.
+ */
 const refusals = new Set([...Object.values(results_by_status), 'exists', 'refused']);
 
 export const resultOf = (error: unknown): string =>
@@ -24,8 +26,9 @@ export const resultOf = (error: unknown): string =>
 const ops_per_turn = 200;
 
 /**
- * @param watch without it, old and new values are not recorded
- * @param rest lets the event loop run between the jobs of a large submission
+ * Runs a call and records it in the audit trail.
+ * @param watch Finds the old and new values. Without it, they are not recorded.
+ * @param rest Lets the event loop run between the jobs of a large submission.
  */
 export async function recordCall(
   record: Recorder,
@@ -46,7 +49,8 @@ export async function recordCall(
   const answer = await run().catch(async (error: unknown) => {
     const result = resultOf(error);
     const [subject = { action: method }] = subjectsOf(method, params, null);
-    // A secret that was pasted in place of a name ends in one of these errors.
+    // The parameters are not recorded for these errors, because they are what a secret causes if it is pasted
+    // in place of a name.
     const known = result === 'invalid' || result === 'not-found' ? { action: subject.action } : subject;
     await record({
       ...actor,
@@ -75,7 +79,10 @@ export async function recordCall(
   return answer;
 }
 
-/** Only root can open the socket. With a job, the command line also says who has run sudo. */
+/**
+ * Returns the actor of a call through the local socket, which only root can open. When the CLI submits a job,
+ * the job's reason also names the user who ran sudo.
+ */
 function localActor(params: object): Actor {
   const [job] = listOf(fieldOf(params, 'jobs'));
   const name = listOf(fieldOf(job, 'reason'))
@@ -86,7 +93,7 @@ function localActor(params: object): Actor {
 
 type Methods = Pick<ReadonlyMap<string, ApiHandler>, 'get'>;
 
-/** The same methods, for the local socket. */
+/** Wraps the methods of the local socket so that their calls are recorded. */
 export function auditedMethods(
   methods: Methods,
   record: Recorder,

@@ -10,7 +10,8 @@ import { hidden_setting, type Settings, settings_of } from './settings.ts';
 type Table = keyof typeof settings_of;
 
 /**
- * Actions that leave settings alone are not compared, because another job may change the object meanwhile.
+ * The actions whose old and new values are recorded. Actions that change no settings are not listed, because
+ * another job may change the object while they run.
  */
 const subjects: readonly (readonly [actions: RegExp, table: Table, param: string])[] = [
   [/^CLUSTER_(SET_PARAMS|RENAME|UPGRADE)$/, 'cluster', ''],
@@ -76,7 +77,10 @@ const itemsOf = (value: unknown): readonly string[] =>
     .flat()
     .flatMap((item) => (typeof item === 'object' ? JSON.stringify(item) : String(item) || []));
 
-/** Of a long list, it shows only what the other one lacks, because the record has little room. */
+/**
+ * Formats a value for the record. A long list is reduced to the items that are not in `others`, because the
+ * size of a record is limited.
+ */
 function valueText(name: string, items: readonly string[], others: readonly string[]): string | null {
   if (items.length === 0) return null;
   if (hidden_setting.test(name) || isSecretName(name)) return redacted;
@@ -99,7 +103,7 @@ export function differences(before: unknown, after: unknown, name: string = ''):
   return [{ name, old: valueText(name, old, now), new: valueText(name, now, old) }];
 }
 
-/** Call it just before the action, and its result just after. */
+/** Call this just before the action. Call the returned function just after it, to get the changes. */
 export function watchChanges(
   state: StateView,
   action: string,
@@ -113,7 +117,7 @@ export function watchChanges(
   const before = read(state, action, table, key);
   return () => {
     const after = read(state, action, table, key ?? find());
-    // The sentence already has the name of an object that was added or removed.
+    // Leave out the name of an added or removed object, because the record's summary already has it.
     return differences(before, after)
       .filter(({ name }) => name !== 'name' || (before && after))
       .map((change) => (action === 'PROJECT_GRANT' ? { ...change, name: 'role' } : change));

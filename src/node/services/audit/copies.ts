@@ -33,12 +33,13 @@ interface Deps extends Pick<Member, 'env' | 'mesh'> {
   retention(): Retention;
 }
 
-/** What this node owes to one holder. */
+/** Keeps one holder's copy up to date with this node's records. */
 export class RemoteCopy {
   readonly #deps: Deps;
   readonly #member: number;
   /**
-   * Both digests of each file when it was last sent. A node that is no holder has only a part of each day.
+   * For each file, the local and the remote digest at the time it was last sent. They may differ permanently,
+   * because a node that is not a holder has only some of each day's records.
    */
   readonly #sent = new Map<string, string>();
   readonly #task: Task;
@@ -55,7 +56,8 @@ export class RemoteCopy {
       every_ms: compare_every_ms,
       retry_ms: () => this.#retryMs(),
       on_failure: ({ message }) => {
-        // A node that restarts or awaits its upgrade is no reason for a warning at first.
+        // Warn only once the backoff has reached its maximum. The node may merely be restarting or waiting
+        // for its upgrade.
         const level = this.#retryMs(this.#task.failures() - 1) === last_retry_ms ? 'warn' : 'debug';
         deps.env.log(level, 'cannot copy the audit trail to another node', { member, error: message });
       },

@@ -1,4 +1,6 @@
-/** Turns calls and jobs into events. Messages of errors are left out, because they may quote any input. */
+/**
+ * Turns API calls and jobs into audit events. Error messages are left out, because they may quote any input.
+ */
 import { submitterOf } from '../../../config/jobs/reason-trail.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Job } from '../../../config/model.ts';
@@ -7,7 +9,7 @@ import { redactSecrets } from '../../../text/redact.ts';
 import { type MethodRule, opcode_rule, recorded_methods } from './method-rules.ts';
 import { type AuditEvent, type AuditRecord, makeRecord, type Subject } from './record.ts';
 
-/** More than a record keeps. It bounds the search for secrets. */
+/** Values are cut to this length before they are searched for secrets. It is more than a record keeps. */
 const max_value_chars = 1_024;
 
 /** The parameters of a refused call were never validated, so they may have any shape. */
@@ -20,7 +22,10 @@ export function actionOf(op: unknown): string {
   return /^OP_([A-Z\d_]+)$/.exec(valuesOf([op], 'OP_ID')[0] ?? '')?.[1] ?? 'UNKNOWN';
 }
 
-/** `a.b` is a field of a parameter. An instance or a node may be given by its UUID alone. */
+/**
+ * Returns the distinct values of a parameter in all sources. The name `a.b` means the field `b` of the
+ * parameter `a`. For an instance or a node, its UUID is used if the name is missing.
+ */
 export function valuesOf(sources: readonly unknown[], name: string): readonly string[] {
   const values = name.split('.').reduce((outer, key) => {
     const by_uuid = key.replace(/^(instance|node)_name$/, '$1_uuid');
@@ -48,7 +53,9 @@ function allowedBy(rule: MethodRule, sources: readonly unknown[]): Pick<AuditRec
   };
 }
 
-/** Adds the words for each action, and the objects that they name. */
+/**
+ * Describes the actions: their allowed details, a readable summary of each, and the objects that they name.
+ */
 function described(
   rule: MethodRule,
   sources: readonly unknown[],
@@ -100,7 +107,10 @@ export function describeCall(method: string, params: unknown, result: unknown): 
   return [...subjectsOf(method, params, result)];
 }
 
-/** Its ID depends only on the job, so the records of all nodes count as one. */
+/**
+ * Returns the record of a finished job. Its ID depends only on the job, so the records that different nodes
+ * create for it count as one.
+ */
 export function endOfJob(
   job: Job,
   project: AuditEvent['project'],
@@ -111,7 +121,7 @@ export function endOfJob(
   const user = submitterOf(job.reason) || (duty ?? '').replace('skein', 'cluster').replace(':', ' ');
   return makeRecord(
     { ...subject, project, changes, kind: 'job', user, address: '', job: job.id, result: job.status },
-    // A recovered cluster may use a job's number again.
+    // The job ID alone is not unique, because a recovered cluster may use it again.
     `job ${job.id} ${job.request_id} ${job.end_timestamp}`,
     job.end_timestamp ?? job.received_timestamp,
     '',

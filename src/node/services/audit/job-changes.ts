@@ -1,6 +1,6 @@
 /**
- * Collects the old and new values of a job. An opcode holds the lock of its object, so what changes while it
- * runs is its work.
+ * Collects the old and new values of a job. An opcode holds the lock of its object, so any change of that
+ * object while it runs is attributed to it.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Job } from '../../../config/model.ts';
@@ -10,11 +10,17 @@ import { actionOf, valuesOf } from './describe.ts';
 
 export class JobChanges {
   readonly found: ValueChange[] = [];
-  /** An agent that has missed the start of an opcode does not know its old values. */
+  /**
+   * The job as it was at the previous call. An opcode is only watched if it had not started then, because its
+   * old values are unknown otherwise.
+   */
   #seen: Job | undefined;
   #running: { readonly at: number; readonly finish: () => readonly ValueChange[] } | undefined;
 
-  /** Call it after each entry that changes the job. A snapshot may also contain the work of later jobs. */
+  /**
+   * Call this after each entry that changes the job. After a Raft snapshot the running opcode is dropped,
+   * because the snapshot may also contain the changes of later jobs.
+   */
   follow(state: StateView, job: Job, is_snapshot: boolean): void {
     if (is_snapshot) [this.#seen, this.#running] = [undefined, undefined];
     if (this.#running && job.ops[this.#running.at]?.end_timestamp !== null) {
@@ -31,7 +37,10 @@ export class JobChanges {
   }
 }
 
-/** If a job changes several objects, each value says whose it is. */
+/**
+ * Returns the object's name as a prefix for its changed values if the job changes several objects, and
+ * otherwise ''.
+ */
 function prefixOf({ ops }: Job, at: number): string {
   const names = ops.map(({ input }) => {
     const subject = subjectOf(actionOf(input), input);

@@ -7,13 +7,15 @@ import { endOfJob, valuesOf } from './describe.ts';
 import { JobChanges } from './job-changes.ts';
 import { type AuditRecord, shortHash } from './record.ts';
 
-/** What is noted while a job is open, because the job may remove, rename or move its instances. */
+/**
+ * Facts that are noted while a job is unfinished, because the job may remove, rename or move its instances.
+ */
 export interface JobFacts {
   readonly project: Project | undefined;
   readonly changes: JobChanges;
   /** For each opcode, the names of the other objects that it refers to by UUID. */
   readonly names: readonly Readonly<Record<string, string>>[];
-  /** One for each opcode. */
+  /** The instance that each opcode refers to, if any. */
   readonly instances: readonly (
     | { readonly name: string; readonly project: Project | undefined }
     | undefined
@@ -48,7 +50,10 @@ export function jobFacts(state: StateView, job: Job, known?: JobFacts): JobFacts
   };
 }
 
-/** A project that has lost an instance gets a record of its own, which does not name the new project. */
+/**
+ * Returns the records of a finished job. If the job moved an instance out of a project, that project gets a
+ * record of its own, which does not name the new project.
+ */
 export function jobRecords(
   job: Job,
   { project, instances, names, changes }: JobFacts,

@@ -6,9 +6,7 @@
 
 export interface MethodRule {
   readonly kind?: 'console' | 'job';
-  /**
-   * The agent exits just after its answer, which cannot wait for a record. So the request is recorded first.
-   */
+  /** The agent exits right after it answers, so the request is recorded before it is carried out. */
   readonly ends_agent?: true;
   /** The parameters that name objects. */
   readonly objects?: readonly string[];
@@ -87,7 +85,10 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'user.set': { objects: ['name'], details: ['rights'] },
 };
 
-/** These only read, except for `upload.append`, which continues a recorded `upload.create`. */
+/**
+ * The methods that are not recorded. They only read, except for `upload.append`, which continues a recorded
+ * `upload.create`.
+ */
 export const unrecorded_methods: ReadonlySet<string> = new Set(
   `acme.status alert.list alert.target-list api-token.list audit.list backup-target.check backup-target.list backup.list
   balance.plan cluster.capacity cluster.info cluster.time config.get evacuation.plan events filter.list firewall.check

@@ -39,7 +39,10 @@ export const record_schema = z.object({
 export type AuditRecord = Readonly<z.infer<typeof record_schema>>;
 
 export interface Actor extends Pick<AuditRecord, 'user' | 'address'> {
-  /** Set for a caller without rights: the names of the projects in which they have a role. */
+  /**
+   * The names of the projects in which the caller has a role. It is only set for a caller who has no other
+   * rights.
+   */
   readonly member_of?: readonly string[];
 }
 export interface Subject
@@ -48,13 +51,16 @@ export interface Subject
 }
 export interface AuditEvent extends Actor, Subject, Pick<AuditRecord, 'kind' | 'result'> {
   readonly count?: number;
-  /** The opcodes or parameters from which the project is found. They are never stored. */
+  /** The opcodes or parameters from which the project is determined. They are never stored. */
   readonly sources?: readonly unknown[];
   readonly project?: { readonly name: string; readonly uuid: string } | undefined;
 }
 /** Resolves when the event is stored, or after a short time. Never rejects. */
 export type Recorder = (event: AuditEvent) => Promise<void>;
-/** It is called before a method, and its result afterwards. */
+/**
+ * Is called before an API method runs. The function that it returns is called afterwards, and returns the
+ * changed values.
+ */
 export type ChangeWatcher = (
   method: string,
   params: object,
@@ -68,7 +74,9 @@ const max_phrases = 4;
 export const filter_schema = z.object({
   object: z.string().max(max_text_chars).optional(),
   user: z.string().max(max_text_chars).optional(),
-  /** A name also finds earlier projects with that name, and a UUID does not. */
+  /**
+   * A project's name or UUID. A name also matches earlier projects that had this name, and a UUID does not.
+   */
   project: z.string().max(max_text_chars).optional(),
   kind: kind.optional(),
   job: z.int().positive().optional(),
@@ -113,7 +121,10 @@ function wordsOf({ summary = [], changes = [] }: AuditEvent): Pick<AuditRecord, 
   return { ...(phrases.length > 0 && { summary: phrases }), ...(kept.length > 0 && { changes: kept }) };
 }
 
-/** @param key identifies the event, so that nodes which record the same event make only one record */
+/**
+ * @param key Identifies the event. Nodes that record the same event use the same key, so their records get
+ * the same ID.
+ */
 export function makeRecord(event: AuditEvent, key: string, time_s: number, node: string): AuditRecord {
   const { kind, project, objects = [], details = {}, job = null, count = 1 } = event;
   return {
@@ -134,11 +145,14 @@ export function makeRecord(event: AuditEvent, key: string, time_s: number, node:
   };
 }
 
-/** Cursors sort as text in the order of time. */
+/** Returns a record's cursor. Sorting cursors as text sorts them by time. */
 export const cursorOf = ({ time, id }: AuditRecord): string =>
   `${String(Math.round(time * 1000)).padStart(14, '0')}-${id}`;
 
-/** A node that was away, or that has an earlier release, knows less about the end of a job. */
+/**
+ * Rates how detailed a record is, to choose among duplicates. A node that was away, or that runs an earlier
+ * release, records less about the end of a job.
+ */
 const knowledgeOf = ({ summary, changes = [] }: AuditRecord): number => (summary ? 1 : 0) + changes.length;
 
 /** The newest distinct records, with the newest first. */
@@ -160,7 +174,8 @@ export function matches(record: AuditRecord, filter: AuditFilter): boolean {
     (user === undefined ||
       record.user === user ||
       `${record.user.replace(/^\w+ /, '')}:`.startsWith(`${user}:`)) &&
-    // Commands accept the first part of a name, so either side may be the short one.
+    // Commands accept short names, so either the filter or the record may have only the first part of the
+    // name.
     (object === undefined ||
       record.objects.some((name) => `${name}.`.startsWith(`${object}.`) || object.startsWith(`${name}.`))) &&
     (cursor === undefined || cursorOf(record) < cursor)

@@ -1,10 +1,11 @@
-/** Aggregates refusals, so that any number of them makes only a few records a minute. */
+/** Aggregates refused requests, so that any number of them produces only a few audit records a minute. */
 import type { Env } from '../../../runtime/env.ts';
 import type { AuditEvent } from './record.ts';
 
 const window_ms = 60_000;
 /**
- * Known users and unknown clients each have this many, so that strangers cannot hide what a user has tried.
+ * How many distinct refusals are recorded in a minute. Known users and anonymous clients each have this
+ * limit, so that strangers cannot hide what a user has tried.
  */
 const max_distinct = 10;
 const max_objects = 4;
@@ -18,7 +19,10 @@ const overflow: AuditEvent = {
 };
 
 export interface Refusals {
-  /** The first of its sort is emitted at once. Its repetitions become one event at the end of the minute. */
+  /**
+   * Adds a refusal. The first of its kind is emitted at once, and its repetitions become one event at the end
+   * of the minute.
+   */
   add(event: AuditEvent): void;
   flush(): void;
 }

@@ -1,6 +1,6 @@
 /**
- * Which file a record belongs in, and which files are kept. Each day has one file for refusals and one for
- * the rest.
+ * Decides which file an audit record belongs in, and which files are kept. Each day has one file for refusals
+ * and one for all other records.
  */
 import type { AuditRecord } from './record.ts';
 
@@ -19,15 +19,18 @@ export const startOf = (file: string): number => Date.parse(file.slice(0, 10)) /
 
 export const holdsRefusals = (file: string): boolean => file.endsWith('.refusals');
 
-/** The bytes that all files of this one's sort may have together. */
+/**
+ * Returns the total size that all files of this type may have: an eighth of the trail for refusals, and the
+ * rest for actions.
+ */
 export const budgetOf = (file: string, { bytes }: Retention): number =>
   (bytes * (holdsRefusals(file) ? 1 : 7)) / 8;
 
 /**
- * The files that are young enough and fit into their budget. Today's come first, even before those from a
- * clock that was ahead, and then the newest.
- * @param ageOf for how long a file has really been unchanged. A file is too old only if this agrees with its
- * date.
+ * Returns the files that are young enough and fit into their budget. Today's files get the budget first, even
+ * before files that a wrong clock dated in the future. The others follow, newest first.
+ * @param ageOf Returns how long a file has really been unchanged. A file is too old only if both this and its
+ * date say so.
  */
 export function keptFiles(
   sizes: ReadonlyMap<string, number>,
@@ -44,7 +47,8 @@ export function keptFiles(
     .sort((a, b) => isToday(b) - isToday(a))
     .filter((file) => {
       const sort = holdsRefusals(file) ? 'refusals' : 'actions';
-      // Lowering the size must not delete the record of who has lowered it.
+      // The first file of each type is always kept, so that lowering `audit_size` does not delete the record
+      // of who lowered it.
       const is_newest = used[sort] === 0;
       used[sort] += sizes.get(file) ?? 0;
       const fits = is_newest || used[sort] <= budgetOf(file, retention);
@@ -55,6 +59,6 @@ export function keptFiles(
 export interface FileSummary {
   readonly file: string;
   readonly bytes: number;
-  /** Equal for equal sets of records, in whatever order. */
+  /** A digest of the file's records that does not depend on their order. */
   readonly digest: string;
 }

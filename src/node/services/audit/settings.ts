@@ -1,5 +1,6 @@
 /**
- * The settings of objects that the trail compares. A field that is not named here is never recorded. Pure.
+ * Lists the settings of each kind of object whose old and new values the audit trail records. A field that is
+ * not named here is never recorded. Pure.
  */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_parameters } from '../../../config/cluster/cluster-parameters.ts';

@@ -1,7 +1,8 @@
 /**
- * This host's copy of the audit trail. A file is a set of records, each on a line behind its checksum. Adding
- * a record twice has no effect, and a damaged line counts as missing, so other nodes can repair the copy by
- * sending theirs. It makes one file call at a time, so a hung disk occupies only one thread.
+ * This host's copy of the audit trail on disk. Each file is a set of records, one on each line, preceded by
+ * its checksum. Adding a record twice has no effect, and a damaged line counts as missing, so other nodes can
+ * repair the copy by sending theirs. Only one file system call runs at a time, so a hung disk occupies only
+ * one thread.
  */
 
 import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises';
@@ -23,15 +24,15 @@ import {
   startOf,
 } from './retention.ts';
 
-/** More than the longest record. */
+/** The size of one read. It must exceed the longest record. */
 const piece_bytes = 256 * 1024;
 const max_waiting = 256;
-/** The last free space is for the Raft log. */
+/** The trail is not written if less than this is free. That space is reserved for the Raft log. */
 const default_spare_bytes = 256 * bytes_per_mib;
 
 function lineOf(record: AuditRecord): string {
   const json = JSON.stringify(record);
-  // The first line break ends a line that a crash has torn.
+  // The line break comes first, so that it terminates a previous line that a crash has left incomplete.
   return `\n${shortHash(json)} ${json}`;
 }
 
@@ -49,7 +50,7 @@ export class TrailFiles {
   readonly #io = boundedQueue();
   readonly #writes = boundedQueue();
   readonly #digests = new Map<string, { readonly version: string; readonly digest: string }>();
-  /** The IDs in the last file of each sort that was written. */
+  /** Caches the record IDs of the last written file of each type. The key is true for refusals. */
   readonly #known = new Map<boolean, { readonly version: string; readonly ids: Set<string> }>();
 
   constructor(dir: string, retention: () => Retention, spare_bytes: number = default_spare_bytes) {
@@ -58,7 +59,7 @@ export class TrailFiles {
     this.#spare_bytes = spare_bytes;
   }
 
-  /** The newest comes first. */
+  /** Returns the names of the files, newest first. */
   async #files(): Promise<readonly string[]> {
     const names = (await this.#io(() => unlessGone(readdir(this.#dir)))) ?? [];
     return names
@@ -113,11 +114,12 @@ export class TrailFiles {
       .reverse();
     const text = added.map(lineOf).join('');
     if (bytes + Buffer.byteLength(text) > budgetOf(file, this.#retention()) && text !== '') {
-      // An error would hold up the copying of the other records.
+      // Drop excess refusals silently, because an error would block the copying of the other records.
       if (holdsRefusals(file)) return [];
       throw new Error('the records of one day exceed the cluster parameter audit_size');
     }
-    // Jobs are safe in the Raft log, whose own syncs should not have to wait.
+    // Job records and refusals are not synced to disk. Jobs are already safe in the Raft log, whose own syncs
+    // should not have to wait.
     const flush = added.some(({ kind }) => kind !== 'job' && kind !== 'refusal');
     if (text !== '') await this.#io(() => this.#write(file, text, flush));
     for (const { id } of added) ids.add(id);
@@ -133,7 +135,7 @@ export class TrailFiles {
     await appendFile(join(this.#dir, file), text, { mode: 0o600, flush });
   }
 
-  /** Returns the records that were new. */
+  /** Stores the records, and returns those that were new. */
   add(records: readonly AuditRecord[]): Promise<readonly AuditRecord[]> {
     return this.#writes(async () => {
       const added: AuditRecord[] = [];
@@ -159,7 +161,9 @@ export class TrailFiles {
     return found;
   }
 
-  /** Reads only the files that have changed since the last call. */
+  /**
+   * Returns the size and digest of each file. It reads only the files that have changed since the last call.
+   */
   async summaries(): Promise<readonly FileSummary[]> {
     const summaries: FileSummary[] = [];
     for (const file of await this.#files()) {
@@ -177,8 +181,8 @@ export class TrailFiles {
   }
 
   /**
-   * Deletes the days that are too old or do not fit.
-   * @param confirm must resolve before anything is deleted
+   * Deletes the files that are too old or exceed the size limit.
+   * @param confirm Must resolve before anything is deleted.
    */
   async prune(now_s: number, confirm: () => Promise<void>, countAges?: FileAges): Promise<void> {
     const sizes = new Map<string, number>();

@@ -1,6 +1,6 @@
 /**
- * An ACME certificate that is not being renewed. The limits follow its lifetime, which may be only hours.
- * Pure.
+ * Reports an ACME certificate that is not being renewed. The thresholds are fractions of its lifetime, which
+ * may be only hours. Pure.
  */
 import { acme_key } from '../../../config/acme/acme-schemas.ts';
 import { counted } from '../../../text/quantities.ts';
@@ -28,12 +28,12 @@ export function acmeProblems(facts: Facts): readonly Finding[] {
       text: certificate
         ? `The ACME certificate could not be renewed, and ${expiry(certificate.ends - facts.wall_s)}.`
         : 'The ACME certificate could not be obtained.',
-      // The error may quote the operator's script, so only root sees it.
+      // The error itself is left out. It may quote the operator's script, so only root may see it.
       detail: sentence('Failed orders', failure ? String(failure.count) : ''),
       next: 'Correct the error of the last order, and renew the certificate.',
       command: 'skein cluster acme status',
       since: failure?.since ?? null,
-      // The first two retries get their chance.
+      // A warning waits long enough for the first two retries.
       alert_after_s: is_critical ? 60 : 10 * 60,
     },
   ];

@@ -1,20 +1,20 @@
 /**
- * A value that is slow to compute. Readers get the last one at once, and it costs nothing while nobody reads
- * it.
+ * Caches a value that is slow to compute. Readers get the last result at once and trigger a refresh in the
+ * background. Nothing is computed while nobody reads the value.
  */
 import type { Env } from '../../../runtime/env.ts';
 
 export interface BackgroundValue<T> {
   /**
-   * The last value, or null if there is no usable one. It starts a new computation if the value is older than
-   * that.
+   * Returns the last value, or null if there is no usable one. Starts a new computation if the last one began
+   * more than `max_age_ms` ago.
    */
   get(max_age_ms: number): T | null;
   /** Resolves when the computation that runs now has ended. It never rejects. */
   settled(): Promise<void>;
 }
 
-/** After this long without a computation, the last value says nothing about the present. */
+/** A value that is older than this is discarded. */
 const expiry_ms = 30 * 60_000;
 
 export function backgroundValue<T>(

@@ -29,7 +29,10 @@ function failed({ state }: Facts): readonly Finding[] {
     });
 }
 
-/** Several schedules may find the same backup overdue. */
+/**
+ * Returns one finding for each instance and target, although several schedules may find the same backup
+ * overdue.
+ */
 function overdue({ state, wall_s }: Facts): readonly Finding[] {
   const late = overdueBackups(state, wall_s).map(
     (one) => [backupStatusKey(one.instance.uuid, one.target), one] as const,

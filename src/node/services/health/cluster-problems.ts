@@ -17,7 +17,10 @@ import {
 } from './facts.ts';
 import { absenceId, maintenance_s } from './node-problems.ts';
 
-/** A node that reaches only a minority cannot know whether the others are down or carry on without it. */
+/**
+ * Reports that no leader answers. The text names both possibilities, because a node that reaches only a
+ * minority cannot know whether the others are down or continue without it.
+ */
 export function quorumProblem(facts: Facts): Finding | null {
   const { leader, voters, connected, self } = facts;
   if (leader !== null) return null;
@@ -40,7 +43,8 @@ export function quorumProblem(facts: Facts): Finding | null {
       : 'Check the other hosts and the network. Without a quorum, nothing can be changed and HA-managed guests are stopped.',
     command: 'skein status',
     since: null,
-    // When all hosts are shut down in order, the last ones lose their quorum.
+    // Wait longer during a planned shutdown, because the last hosts of an orderly cluster shutdown always
+    // lose the quorum.
     alert_after_s: isPlannedDown(self) ? maintenance_s : 30,
   };
 }
@@ -61,14 +65,14 @@ function failoverHeld(facts: Facts): Finding | null {
   };
 }
 
-/** The voters that the quorum cannot do without, and why that is so. */
+/** Returns the voters whose failure would cause a loss of quorum, each with the reason. */
 export function essentialVoters(
   facts: Facts,
 ): readonly { readonly node: Node; readonly reason: string | null }[] {
   const quorumWithout = quorumOutlooks(predictionViewOf(facts));
-  const silent = facts.voters.filter((node) => !isReachable(facts, node));
+  const unreachable = facts.voters.filter((node) => !isReachable(facts, node));
   return facts.voters.flatMap((node) => {
-    if (silent.includes(node) || quorumWithout([node, ...silent]).survives) return [];
+    if (unreachable.includes(node) || quorumWithout([node, ...unreachable]).survives) return [];
     return [{ node, reason: quorumWithout([node]).reason }];
   });
 }
@@ -85,7 +89,8 @@ const remedies = {
 } as const;
 
 function redundancyLost(facts: Facts): Finding | null {
-  // A cluster with one voter never had this redundancy, and an alert about it would never end.
+  // The loss of quorum is not reported for a cluster with one voter. It never had that redundancy, so the
+  // alert would never end.
   if (facts.leader === null || facts.state.count('nodes') < 2) return null;
   const [essential] = facts.voters.length > 1 ? essentialVoters(facts) : [];
   const loses_quorum = essential !== undefined;
@@ -95,7 +100,7 @@ function redundancyLost(facts: Facts): Finding | null {
   const nodes = facts.state.list('nodes');
   const more =
     others.length === 0 ? '' : ` Instances of ${counted(others.length, 'more node')} would not fit either.`;
-  // After a failure, it belongs in the same message as its cause.
+  // After a node failure the alert is raised without delay, so that it is in the same message as its cause.
   const has_failure =
     facts.held !== '' || nodes.some((node) => isLost(node) && !isInMaintenance(facts, node));
   const has_maintenance = nodes.some((node) => !node.offline && isInMaintenance(facts, node));

@@ -1,6 +1,6 @@
 /**
- * Collects the facts about a cluster's health on any member. It has no timer: the slow parts are renewed when
- * somebody asks.
+ * Collects the facts about the cluster's health on any member. It has no timer: the facts that are slow to
+ * compute are refreshed when they are requested.
  */
 
 import { poolOf } from '../../../config/disk-templates.ts';
@@ -29,11 +29,17 @@ import { type BackgroundValue, backgroundValue } from './background-value.ts';
 import { type Facts, isReachable } from './facts.ts';
 
 export interface FactCollector {
-  /** Only what this member knows without any work. @param led whether a leader has just answered */
+  /**
+   * Returns only the facts that this member has at hand.
+   * @param led Whether a leader has just answered.
+   */
   basic(led: boolean): Facts;
-  /** The same, with the last results of the slow parts. */
+  /** Like `basic`, but adds the last results of the slow computations. */
   now(led: boolean): Facts;
-  /** Asks the leader first, and falls back to the local replica. */
+  /**
+   * Catches up with the leader and then returns the facts. Without a leader, it uses the local copy of the
+   * state.
+   */
   read(): Promise<Facts>;
   /** The last answers of the other sites. */
   sites(): SiteSurveys | null;
@@ -43,13 +49,16 @@ const leader_timeout_ms = 2_000;
 const first_answer_ms = 1_000;
 const peer_timeout_ms = 5_000;
 const redundancy_age_ms = 30_000;
-/** An unchanged configuration can still lose its redundancy, if a host has less free memory. */
+/**
+ * N+1 is recomputed at this interval even if the configuration is unchanged, because a host's free memory may
+ * have shrunk.
+ */
 const unchanged_redundancy_age_ms = 5 * 60_000;
 const certificates_age_ms = 5 * 60_000;
 const shared_directory_age_ms = 30_000;
 const sites_age_ms = 30_000;
 
-/** N+1, computed on a placement thread. */
+/** Keeps the N+1 redundancy result up to date. It is computed on a placement thread. */
 function watchRedundancy(member: Member) {
   const { state, env } = member;
   const viewer = createPlacementViewer(state);
@@ -86,11 +95,13 @@ function watchRedundancy(member: Member) {
     };
   });
   function get(facts: Facts): Facts['stranded'] {
-    // A failover needs the processor more, and a new leader lacks the reports that the result depends on.
+    // Postpone the computation during a repair, which needs the CPU more, and while a new leader still lacks
+    // the node reports that the result depends on.
     const must_wait =
       state.find('jobs', 'open').some(isRepair) ||
       state.list('nodes').some((node) => isReachable(facts, node) && !facts.live.has(node.uuid));
-    // The last result must not promise a failover against which a node has found something since.
+    // The problems that the nodes report have changed, so a cached result that says "redundant" may be wrong.
+    // Return it only if it reports a shortfall.
     if (unmet !== unmetIn(facts.live)) {
       const last = value.get(must_wait ? Number.POSITIVE_INFINITY : first_answer_ms);
       return last?.nodes.length ? last : null;
@@ -104,7 +115,10 @@ function watchRedundancy(member: Member) {
   return { get, settled: value.settled };
 }
 
-/** A node that does not answer, perhaps because it runs an older release, keeps its last report. */
+/**
+ * Collects the certificate reports of all nodes. If a node does not answer, perhaps because it runs an older
+ * release, its last report is kept.
+ */
 function watchCertificates({ env, state, mesh }: Member): BackgroundValue<Facts['certificates']> {
   return backgroundValue(env, 'the certificates of the nodes', async (last) => {
     const reports = new Map<string, CertificateReport | null>();
@@ -196,7 +210,7 @@ export function createFactCollector(member: Member): FactCollector {
     const facts = now(led);
     const is_old = Math.abs(facts.wall_s - (facts.stranded?.time ?? 0)) > (2 * redundancy_age_ms) / 1000;
     if (!led || !is_old) return facts;
-    // Somebody who asks only once should not get an old answer if the new one takes just a moment.
+    // Wait briefly for the refresh, so that a caller who asks only once does not get an old answer.
     const slow_parts = Promise.all(
       [redundancy, certificates, shared_directory, surveys].map((part) => part.settled()),
     );

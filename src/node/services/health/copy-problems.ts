@@ -30,7 +30,10 @@ function copied(facts: Facts, node: Node, copy: NodeCopy): Finding {
   };
 }
 
-/** The leader may not see a copy itself, because a copy of the leader never connects to it. */
+/**
+ * Merges the duplicates that all nodes have seen. The leader may not see one itself, because a duplicate of
+ * the leader never connects to it.
+ */
 export function copyProblems(facts: Facts): readonly Finding[] {
   const reports = facts.state.list('nodes').filter((node) => isReachable(facts, node));
   const copies = [

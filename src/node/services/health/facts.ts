@@ -1,4 +1,4 @@
-/** What the health of a cluster is judged by, and the basic questions about it. Pure. */
+/** The facts from which the cluster's health is judged, and basic queries on them. Pure. */
 import type { StateView } from '../../../config/api.ts';
 import { isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
 import type { Cluster, Instance, Node } from '../../../config/model.ts';
@@ -24,7 +24,7 @@ export interface Facts {
   /** UUIDs of the nodes that `self` is connected to, and its own. */
   readonly connected: ReadonlySet<string>;
   readonly live: ReadonlyMap<string, LiveNode>;
-  /** The copies of nodes that `self` knows of. */
+  /** The hosts that `self` knows to be duplicates of a node. */
   readonly copies?: readonly NodeCopy[];
   /** Why automatic failover is on hold; '' if it is not. */
   readonly held: string;
@@ -36,26 +36,38 @@ export interface Facts {
     /** The names of the instances without `auto_balance` that would find no place. They raise no alert. */
     readonly waived?: readonly string[];
   } | null;
-  /** By the UUID of the node. A node that has never answered is absent, and one without TLS has null. */
+  /**
+   * The certificate reports by node UUID. A node that has never answered has no entry, and one without TLS
+   * has null.
+   */
   readonly certificates: ReadonlyMap<string, CertificateReport | null>;
-  /** The directory of shared disks, which the reports of nodes leave out. */
+  /** The space in the shared file storage directory, which the reports of the nodes do not include. */
   readonly shared_directory: SharedPoolSpace | null;
   /** Null or absent until the other sites have been asked. */
   readonly sites?: SiteSurveys | null;
 }
 
-/** A problem as it is found. Its `text` names no object except its subject. */
+/**
+ * A problem with the additional fields that alerting and grouping need. Its `text` names no object except its
+ * subject.
+ */
 export interface Finding extends Problem {
   /** Further sentences, which may name other nodes and instances; '' if there are none. */
   readonly detail: string;
-  /** Replaces an ID and a remedy that may name other objects, for readers who do not get the detail. */
+  /**
+   * Replacements for `id` and `next`, for readers who may not see `detail`. They are needed if the originals
+   * may name other objects.
+   */
   readonly restricted?: Pick<Problem, 'id' | 'next'>;
   /**
-   * The IDs of the problems that would explain this one, the likeliest first. It is listed below the first
-   * that exists.
+   * The IDs of the problems that would explain this one, the likeliest first. This problem is listed below
+   * the first of them that exists.
    */
   readonly causes?: readonly string[];
-  /** How long it must last before it is worth an alert, with the default lease. */
+  /**
+   * How long the problem must last before it raises an alert. The value is for the default lease, and is
+   * scaled for others.
+   */
   readonly alert_after_s: number;
 }
 
@@ -64,12 +76,18 @@ export const clusterSubject = ({ cluster }: Facts): Subject => ({
   name: cluster.cluster_name,
 });
 
-/** Makes a sentence of a fragment such as a node's `health_reason`. Names keep their case. */
+/**
+ * Builds a sentence from a label and a fragment such as a node's `health_reason`. The fragment's letter case
+ * is kept, because it may begin with a name.
+ */
 export function sentence(label: string, fragment: string): string {
   return fragment === '' ? '' : `${label}: ${fragment.replace(/\.$/, '')}.`;
 }
 
-/** A new leader has no reports yet, so the connection decides until one arrives. */
+/**
+ * Returns whether a node has sent a recent report. A new leader has no reports yet, so the mesh connection
+ * decides until one arrives.
+ */
 export function isReachable({ leader, live, connected, cluster }: Facts, node: Node): boolean {
   if (leader === null) return connected.has(node.uuid);
   if (isLost(node)) return false;
@@ -84,7 +102,7 @@ export function reportOf(facts: Facts, node: Node): LiveNode | undefined {
 
 export const neededVoters = ({ voters }: Facts): number => Math.floor(voters.length / 2) + 1;
 
-/** An administrator took it out of service, so that its absence is no surprise. */
+/** Returns whether an administrator has taken the node out of service, so that its absence is expected. */
 export function isInMaintenance({ state }: Facts, node: Node): boolean {
   if (node.offline || isPlannedDown(node)) return true;
   return node.drained && !state.find('instances', `owner ${node.uuid}`).some(shouldRun);
@@ -104,7 +122,8 @@ export function instanceState(facts: Facts, instance: Instance): 'running' | 'st
     return 'running';
   if (!shouldRun(instance)) return 'stopped';
   if (report !== undefined) return 'down';
-  // Only a guest that its keeper guards is known to have ended with the node's lease.
+  // The guest of a lost node is only known to have ended if it is HA-managed, so that its keeper stopped it
+  // when the lease expired, or if the node was fenced.
   const has_ended = node !== undefined && isLost(node) && (instance.guarded || node.health === 'fenced');
   return facts.leader !== null && has_ended ? 'down' : 'unknown';
 }

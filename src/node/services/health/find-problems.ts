@@ -1,6 +1,6 @@
 /**
- * The one definition of what is wrong with a cluster. Alerts, the health route and `skein alert list` all use
- * it. Pure.
+ * Finds all problems of a cluster. This is the only definition of them: alerts, the health route and
+ * `skein alert list` all use it. Pure.
  */
 
 import { redactSecrets } from '../../../text/redact.ts';

@@ -1,4 +1,4 @@
-/** Replicas that are outdated, or that were so a short time ago. Pure. */
+/** Reports replicas that are outdated now, or were outdated a short time ago. Pure. */
 import { faultText, outdatedReplicas } from '../../../config/disks/generations.ts';
 import { outdatedPrimary } from '../../../config/ha/good-replica.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
@@ -14,7 +14,8 @@ export function generationProblems({ state, cluster, wall_s }: Facts): readonly 
     const { node, fault, time } = last_fault;
     if ((findings.get(instance.uuid)?.since ?? 0) > time) continue;
     const present = outdatedReplicas(state, instance).join(', and ');
-    // Repair can be quicker than the next review of the alerts, and somebody must still learn of the cause.
+    // Keep reporting a repaired fault for a while. The repair may finish before the alerts are next reviewed,
+    // and an administrator must still learn of the cause.
     if (present === '' && Math.abs(wall_s - time) >= recent_s * timeScale(cluster)) continue;
     const blocked = outdatedPrimary(state, instance);
     findings.set(instance.uuid, {

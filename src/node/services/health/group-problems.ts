@@ -24,9 +24,9 @@ function pastFailure(id: string, effects: readonly Finding[]): Finding {
 }
 
 /**
- * @param findings those that the reader may see, the worst first
- * @param with_detail whether the reader may learn about every node and instance
- * @param most limits the problems, and also the effects of all of them together
+ * @param findings The findings that the reader may see, the worst first.
+ * @param with_detail Whether the reader may learn about every node and instance.
+ * @param most The maximum number of problems, and also of the effects of all of them together.
  */
 export function groupProblems(
   findings: readonly Finding[],
@@ -35,16 +35,16 @@ export function groupProblems(
 ): Pick<Health, 'failures' | 'failures_omitted'> {
   const roots = new Map(findings.filter(({ causes }) => !causes?.length).map((one) => [one.id, one]));
   const isKnown = (id: string): boolean => roots.has(id) || (with_detail && id.startsWith(past_prefix));
-  // A group takes the place of its first member, which is also its worst.
+  // A group is ordered by its first member, which is also its worst.
   const groups = Map.groupBy(findings, (one) => one.causes?.find(isKnown) ?? one.id);
-  let room = most;
+  let effects_left = most;
   const failures = [...groups].slice(0, most).map(([id, members]): GroupedProblem => {
     const [worst] = members as [Finding];
     if (members.length === 1) return toProblem(worst, with_detail);
     const cause = members.find((one) => one.id === id) ?? pastFailure(id, members);
     const effects = members.filter((one) => one !== cause);
-    const shown = effects.slice(0, room);
-    room -= shown.length;
+    const shown = effects.slice(0, effects_left);
+    effects_left -= shown.length;
     return {
       ...toProblem(cause, with_detail),
       severity: worst.severity,

@@ -11,7 +11,10 @@ import { probeProblemId } from './probe-problems.ts';
 
 const retry_s = 120;
 
-/** The node is down, lacks something that the guest needs, or has failing storage. */
+/**
+ * Returns the IDs of the node's problems that could affect the guest: the node is down, lacks something that
+ * the guest needs, or has failing storage.
+ */
 export function causesOn(facts: Facts, node: Node, instance: Instance): readonly string[] {
   const problems = reportOf(facts, node)?.probes?.problems ?? [];
   return [
@@ -23,11 +26,15 @@ export function causesOn(facts: Facts, node: Node, instance: Instance): readonly
   ];
 }
 
-/** The node from which the instance last came. After a reboot, that is its own node. */
+/**
+ * Returns the node from which the instance last moved. After a restart in place that follows a reboot, that
+ * is its own node.
+ */
 function formerNode({ state }: Facts, { owner_log }: Instance): Node | undefined {
   const change = owner_log.findLast(({ evidence }) => evidence.kind !== 'stopped') ?? owner_log.at(-1);
   const last = owner_log.at(-1);
-  // A start that failed on the first target adds an entry within seconds, and that target is not the cause.
+  // If the start failed on the first failover target, the owner log gets another entry within seconds. The
+  // cause is then the original node, not that target.
   const is_same_repair = change?.from && last && last.time - change.time < retry_s;
   return state.get('nodes', (is_same_repair ? change : last)?.from?.node ?? '');
 }
@@ -46,7 +53,7 @@ export function failoverCauses(facts: Facts, instance: Instance): readonly strin
   return [...(was_dead ? [absenceId(node)] : causesOn(facts, node, instance)), pastFailureId(node.name)];
 }
 
-/** The pools that may hold the guest's disks. */
+/** Returns the IDs of the "nearly full" problems of the pools that may hold the guest's disks. */
 export function fullPoolCauses(facts: Facts, { owner, disk_template }: Instance): readonly string[] {
   const node = usesNodeSpace(disk_template) ? facts.state.get('nodes', owner.node) : null;
   return poolsOf(facts)
@@ -54,7 +61,10 @@ export function fullPoolCauses(facts: Facts, { owner, disk_template }: Instance)
     .map(fullPoolId);
 }
 
-/** The node of a replica is down, its storage has failed, or the primary node cannot reach it. */
+/**
+ * Returns the IDs of the problems that could explain an out-of-sync replica: its node is down, its storage
+ * has failed, or the primary node cannot reach it.
+ */
 export function replicaCauses(facts: Facts, behind: Node, instance: Instance): readonly string[] {
   const idsOn = (node: Node | undefined, matches: (problem: HostProblem) => boolean): readonly string[] =>
     node

@@ -96,7 +96,7 @@ export interface Health {
   readonly node: string;
   readonly time: number;
   readonly status: 'ok' | Severity;
-  /** Null if a leader confirmed the answer. Otherwise it is the age of the local replica. */
+  /** Null if a leader confirmed the answer. Otherwise it is the age of this node's copy of the state. */
   readonly stale_s: number | null;
   /** The cluster parameter. A node may also require authentication by an option of its own. */
   readonly require_authentication: boolean;
@@ -113,9 +113,12 @@ export interface Health {
   readonly failures: readonly GroupedProblem[];
   readonly failures_omitted: number;
   readonly nodes: Readonly<Record<'total' | 'online' | 'drained' | 'offline' | 'unreachable', number>>;
-  /** `stopped` instances are meant to be, and `down` ones should run. */
+  /**
+   * Instance counts. `stopped` instances are meant to be stopped, and `down` ones should be running but are
+   * not.
+   */
   readonly instances: Readonly<Record<'total' | 'running' | 'stopped' | 'down' | 'unknown', number>>;
-  /** Of the reachable nodes; null if none has reported. */
+  /** The capacity of the reachable nodes, or null if none has reported. */
   readonly capacity: Readonly<Record<'memory_mib' | 'vcpus' | 'storage_mib', Amount>> | null;
   readonly redundancy: {
     /**

@@ -43,7 +43,8 @@ function down(facts: Facts, instance: Instance): Finding | null {
   const on_purpose = effect !== 'none' && !is_repaired && !isLost(node);
   if (on_purpose && Math.abs(facts.wall_s - (job?.start_timestamp ?? facts.wall_s)) < short_job_s)
     return null;
-  // A guest that has run since the cold start needs a repair, and has a job for that.
+  // Waiting for its turn only applies to the first start after a cold start. A guest that has run since then
+  // is restarted by a repair job.
   const turn =
     is_repaired || isLost(node)
       ? null
@@ -51,7 +52,8 @@ function down(facts: Facts, instance: Instance): Finding | null {
   const planned = on_purpose || waitsForHost(instance, node) || turn !== null;
   const hang = hangText(instance, node.name, reportOf(facts, node));
   const delay = jobInTheWay(facts.jobs, instance.uuid) ?? turn ?? (hang && `it ${hang}`);
-  // One that nothing will restart belongs in the same message as its node.
+  // If nothing will restart the guest, alert quickly, so that it is in the same message as its node's
+  // failure.
   const unplanned_s = (isLost(node) || hang !== null) && !is_repaired ? 5 : 60;
   return {
     ...aboutInstance(instance),
@@ -103,8 +105,8 @@ function fullDisks(facts: Facts): readonly Finding[] {
 }
 
 /**
- * Guests that have a process but do not run. Jobs pause guests on purpose, and a full disk is a problem of
- * its own.
+ * Reports guests that have a process but are paused or hung. Pauses that a job may have caused are left out,
+ * and a full disk is reported separately.
  */
 function halted(facts: Facts): readonly Finding[] {
   const guests = facts.state.list('nodes').flatMap((node) => reportOf(facts, node)?.guests ?? []);
@@ -130,8 +132,8 @@ function halted(facts: Facts): readonly Finding[] {
 }
 
 /**
- * IDs of the jobs that came next after a stop which left the instance marked as running, as at a host's
- * shutdown.
+ * Returns the IDs of the jobs that directly followed a shutdown with `no_remember` of the same instance, as a
+ * host's shutdown uses it. Such a restart is planned, and is not a problem.
  */
 function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
   const stopped = new Set<unknown>();
@@ -146,7 +148,7 @@ function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
 }
 
 /**
- * Whether the job started a guest in place after a reboot, on a node that no longer has the name in the job.
+ * Returns whether the job restarted a guest in place after a reboot of a node that has since been renamed.
  */
 function isAfterRebootOfRenamed({ state }: Facts, { ops, reason }: Job): boolean {
   const target = ops[0]?.input['target_node'];
@@ -155,8 +157,9 @@ function isAfterRebootOfRenamed({ state }: Facts, { ops, reason }: Job): boolean
 }
 
 /**
- * IDs of the jobs that first started each instance after its host's return, because a host stops guests
- * without a job too. Earlier starts on that node are included: only its last return is recorded.
+ * Returns the IDs of the jobs that first started each instance after its host returned from a planned
+ * shutdown. They are found this way because a host also stops guests without a job. Earlier starts on that
+ * node are included too, because only its last return is recorded.
  */
 function afterPlannedRestart(facts: Facts, succeeded: readonly Job[]): readonly number[] {
   return facts.state.list('nodes').flatMap(({ name, planned_restart }) => {
@@ -206,9 +209,13 @@ function repaired(facts: Facts, job: Job): Finding | null {
   };
 }
 
-/** The jobs are replicated, so a new leader finds the same repairs. The newest one of an instance counts. */
+/**
+ * Reports recent repairs, the newest one for each instance. They are derived from the replicated jobs, so a
+ * new leader finds the same ones.
+ */
 function recentRepairs(facts: Facts): readonly Finding[] {
-  // A job that ended under a clock that was ahead must not count as recent until that time.
+  // The absolute value keeps a job with an end time far in the future, from a clock that was ahead, from
+  // counting as recent.
   const isRecent = ({ end_timestamp }: Job): boolean =>
     Math.abs(facts.wall_s - (end_timestamp ?? 0)) < recent_s * timeScale(facts.cluster);
   const succeeded = facts.state.list('jobs').filter(({ status }) => status === 'success');

@@ -35,7 +35,7 @@ function whyUnprotected({ link }: SiteStatus, replica: ReplicaStatus, { nics }: 
   return warnings.some(isDifference) ? 'Its standby lacks some of its settings.' : null;
 }
 
-/** They raise no alerts, because administrators are told once for the whole site. */
+/** These findings raise no alerts, because administrators get one alert for the whole site. */
 export function memberSiteProblems(
   { state, sites, wall_s }: Facts,
   projects: readonly string[],

@@ -1,5 +1,6 @@
 /**
- * One problem for each of the two networks between the nodes, however many pairs of nodes it affects. Pure.
+ * Reports a failure of the primary or the secondary network between the nodes as one problem, however many
+ * pairs of nodes it affects. Pure.
  */
 import type { Node } from '../../../config/model.ts';
 import type { MeshNetwork } from '../../../mesh/mesh-types.ts';
@@ -9,11 +10,11 @@ import { clusterSubject, type Facts, type Finding } from './facts.ts';
 export interface NodeProblem {
   readonly node: Node;
   readonly problem: HostProblem;
-  /** Its position among the problems of the node. */
+  /** The position of the problem in its node's list of problems. */
   readonly at: number;
 }
 
-const most_named = 8;
+const max_named = 8;
 
 export const networkProblemId = (name: MeshNetwork): string => `path-failing/${name}-network`;
 
@@ -28,8 +29,8 @@ function whoIsAffected(pairs: readonly (readonly Node[])[]): string {
   if (common !== undefined && more.length === 0)
     return `Node ${common.name} has lost that network (primary IP ${common.primary_ip}, secondary IP ${common.secondary_ip}).`;
   const names = nodes.map(({ name }) => name).sort();
-  const rest = names.length > most_named ? ` and ${names.length - most_named} more` : '';
-  return `It affects the nodes ${names.slice(0, most_named).join(', ')}${rest}.`;
+  const rest = names.length > max_named ? ` and ${names.length - max_named} more` : '';
+  return `It affects the nodes ${names.slice(0, max_named).join(', ')}${rest}.`;
 }
 
 /**

@@ -15,19 +15,19 @@ import {
 } from './facts.ts';
 import { probeProblemId } from './probe-problems.ts';
 
-/** A planned reboot may take this long before anybody is told. */
+/** How long a planned outage, such as a reboot, may last before it raises an alert. */
 export const maintenance_s = 30 * 60;
 
 const about = ({ name }: Node) =>
   ({ subject: { type: 'node', name }, command: `skein node info ${name}` }) as const;
 
-/** One id covers unreachable, lost and fenced, so that a change among them is not announced as a recovery. */
+/**
+ * The ID of a node's outage. It is the same for unreachable, lost and fenced, so that a change among them is
+ * not announced as a recovery.
+ */
 export const absenceId = ({ name }: Node): string => `node-down/${name}`;
 
-/**
- * A failure that is over, such as the outage of a node that is back, still explains the failovers that it led
- * to.
- */
+/** The ID of a node failure that is over. Such a failure still explains the failovers that it caused. */
 export const pastFailureId = (node_name: string): string => `instance-failover/from/${node_name}`;
 
 function absence(facts: Facts, node: Node): Finding | null {
@@ -102,14 +102,17 @@ function guestNetworks(facts: Facts, node: Node): Finding | null {
   };
 }
 
-const most_nics_named = 8;
+const max_nics_named = 8;
 
-/** One failure usually cuts off many guests, so they are listed under its reason. */
+/**
+ * Reports the NICs that a node cannot restore. One failure usually cuts off many guests, so they are grouped
+ * by reason.
+ */
 function brokenNics(facts: Facts, node: Node): Finding | null {
   const nics = reportOf(facts, node)?.broken_nics;
   if (nics === undefined) return null;
   const names = [...new Set(nics.map(({ instance }) => instance))];
-  const causes = [...Map.groupBy(nics.slice(0, most_nics_named), ({ reason }) => reason)].map(
+  const causes = [...Map.groupBy(nics.slice(0, max_nics_named), ({ reason }) => reason)].map(
     ([reason, all]) =>
       `${reason} (${all.map(({ instance, nic }) => `NIC ${nic} of ${instance}`).join(', ')})`,
   );
@@ -117,7 +120,7 @@ function brokenNics(facts: Facts, node: Node): Finding | null {
   const probed = (reportOf(facts, node)?.probes?.problems ?? []).filter((problem) =>
     instances.every((instance) => blocksGuest(facts.state, problem, instance)),
   );
-  if (nics.length > most_nics_named) causes.push(`and ${nics.length - most_nics_named} more`);
+  if (nics.length > max_nics_named) causes.push(`and ${nics.length - max_nics_named} more`);
   return {
     ...about(node),
     id: `nic-disconnected/${node.name}`,
@@ -129,14 +132,15 @@ function brokenNics(facts: Facts, node: Node): Finding | null {
     command: `skein instance why ${names[0]}`,
     causes: probed.map((problem) => probeProblemId(node, problem)),
     since: null,
-    // A restart of the host's networking removes its bridges for a moment.
+    // The alert waits briefly, because a restart of the host's networking removes its bridges for a moment.
     alert_after_s: 10,
   };
 }
 
 function certificate(facts: Facts, node: Node): Finding | null {
   const report = facts.certificates.get(node.uuid);
-  // A wrong clock on the node that answers must not condemn the certificates of the others.
+  // Use the node's own clock. A wrong clock on this node must not make the certificates of the others look
+  // expired.
   const wall_s = reportOf(facts, node)?.wall_s ?? facts.wall_s;
   // A node replaces a certificate of a former CA by itself, so only its expiry matters here.
   const wrong =
@@ -157,7 +161,10 @@ function certificate(facts: Facts, node: Node): Finding | null {
   };
 }
 
-/** A node that is marked offline has no problems: the administrator knows about it. */
+/**
+ * No problems are reported for a node that is marked offline, because the administrator already knows about
+ * it.
+ */
 export function nodeProblems(facts: Facts): readonly Finding[] {
   return facts.state
     .list('nodes')

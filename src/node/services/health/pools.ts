@@ -1,4 +1,4 @@
-/** The storage pools of a cluster, each once. Pure. */
+/** Lists the storage pools of a cluster for the health checks. A shared pool is listed only once. Pure. */
 import { poolOf } from '../../../config/disk-templates.ts';
 import type { Node } from '../../../config/model.ts';
 import type { DiskSpace, SharedPoolSpace } from '../../../ops/types.ts';
@@ -28,7 +28,8 @@ function poolsOfNode(facts: Facts, node: Node): readonly Pool[] {
   const group = report.volume_group;
   return [
     ...(uses_directory ? [pool('directory', `directory ${file_storage_dir}`, report)] : []),
-    // A thin pool usually takes its whole volume group, which is then full by design.
+    // A volume group with a thin pool is left out. The pool usually takes the whole group, which is then full
+    // by design.
     ...(group?.thin_pool ? [pool('thin-pool', 'thin pool', group.thin_pool)] : []),
     ...(group && !group.thin_pool ? [pool('volume-group', 'volume group', group)] : []),
   ];

@@ -1,11 +1,11 @@
-/** What the probes of the nodes have found. Pure. */
+/** Reports the problems that the health checks (probes) of the nodes have found. Pure. */
 import type { Node } from '../../../config/model.ts';
 import type { HostProblem, HostProblemKind } from '../../../ops/host-problems.ts';
 import { uplinkKey } from '../../../ops/planning/requirements.ts';
 import { type Facts, type Finding, reportOf } from './facts.ts';
 import { type NodeProblem, networkProblemId, networkProblems } from './network-problems.ts';
 
-/** These name no other object, because some readers may know only the node. */
+/** The summaries name no other object, because some readers may only see the node. */
 export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
   'start-check-failing': 'lacks something that instances need',
   'path-failing': 'has a network or storage path that does not work',
@@ -39,7 +39,8 @@ function toFinding(node: Node, problem: HostProblem, at: number): Finding {
 }
 
 export function probeProblems(facts: Facts): readonly Finding[] {
-  // A node that is down or shutting down is a problem of its own, and not one of the paths to it.
+  // Failed paths to a node that is down or shutting down are ignored, because that node is reported by
+  // itself.
   const isUp = (node: Node | undefined): boolean =>
     node !== undefined && node.returns === undefined && reportOf(facts, node) !== undefined;
   const all = facts.state
@@ -60,8 +61,8 @@ export function probeProblems(facts: Facts): readonly Finding[] {
 }
 
 /**
- * One switch takes the same bridge from several nodes, and often the primary network too. The returned
- * function gives the problem below which that of a bridge is listed.
+ * A failed switch cuts off the same bridge on several nodes, and often the primary network too. The returned
+ * function gives the `causes` of a bridge problem, so that all of them are listed as one failure.
  */
 function sharedSwitches(
   all: readonly NodeProblem[],

@@ -1,5 +1,6 @@
 /**
- * Guests that repair would leave down after their host's failure, although there may be room for them. Pure.
+ * Reports guests that automatic repair would leave down after their host's failure, even if other nodes have
+ * the capacity. Pure.
  */
 import { outlivesItsHost, policyOfTags } from '../../../config/ha/protected.ts';
 import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';

@@ -1,4 +1,7 @@
-/** Words the problem of a guest that repair has started on its own node, by why it was not running. Pure. */
+/**
+ * Chooses the wording of the problem for a guest that automatic repair has restarted on its own node,
+ * depending on why it was not running. Pure.
+ */
 import type { Instance, Job } from '../../../config/model.ts';
 import { type DescribedEnding, recordedEnding } from '../../../ops/guest-endings.ts';
 import { type Facts, type Finding, sentence } from './facts.ts';
@@ -34,12 +37,13 @@ function afterEnding(name: string, ending: DescribedEnding | undefined): Wording
   };
 }
 
-/** @param job a repair that has started the instance */
+/** @param job The repair job that has started the instance. */
 export function restartWording(facts: Facts, job: Job, instance: Instance): Wording {
   const { name } = instance;
   const failed = failedBefore(facts, job, instance);
   const ending = [job, ...failed].map(recordedEnding).find((each) => each !== undefined);
-  // A failed repair start says nothing about why the guest was down, and a refused job has changed nothing.
+  // Find the earliest failed job that may have left the guest down. A failed start by repair does not explain
+  // why it was down, and a job that was refused has changed nothing.
   const cause = failed.findLast(({ ops: [op] }) =>
     op?.input['skein_repair'] === true ? op.input.OP_ID !== 'OP_INSTANCE_STARTUP' : isExecError(op?.result),
   );
@@ -54,5 +58,8 @@ export function restartWording(facts: Facts, job: Job, instance: Instance): Word
   };
 }
 
-/** @param result Ganeti's `[class, [message, code]]` */
+/**
+ * Returns whether a job failed after its prerequisite checks.
+ * @param result The error in Ganeti's format `[class, [message, code]]`.
+ */
 const isExecError = (result: unknown): boolean => Array.isArray(result) && result[0] !== 'OpPrereqError';

@@ -12,7 +12,7 @@ import { clusterSubject, type Facts, type Finding, sentence } from './facts.ts';
 interface Check<Row = ReplicaStatus> extends Pick<Finding, 'kind' | 'next' | 'alert_after_s'> {
   readonly severity?: 'critical';
   text(instances: string, site: string): string;
-  /** A text gives the reason. */
+  /** Returns a truthy value if the row has the problem. A string is used as the reason. */
   affects(row: Row): string | boolean | null | undefined;
 }
 

@@ -26,7 +26,7 @@ import { fullPoolId, type Pool, poolsOf } from './pools.ts';
 
 const warning_percent = 85;
 const critical_percent = 95;
-/** A resync that still advances gets this long before anybody is told. */
+/** How long a resync that makes progress may take before it raises an alert. */
 const resync_s = 3600;
 
 function nearlyFull(facts: Facts, pool: Pool): Finding | null {
@@ -60,7 +60,10 @@ export function reportedStorageProblems({
   }));
 }
 
-/** What a node says about its own storage: first the thin pools that fill up, then everything else. */
+/**
+ * Returns the storage problems that a node reports: one finding for thin pools that are filling up, and one
+ * for all other faults.
+ */
 function reportedProblems(facts: Facts, node: Node): readonly Finding[] {
   const report = reportOf(facts, node);
   const shared = Object.values(report?.shared_pools ?? {}).flatMap(({ problem }) => problem ?? []);
@@ -89,7 +92,10 @@ function reportedProblems(facts: Facts, node: Node): readonly Finding[] {
   });
 }
 
-/** Why a replica is behind, how long that may last without an alert, and what to do if waiting is no use. */
+/**
+ * Returns why a replica is out of sync, how many seconds that may last without an alert, and what to do if
+ * waiting does not help.
+ */
 function replicaState(
   facts: Facts,
   disk: Disk,
@@ -139,7 +145,8 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
     next: next ?? 'Wait for the resync, or replace the replica if its node will not return.',
     causes: replicaCauses(facts, behind, instance),
     since: disk.mtime,
-    // A first attempt often fails while a node is still starting.
+    // Wait at least two minutes, because the first attempt to resync often fails while a node is still
+    // starting.
     alert_after_s: isLost(behind) ? wait_s : Math.max(wait_s, 120),
   };
 }
@@ -152,7 +159,7 @@ export function storageProblems(facts: Facts): readonly Finding[] {
   return [
     ...poolsOf(facts).flatMap((pool) => nearlyFull(facts, pool) ?? []),
     ...facts.state.list('nodes').flatMap((node) => reportedProblems(facts, node)),
-    // The most urgent disk speaks for its instance.
+    // Keep one finding for each instance: that of its most urgent disk, which is sorted last.
     ...new Map(replicas.map((finding) => [finding.id, finding])).values(),
   ];
 }

@@ -12,8 +12,8 @@ import { memberSiteProblems } from './member-site-problems.ts';
 import { poolsOf } from './pools.ts';
 import { guestsWithoutFailover } from './protection-problems.ts';
 
-const most_problems = 500;
-const most_unprotected = 20;
+const max_problems = 500;
+const max_unprotected = 20;
 export const everything: Readable = { node: ['*'], instance: ['*'] };
 
 const unknown_redundancy: Health['redundancy'] = { survives: null, failing: [], time: null };
@@ -70,12 +70,12 @@ function redundancyOf(facts: Facts, mayRead: (subject: Subject) => boolean): Hea
     failing: [...failing].filter((name) => mayRead({ type: 'node', name })).sort(),
     time: facts.stranded?.time ?? null,
     ...(unprotected.length > 0 && {
-      unprotected: { count: unprotected.length, first: unprotected.sort().slice(0, most_unprotected) },
+      unprotected: { count: unprotected.length, first: unprotected.sort().slice(0, max_unprotected) },
     }),
   };
 }
 
-/** @param stale_s the age of the local replica if no leader answered */
+/** @param stale_s The age of this node's copy of the state if no leader answered, and otherwise null. */
 export function summarize(facts: Facts, readable: Readable, stale_s: number | null): Health {
   const { state, leader } = facts;
   const owned = new Set(
@@ -116,9 +116,9 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
         .filter(({ name }) => mayReadNode(name))
         .map(({ name, uuid }) => ({ name, reachable: facts.connected.has(uuid) })),
     },
-    problems: findings.slice(0, most_problems).map((finding) => toProblem(finding, reads_all)),
-    problems_omitted: Math.max(0, findings.length - most_problems),
-    ...groupProblems(findings, reads_all, most_problems),
+    problems: findings.slice(0, max_problems).map((finding) => toProblem(finding, reads_all)),
+    problems_omitted: Math.max(0, findings.length - max_problems),
+    ...groupProblems(findings, reads_all, max_problems),
     nodes,
     instances,
     capacity: capacityOf(facts, shown_nodes),

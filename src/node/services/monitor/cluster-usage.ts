@@ -1,4 +1,4 @@
-/** Gathers usage and history from the nodes when somebody asks. It needs no leader. */
+/** Gathers usage figures and their history from the nodes on request. It needs no leader. */
 import type { Node } from '../../../config/model.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { PeerMethod, PeerParams, PeerResult } from '../../base/peer-calls.ts';

@@ -1,27 +1,30 @@
-/** Wrappers for sources of figures that may hang, fail or be expensive. */
+/** Wrappers for sources of monitoring data that may hang, fail or be expensive. */
 import type { Env } from '../../../runtime/env.ts';
 import { createQueue } from '../../../runtime/turns.ts';
 import { within } from '../../../runtime/within.ts';
 
-/** Longer than a hypervisor waits for one guest, and shorter than a node waits for another. */
-const default_patience_ms = 1_000;
+/**
+ * This is longer than a hypervisor waits for one guest, and shorter than a node waits for another node's
+ * answer.
+ */
+const default_timeout_ms = 1_000;
 
 /**
- * Wraps `read`, so that it resolves with null instead of failing or taking long. While a reading hangs, no
- * other one is started and nobody waits.
+ * Wraps `read`, so that it resolves with null instead of failing or taking long. While a reading is in
+ * progress or hangs, further calls return null at once.
  */
 export function guardCollector<T>(
   env: Pick<Env, 'after' | 'log'>,
   name: string,
   read: () => Promise<T>,
-  patience_ms = default_patience_ms,
+  timeout_ms = default_timeout_ms,
 ): () => Promise<T | null> {
   const readings = createQueue();
   let warned = false;
   return async () => {
     if (readings.size() > 0) return null;
     try {
-      const value = await within(env.after, readings.take(read), patience_ms, 'the reading');
+      const value = await within(env.after, readings.take(read), timeout_ms, 'the reading');
       warned = false;
       return value;
     } catch (error) {

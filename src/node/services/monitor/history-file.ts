@@ -9,7 +9,7 @@ import type { SavedSubject } from './history.ts';
 
 const version = 1;
 
-/** Resolves with nothing if the file is missing, damaged or of another version. */
+/** Resolves with an empty list if the file is missing, damaged or of another version. */
 export async function readHistoryFile(path: string): Promise<readonly SavedSubject[]> {
   try {
     const bytes = await readFile(path);

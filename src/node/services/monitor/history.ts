@@ -1,6 +1,6 @@
 /**
- * The history of a host and its guests, in rings of a fixed size: the last hour in steps of 15 seconds, and
- * the last day in steps of 2 minutes. A subject takes about 64 kB. Pure.
+ * Stores the usage history of a host and its guests in ring buffers: the last hour in steps of 15 seconds,
+ * and the last day in steps of 2 minutes. Each host or guest (a subject) takes about 64 kB. Pure.
  */
 import { rounded } from './rates.ts';
 import { max_history_s, type Series } from './usage-types.ts';
@@ -21,7 +21,7 @@ export interface Grid {
 /** The grid for the last `seconds`. It ends with the last step that has had a sample. */
 export function gridOf(seconds: number, now_s: number): Grid {
   const step_s = seconds <= fine_span_s ? fine_step_s : coarse_step_s;
-  // The sample for a step takes a moment.
+  // Go back one second, because taking the sample for a step needs a moment.
   const sampled_s = Math.floor((now_s - 1) / fine_step_s) * fine_step_s;
   return { step_s, end_s: Math.ceil(sampled_s / step_s) * step_s, count: Math.ceil(seconds / step_s) };
 }
@@ -32,8 +32,8 @@ export const timesOf = ({ step_s, end_s, count }: Grid): readonly number[] =>
 type Figures = Readonly<Record<string, number | null>>;
 
 /**
- * One row for each step. `steps` tells which step a row holds, so that a row from an earlier round is
- * recognized.
+ * A ring buffer with one row for each time step. `steps` records which step each row holds, so that a row
+ * left from an earlier cycle is recognized as stale.
  */
 class Ring {
   readonly steps: Uint32Array;
@@ -105,13 +105,16 @@ function emptySubject(names: readonly string[], last_s: number): Subject {
 }
 
 export class Histories {
-  /** By UUID. The subject that was added to last is at the end. */
+  /** The subjects by UUID, with the most recently updated one last. */
   readonly #subjects = new Map<string, Subject>();
-  /** When each subject was last added to or loaded, on the boot-time clock. */
+  /** When each subject was last updated or loaded, on the boot-time clock. */
   readonly #touched_ms = new WeakMap<Subject, number>();
   readonly #now_ms: (() => number) | undefined;
 
-  /** @param now_ms the boot-time clock. With it, a step of the wall clock makes no subject look old. */
+  /**
+   * @param now_ms The boot-time clock. If it is given, a jump of the wall clock does not make subjects look
+   * old.
+   */
   constructor(now_ms?: () => number) {
     this.#now_ms = now_ms;
   }
@@ -129,7 +132,7 @@ export class Histories {
 
   add(uuid: string, names: readonly string[], time_s: number, figures: Figures): void {
     const known = this.#subjects.get(uuid);
-    // Another release may have saved other series.
+    // Start a new history if the names of the series differ, which happens if another release saved them.
     const subject = known && `${known.names}` === `${names}` ? known : emptySubject(names, time_s);
     subject.last_s = time_s;
     for (const ring of subject.rings) ring.add(time_s, figures);
@@ -156,7 +159,10 @@ export class Histories {
     });
   }
 
-  /** Replaces what is known of these subjects. Those whose rings have another size are skipped. */
+  /**
+   * Loads saved subjects, replacing any existing history of them. Subjects whose ring buffers have another
+   * size are skipped.
+   */
   load(saved: readonly SavedSubject[]): void {
     for (const { uuid, names, last_s, arrays } of saved) {
       const subject = emptySubject(names, last_s);
@@ -168,7 +174,10 @@ export class Histories {
   }
 }
 
-/** Joins what several hosts know about one subject. Where two have a value, the first counts. */
+/**
+ * Merges the series that several hosts have for one subject. Where more than one has a value, the first is
+ * used.
+ */
 export function mergeSeries(names: readonly string[], count: number, parts: readonly Series[]): Series {
   const column = (name: string) =>
     Array.from({ length: count }, (_, at) =>

@@ -16,7 +16,9 @@ export function ownLoadParts(histories: Histories, now_s: number): readonly Load
   });
 }
 
-/** An instance that has migrated has a part from each of its nodes. */
+/**
+ * Returns the mean load of each instance. An instance that has migrated has one part from each of its nodes.
+ */
 export function meanLoads(parts: readonly LoadPart[]): ReadonlyMap<string, number> {
   const mean = (own: readonly LoadPart[]): number =>
     own.reduce((all, [, sum]) => all + sum, 0) / own.reduce((all, [, , count]) => all + count, 0);

@@ -32,7 +32,7 @@ const usage_cache_ms = 1_000;
 type Pools = ReturnType<typeof watchPools>;
 
 export interface Monitor {
-  /** For the local API. */
+  /** The handlers of the monitoring methods in the local API. */
   readonly methods: ReadonlyMap<string, ApiHandler>;
   close(): Promise<void>;
 }

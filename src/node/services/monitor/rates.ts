@@ -5,7 +5,7 @@ import type { InstanceFigures, NodeFigures } from './usage-types.ts';
 
 type Figure = number | null;
 
-/** Null if a reading is missing or the counter has started again. */
+/** Returns how much a counter has grown, or null if a reading is missing or the counter was reset. */
 function growth(before: Figure | undefined, now: Figure | undefined): Figure {
   return typeof before === 'number' && typeof now === 'number' && now >= before ? now - before : null;
 }

@@ -1,6 +1,6 @@
 /**
- * Reads the counters of this host and its guests: every 15 seconds for the history, and in between for
- * whoever asks.
+ * Reads the counters of this host and its guests: every 15 seconds for the history, and on request in
+ * between.
  */
 import type { HostCounters } from '../../../drivers/host/host-counters.ts';
 import type { GuestCounters } from '../../../drivers/hypervisor/usage-types.ts';
@@ -21,7 +21,7 @@ export interface Sample {
   readonly at_ms: number;
   readonly wall_s: number;
   readonly host: HostCounters;
-  /** By UUID. */
+  /** The counters of each guest, by UUID. */
   readonly guests: ReadonlyMap<string, GuestCounters & { readonly hypervisor: string }>;
   /** By hypervisor: whether it has answered in time. */
   readonly answered: ReadonlyMap<string, boolean>;
@@ -47,9 +47,9 @@ export function ratesBetween(before: Sample | undefined, now: Sample): Rates {
 export interface SamplerDeps {
   readonly env: Pick<Env, 'now_ms' | 'wall_s' | 'after' | 'log'>;
   readHost(): HostCounters;
-  /** By hypervisor. */
+  /** A function for each hypervisor, by name, that reads the counters of its guests. */
   readonly readGuests: ReadonlyMap<string, () => Promise<readonly GuestCounters[]>>;
-  /** Called at the end of each step of the history, with the sample of the previous call. */
+  /** Is called at the end of each step of the history. `before` is the sample of the previous call. */
   onStep(time_s: number, before: Sample | undefined, now: Sample): void;
 }
 

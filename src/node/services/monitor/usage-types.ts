@@ -74,7 +74,7 @@ export interface Usage {
   readonly instances: readonly InstanceUsage[];
 }
 
-/** Columns of equal length. */
+/** Maps the name of each figure to its values over time. All lists have the same length. */
 export type Series = Readonly<Record<string, readonly (number | null)[]>>;
 
 export interface History {

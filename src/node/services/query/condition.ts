@@ -1,6 +1,6 @@
 /**
- * What is shown of a node beyond its logged health, from what the leader has heard (docs/reference/repair.md,
- * "Node conditions"). Nothing is decided by it. Pure.
+ * Derives the condition that is shown for a node from its recorded health and the leader's latest reports
+ * (docs/reference/repair.md, "Node conditions"). It is only displayed, and no decision depends on it. Pure.
  */
 
 import { isLostTooOften } from '../../../config/ha/losses.ts';
@@ -12,17 +12,23 @@ import { suspect_at } from '../../cluster/lease/node-lease.ts';
 import type { QueryContext } from './context.ts';
 import type { QueryWorld } from './types.ts';
 
-type Heard = Pick<QueryWorld, 'state' | 'live' | 'wall_s'>;
+type ReportView = Pick<QueryWorld, 'state' | 'live' | 'wall_s'>;
 
-/** Unix seconds since which a node is silent; null: it is not; undefined: since before this leader. */
-export function silentSince({ state, live, wall_s }: Heard, node: Node): number | null | undefined {
+/**
+ * Returns the time, in Unix seconds, since which a node is unreachable. Returns null if it is reachable, and
+ * undefined if the current leader has never had a report from it.
+ */
+export function silentSince({ state, live, wall_s }: ReportView, node: Node): number | null | undefined {
   const age_ms = live.get(node.uuid)?.age_ms;
   if (age_ms === undefined) return isLost(node) ? node.health_since : undefined;
   const { lease_ms } = state.get('cluster', cluster_key)!.ha;
   return age_ms > suspect_at * lease_ms ? Math.round(wall_s - age_ms / 1000) : null;
 }
 
-/** @param health as it is shown otherwise */
+/**
+ * Returns the node's condition as comma-separated words.
+ * @param health The health to show unless the node is `suspect`.
+ */
 export function nodeCondition(context: QueryContext, node: Node, health: string): string {
   const is_suspect = !context.stale && !isLost(node) && silentSince(context, node) !== null;
   const words = [is_suspect ? 'suspect' : health];
@@ -39,11 +45,11 @@ export function nodeCondition(context: QueryContext, node: Node, health: string)
   return words.join(',');
 }
 
-/** For `instance why`: nothing while its node is heard. */
-export function unknownLines(heard: Heard, { owner }: Instance): readonly string[] {
-  const node = heard.state.get('nodes', owner.node);
-  const since_s = node ? silentSince(heard, node) : null;
-  // A host that was ready to be switched off had stopped its guests.
+/** Returns a line for `instance why` if the instance's node is unreachable, and otherwise none. */
+export function unknownLines(view: ReportView, { owner }: Instance): readonly string[] {
+  const node = view.state.get('nodes', owner.node);
+  const since_s = node ? silentSince(view, node) : null;
+  // A host that has announced its shutdown had already stopped its guests, so their state is known.
   if (since_s === null || node?.shutdown === 'leaving') return [];
   const since = since_s === undefined ? 'this leader was elected' : new Date(since_s * 1000).toISOString();
   return [`its state is unknown since ${since}: its node is unreachable`];

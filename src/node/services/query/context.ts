@@ -1,6 +1,6 @@
 /**
- * What the rows of one query share: the world, and looks through all of it that are made once, when first
- * needed.
+ * The context that all rows of one query share: the state and the node reports, and lookup tables over them
+ * that are built on first use.
  */
 import type { Cluster, Instance, Node, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
@@ -10,29 +10,32 @@ import type { QueryWorld } from './types.ts';
 
 export type LiveGuest = LiveNode['guests'][number];
 
-/** Live data older than this says nothing of now. */
+/** A node report that is older than this is ignored. */
 const stale_live_ms = 5_000;
 
 export interface QueryContext extends QueryWorld {
   readonly cluster: Cluster;
-  /** What a node reports; undefined: it was not heard lately, or is lost. */
+  /** Returns a node's report, or undefined if there is no recent one or the node is lost. */
   heard(node: Node | undefined): LiveNode | undefined;
-  /** Where a guest runs, by its uuid. */
+  /** Returns the nodes that report a guest with this UUID, each with its entry. */
   guestsOf(uuid: string): readonly { readonly node: string; readonly guest: LiveGuest }[];
-  /** Instances that a node owns. */
+  /** Returns the instances whose primary node is this node. */
   primariesOf(node: string): readonly Instance[];
-  /** Instances whose mirrored disks have their other copy on a node. */
+  /** Returns the instances that have their secondary replica on this node. */
   secondariesOf(node: string): readonly Instance[];
   nodesOf(group: string): readonly Node[];
   readonly instanceJobs: () => InstanceJobs;
-  /** An instance's hypervisor parameters, filled, without those that only the cluster has. */
+  /**
+   * Returns an instance's effective hypervisor parameters, without those that can only be set for the whole
+   * cluster.
+   */
   hvparamsOf(instance: Instance): Params;
 }
 
-/** Ganeti's. */
+/** The hypervisor parameters that Ganeti allows only for the whole cluster. */
 const global_hvparams = ['migration_bandwidth', 'migration_mode', 'migration_port', 'xen_cmd'] as const;
 
-/** @returns `make()`, called at the first use only */
+/** Returns a function that calls `make` on first use and caches the result. */
 function once<T extends object>(make: () => T): () => T {
   let made: T | undefined;
   return () => {
@@ -51,7 +54,7 @@ function grouped<T>(pairs: Iterable<readonly [string, T]>): ReadonlyMap<string, 
   return groups;
 }
 
-/** uuids of the nodes that have the other copy of an instance's mirrored disks. */
+/** Returns the UUIDs of the nodes that have the secondary replica of an instance's mirrored disks. */
 export function secondNodes({ state }: QueryWorld, instance: Instance): readonly string[] {
   const [first] = instance.disks;
   const nodes = (first === undefined ? undefined : state.get('disks', first)?.mirror?.nodes) ?? [];
@@ -67,7 +70,8 @@ export function createContext(world: QueryWorld): QueryContext {
   };
   const guests = once(() =>
     grouped(
-      // The last report of a lost node still lists what ran there.
+      // Use only current reports, because the last report of a lost node still lists the guests that ran
+      // there.
       [...live.keys()].flatMap((node) =>
         (heard(state.get('nodes', node))?.guests ?? []).map(
           (guest) => [guest.uuid, { node, guest }] as const,
@@ -75,7 +79,10 @@ export function createContext(world: QueryWorld): QueryContext {
       ),
     ),
   );
-  /** Most instances have no parameters of their own: one object serves all of a hypervisor and an OS. */
+  /**
+   * Caches the inherited parameters by hypervisor and OS, because most instances have no parameters of their
+   * own.
+   */
   const inherited = new Map<string, Params>();
   const members = once(() => grouped(state.list('nodes').map((node) => [node.group, node] as const)));
   return {

@@ -1,26 +1,29 @@
 /**
- * A field of a query's rows: what it is called, and how its value is found. Tables of them are all that
- * differs between resources.
+ * Defines query fields: the name and description of a field, and the getter that computes its value for a
+ * row. Each resource is described by a table of such fields.
  */
 import type { Cell, FieldDefinition, FieldKind } from './types.ts';
 
-/** What a getter answers of an object whose node is marked offline. */
+/** The value that a getter returns for an object whose node is marked offline. */
 export const offline = Symbol('offline');
 
 export interface FieldTraits {
-  /** Read from what the nodes reported last. */
+  /** The value comes from the latest reports of the nodes. */
   readonly live?: true;
-  /** Said by another field, too: left out where everything is asked for. */
+  /** Another field has the same information, so this one is left out when all fields are requested. */
   readonly part?: true;
   /**
-   * `hostname`: the first parts of a name are equal to the whole. `moment`: [seconds, microseconds] are
-   * compared by seconds.
+   * How filters compare the value. With `hostname`, the leading labels of a name match the full name. With
+   * `moment`, the pair [seconds, microseconds] is compared by its seconds.
    */
   readonly compared?: 'hostname' | 'moment';
 }
 
 export interface Field<Row> extends FieldDefinition, FieldTraits {
-  /** undefined: no data; null: there is none in this object; {@link offline}. */
+  /**
+   * Returns the value. Undefined means that no data is available, null that the field does not apply to this
+   * object, and {@link offline} that its node is marked offline.
+   */
   readonly get: (row: Row) => unknown;
 }
 
@@ -56,7 +59,10 @@ interface Item {
   readonly tags: readonly string[];
 }
 
-/** What all objects of the configuration have. `what`: `Node`. */
+/**
+ * Returns the fields that all objects of the configuration have.
+ * @param what The kind of object for the descriptions, such as `Node`.
+ */
 export function itemFields<Row>(what: string, of: (row: Row) => Item): readonly Field<Row>[] {
   return [
     field('uuid', 'UUID', 'text', `${what} UUID`, (row) => of(row).uuid),
@@ -75,12 +81,12 @@ export function itemFields<Row>(what: string, of: (row: Row) => Item): readonly 
 
 const digits = /\d+/g;
 
-/** A text whose plain order is the one that people expect: node2 before node10. */
+/** Returns a sort key that gives the natural order, in which node2 comes before node10. */
 export function naturalKey(text: string): string {
   return text.replace(digits, (number) => number.padStart(12, '0'));
 }
 
-/** @returns the items, put in the natural order of what `nameOf` says of them */
+/** Returns the items, sorted by their names in natural order. */
 export function naturalOrder<T>(items: readonly T[], nameOf: (item: T) => string): readonly T[] {
   return items
     .map((item) => [naturalKey(nameOf(item)), item] as const)

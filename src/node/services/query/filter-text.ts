@@ -1,34 +1,39 @@
 /**
- * Filters as people write them, `status == "running" and "web" in tags`, in Ganeti's language; what comes out
- * is the wire form.
+ * Parses filters in Ganeti's text syntax, such as `status == "running" and "web" in tags`, into the wire
+ * format. The grammar is:
  *
- *     expression  and-part { "or" and-part }          and-part   not-part { "and" not-part }
+ *     expression  and-part { "or" and-part }
+ *     and-part    not-part { "and" not-part }
  *     not-part    "not" not-part | "(" expression ")" | condition
- *     condition   FIELD | FIELD == VALUE | FIELD =~ m/PATTERN/flags | FIELD =* "GLOB" | VALUE [ "not" ] "in" FIELD
+ *     condition   FIELD | FIELD == VALUE | FIELD =~ m/PATTERN/flags | FIELD =* "GLOB"
+ *                 | VALUE [ "not" ] "in" FIELD
  */
 import { compilePattern, globPattern } from './pattern.ts';
 import { QueryBudget } from './query-limits.ts';
 import { QueryError, type QueryFilter } from './types.ts';
 
-const most_chars = 10_000;
-const most_levels = 100;
+const max_chars = 10_000;
+const max_levels = 100;
 
 const word = /[A-Za-z][A-Za-z0-9_/.]*/y;
 const whole_number = /[-+]?\d+(?![\w.])/y;
 const quoted = /"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'/sy;
 const operator = /==|!=|<=|>=|<|>|=~|!~|=\*|!\*/y;
 const space = /\s*/y;
-/** Between two of the same sign; a backslash keeps that sign from ending it. */
+/**
+ * Matches a regular expression between two equal delimiters, followed by its flags. A backslash escapes the
+ * delimiter.
+ */
 const pattern =
   /m?(?:\/((?:[^/\\]|\\.)*)\/|#((?:[^#\\]|\\.)*)#|\^((?:[^^\\]|\\.)*)\^|\|((?:[^|\\]|\\.)*)\|)([A-Za-z]*)/sy;
 const keywords: ReadonlySet<string> = new Set(['and', 'or', 'not', 'in']);
 
 const not = (filter: QueryFilter): QueryFilter => ['!', filter];
 
-/** @throws QueryError that names the place where it stops to make sense */
+/** @throws QueryError that names the position of the syntax error. */
 export function parseFilter(text: string): QueryFilter {
-  if (text.length > most_chars)
-    throw new QueryError(`the filter has ${text.length} characters: expected at most ${most_chars}`);
+  if (text.length > max_chars)
+    throw new QueryError(`the filter has ${text.length} characters: expected at most ${max_chars}`);
   let at = 0;
   let level = 0;
   const budget = new QueryBudget();
@@ -45,7 +50,7 @@ export function parseFilter(text: string): QueryFilter {
       rest === '' ? 'the end of the filter' : `${JSON.stringify(rest)}${text.length > place + 20 ? '…' : ''}`;
     throw new QueryError(`filter, character ${place + 1}: found ${found}, expected ${expected}`);
   };
-  /** What comes next, if it has that form. */
+  /** Consumes and returns the next token if it matches `form`, and otherwise returns null. */
   const take = (form: RegExp): RegExpExecArray | null => {
     form.lastIndex = skipSpace();
     const found = form.exec(text);
@@ -130,7 +135,7 @@ export function parseFilter(text: string): QueryFilter {
   };
   const notPart = (): QueryFilter => {
     level += 1;
-    if (level > most_levels) fail(`no more than ${most_levels} levels`);
+    if (level > max_levels) fail(`no more than ${max_levels} levels`);
     let part: QueryFilter;
     if (takeWord('not')) {
       part = not(notPart());

@@ -1,8 +1,9 @@
 /**
- * Filters in Ganeti's wire form (nested lists, each with its operator first), compiled once for a query.
+ * Compiles filters in Ganeti's wire format, which consists of nested lists that begin with an operator. A
+ * filter is compiled once for each query.
  *
- * A comparison does not hold where the object has no value to compare; `!=` does, as it is the opposite of
- * `==`. Ganeti lets such an object pass every comparison.
+ * A comparison is false if the object has no value for the field. The exception is `!=`, which is the
+ * opposite of `==`. This differs from Ganeti, where such an object passes every comparison.
  */
 import { canonical } from '../../../config/networks/addresses.ts';
 import { normalizeName } from '../../../config/validate.ts';
@@ -18,12 +19,12 @@ type Part<Row> = { readonly negated: boolean } & (
   | { readonly holds: Predicate<Row> }
   | { readonly any: boolean; readonly parts: readonly Part<Row>[] }
 );
-/** Whether a value that is there passes. */
+/** Tests a field's value. It is only called for values that exist. */
 type Test = (value: unknown) => boolean;
 
-const most_levels = 100;
-const most_parts = 10_000;
-/** What reading a field, and finding the spelling of an address, cost in comparisons. */
+const max_levels = 100;
+const max_parts = 10_000;
+/** The costs of reading a field and of normalizing an address, measured in comparisons. */
 const getter_cost = 64;
 const address_cost = 32;
 
@@ -43,7 +44,7 @@ const shown = (value: unknown): string => {
   return text.length > 60 ? `${text.slice(0, 60)}…` : text;
 };
 
-/** Ganeti's truth: of lists and objects, those that have something. */
+/** Returns whether a value is true by Ganeti's rules, in which empty lists and objects are false. */
 function isTrue(value: unknown): boolean {
   if (Array.isArray(value)) return value.length > 0;
   return typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value);
@@ -57,7 +58,7 @@ function isHostname(name: string, wanted: string): boolean {
 const address_field =
   /^((nic\.)?(ips?|macs?|addresses)(\/\d+)?|address|[ps]ip|master_ip|gateway6?|network6|mac_prefix)$/;
 
-/** The value in the spelling in which the field has its own. */
+/** Normalizes a host name or an address to the form in which the field stores its values. */
 function spelling<T>({ name, compared }: Field<never>, value: T): T | string {
   if (typeof value !== 'string') return value;
   if (compared === 'hostname') return normalizeName(value);
@@ -117,7 +118,7 @@ function member(field: Field<never>, typed: unknown, budget: QueryBudget): Test 
 function* evaluate<Row>(part: Part<Row>, row: Row, budget: QueryBudget): Steps<boolean> {
   if ('holds' in part) return part.holds(row) !== part.negated;
   for (const inner of part.parts) {
-    // A generator for each condition would cost more than most conditions.
+    // Simple conditions are evaluated inline, because creating a generator would cost more than most of them.
     const holds = 'holds' in inner ? inner.holds(row) !== inner.negated : yield* evaluate(inner, row, budget);
     budget.spend('holds' in inner ? 1 : 4);
     if (budget.takePause()) yield 0;
@@ -139,17 +140,18 @@ function rememberingGetter<Row>(field: Field<Row>, budget: QueryBudget): (row: R
 }
 
 export interface CompiledFilter<Row> {
-  /** Tests a row in one piece. */
+  /** Tests a row without yielding. */
   readonly holds: Predicate<Row>;
-  /** Tests a row with pauses, which come after enough work for this row and earlier ones. */
+  /** Tests a row, and yields whenever enough work has accumulated for this row and earlier ones. */
   test(row: Row): Steps<boolean>;
-  /** Whether it looks at what the nodes reported last. */
+  /** Whether the filter uses a field that comes from the reports of the nodes. */
   readonly live: boolean;
 }
 
 /**
- * @throws QueryError where it is malformed, or names a field that is not there. The predicate throws it, too:
- * for a value that cannot be compared.
+ * Compiles a filter.
+ * @throws QueryError if the filter is malformed or names an unknown field. The compiled predicate also throws
+ * it, for a value that cannot be compared.
  */
 export function compileFilter<Row>(
   filter: QueryFilter,
@@ -170,8 +172,8 @@ export function compileFilter<Row>(
         `filter: invalid expression ${shown(part)}: expected a list such as ["==", FIELD, VALUE]`,
       );
     parts += 1;
-    if (level > most_levels || parts > most_parts)
-      throw new QueryError(`filter: expected at most ${most_levels} levels and ${most_parts} parts`);
+    if (level > max_levels || parts > max_parts)
+      throw new QueryError(`filter: expected at most ${max_levels} levels and ${max_parts} parts`);
     const [operator, ...operands] = part as readonly unknown[];
     const take = (count: number): void => {
       if (operands.length !== count)
@@ -214,9 +216,9 @@ export function compileFilter<Row>(
 }
 
 /**
- * Rows among which are all that pass a filter, some perhaps twice; null: any may. The filter is one that
- * compiles.
- * @param equal the same of one comparison with `==`
+ * Uses indexes to narrow down the rows that a valid filter can match. The result includes every matching row,
+ * possibly more than once. It is null if all rows must be tested.
+ * @param equal Does the same for a single `==` comparison.
  */
 export function* candidates<Row>(
   filter: unknown,
@@ -224,7 +226,8 @@ export function* candidates<Row>(
 ): Steps<readonly Row[] | null> {
   const [operator, ...operands] = filter as readonly unknown[];
   if (operator === '==' || operator === '=') return equal(operands[0], operands[1]);
-  // The first alone: a part before the names sees all rows, and may refuse the query for one of them.
+  // Only the first operand of `&` is used. Using a later one would hide rows from the earlier operands, which
+  // may reject the query because of one of those rows.
   if (operator === '&' && operands.length > 0) return yield* candidates(operands[0], equal);
   if (operator !== '|') return null;
   const rows: Row[] = [];

@@ -1,4 +1,4 @@
-/** Answers the queries that are jobs (ops/opcodes/queries.ts). Pure. */
+/** Answers the queries that are submitted as jobs (ops/opcodes/queries.ts). Pure. */
 import { cluster_key } from '../../../config/keys.ts';
 import { shorten, wrongInput } from '../../../ops/params.ts';
 import type { Question } from '../../../ops/types.ts';

@@ -1,11 +1,11 @@
-/** What a guest is doing, in more detail than Ganeti's `status` can have. Pure. */
+/** Determines what a guest is doing, in more detail than Ganeti's `status` field allows. Pure. */
 import type { Instance } from '../../../config/model.ts';
 import type { InstanceJobs } from '../../cluster/ha/job-watch.ts';
 import type { LiveGuest } from './context.ts';
 
 const starts_guest = /^OP_INSTANCE_(STARTUP|REBOOT|FAILOVER|CREATE)$/;
 
-/** Whether its process is being set up, or a running job is about to create that process. */
+/** Returns whether the guest's process is being set up, or a running job is about to create it. */
 export function isStarting(
   instance: Instance,
   guest: LiveGuest | undefined,

@@ -11,7 +11,11 @@ import type { QueryWorld } from './types.ts';
 
 const ask_timeout_ms = 1_000;
 
-/** @param applies false if the instance's parameters show that there is nothing to ask for */
+/**
+ * Reads a value from the details that the guest's node has sent.
+ * @param applies False if the instance's parameters show that there is no such value, so the node need not be
+ * asked.
+ */
 function detail(row: InstanceRow, applies: boolean, read: (details: GuestDetails) => unknown): unknown {
   if (!applies) return null;
   const { uuid, primary_node } = row.instance;
@@ -40,7 +44,10 @@ export const guest_detail_fields: readonly Field<InstanceRow>[] = [
   ),
 ];
 
-/** @param nodes by UUID */
+/**
+ * Asks nodes for the details of their guests.
+ * @param nodes The UUIDs of the nodes.
+ */
 export async function surveyGuests(
   { mesh, state }: Pick<Member, 'mesh' | 'state'>,
   nodes: ReadonlySet<string>,

@@ -1,6 +1,6 @@
 /**
- * An instance as queries see it: configuration joined with what the nodes reported last. What takes time is
- * worked out when a field needs it, once.
+ * The query row of an instance, which joins its configuration with the latest reports of the nodes. Expensive
+ * values are computed on first use and cached.
  */
 
 import { currentNodes } from '../../../config/disks/generations.ts';
@@ -39,7 +39,7 @@ export class InstanceRow {
     return secondNodes(this.context, this.instance).flatMap((uuid) => state.get('nodes', uuid) ?? []);
   }
 
-  /** Without the state disks. */
+  /** The data disks, without the disks that hold UEFI variables or TPM state. */
   get disks(): readonly Disk[] {
     return dataDisks(this.all_disks);
   }
@@ -60,7 +60,7 @@ export class InstanceRow {
     return this.#hvparams;
   }
 
-  /** Of each network interface. */
+  /** The effective parameters of each NIC. */
   get nicparams(): readonly Params[] {
     const { cluster, state } = this.context;
     const group = this.node && state.get('groups', this.node.group);
@@ -87,7 +87,10 @@ export class InstanceRow {
     return found === null ? of() : found;
   }
 
-  /** What `read` says of the guest; of one that does not run there is none. */
+  /**
+   * Applies `read` to the instance's guest. Returns null if the guest is not running, undefined if its node
+   * has no current report, and `offline` if its node is marked offline.
+   */
   ofGuest(read: (guest: LiveGuest) => unknown): unknown {
     const { context, instance, node } = this;
     if (node?.offline) return offline;
@@ -97,14 +100,15 @@ export class InstanceRow {
     return found === undefined ? null : read(found.guest);
   }
 
-  /** undefined: nobody can say. */
+  /** Whether the guest is running, or undefined if that is unknown. */
   get runs(): boolean | undefined {
     const runs = this.ofGuest(() => true);
     return runs === undefined || runs === offline ? undefined : runs === true;
   }
 
   /**
-   * Which copies are behind, and how far they have been brought up to date; null: it has no mirrored disks.
+   * Describes the sync state of the replicas and the progress of a resync. Null if the instance has no
+   * mirrored disks.
    */
   get mirror(): string | null {
     const { context, disks } = this;
@@ -131,7 +135,7 @@ export class InstanceRow {
     return reported.filter(({ disk }) => this.disks.some(({ uuid }) => uuid === disk));
   }
 
-  /** One for each disk that the guest sees. It is undefined unless the disk is being mirrored. */
+  /** The write path of each data disk. An entry is undefined unless the disk is being mirrored. */
   get write_paths(): readonly (WritePath | undefined)[] {
     const reported = this.context.live.get(this.instance.primary_node)?.write_paths;
     return this.disks.map(({ uuid }) => reported?.[uuid]);
@@ -142,11 +146,11 @@ export class InstanceRow {
     return keptReplicas(state, this.instance).map(({ node }) => state.get('nodes', node)?.name ?? node);
   }
 
-  /** How to reach its console, in Ganeti's form. */
+  /** How to reach the instance's console, in Ganeti's format. */
   get console(): unknown {
     const { instance, node } = this;
     const data = (port?: number) => consoleData(instance, this.hvparams, node?.name ?? '', port);
-    // That there is none can be said of one that does not run, too.
+    // If the hypervisor has no console, the answer does not depend on whether the guest is running.
     return hypervisorHas(instance.hypervisor, 'console')
       ? this.ofGuest(({ screen_port }) => data(screen_port))
       : data();
@@ -154,10 +158,10 @@ export class InstanceRow {
 }
 
 /**
- * Ganeti's word for how an instance is.
- * @param report what its node said lately
- * @param guest it, if it runs there
- * @param elsewhere it runs on another node, and not there
+ * Returns the instance's status as Ganeti names it.
+ * @param report The current report of its primary node, if there is one.
+ * @param guest Its guest on that node, if there is one.
+ * @param elsewhere True if it runs on another node instead.
  */
 export function instanceStatus(
   instance: Pick<Instance, 'admin_state' | 'admin_state_source'>,

@@ -43,14 +43,14 @@ const cells_schema = z.object({
   names: names.optional(),
   stale,
   ganeti,
-  /** The filter sees the values without their secrets. */
+  /** If true, the filter is applied to the values with their secrets removed. */
   filter_redacted: z.boolean().optional(),
   /** Includes the jobs in this node's archive. */
   archived: z.boolean().optional(),
   reader: reader_schema.optional(),
 });
 
-/** The query's own errors, as clients are told of them. */
+/** Converts an error of the query code to an API error with a hint. */
 function failure(error: unknown, what: QueryKind): unknown {
   const command = resourceCommand(what);
   if (error instanceof QueryError)
@@ -59,7 +59,10 @@ function failure(error: unknown, what: QueryKind): unknown {
   return error;
 }
 
-/** Rows of backups and OS definitions come from the nodes, so those of an unreachable node are missing. */
+/**
+ * Returns the names of the nodes without a current report. Rows for exports and OS definitions come from the
+ * nodes, so theirs are missing.
+ */
 function unreachableNodes(world: QueryWorld): readonly string[] {
   const { heard } = createContext(world);
   return world.state.list('nodes').flatMap((node) => (heard(node) ? [] : [node.name]));
@@ -75,7 +78,8 @@ interface Answer extends QueryAnswer {
 type Question = z.output<typeof cells_schema>;
 
 /**
- * Runs the query again if its first run shows that nodes must be asked about their guests. Usually none must.
+ * Runs the query in slices that let other work proceed. If that run shows that details of guests are needed,
+ * it fetches them from the nodes and runs the query again. Most queries need only one run.
  */
 async function runInSlices(
   member: Member,
@@ -98,7 +102,7 @@ async function runInSlices(
   return runPaced(query.steps({ ...world, guestDetails: await surveyGuests(member, needed) }), pace);
 }
 
-/** Adds what the nodes are asked for only in queries of that resource. */
+/** For the resources `os` and `extstorage`, asks the nodes for their data and adds it to the world. */
 async function surveyed(member: Member, what: QueryKind, world: QueryWorld): Promise<QueryWorld> {
   if (what === 'os' && !world.stale) return { ...world, definitions: await surveyOs(member, world) };
   if (what === 'extstorage' && !world.stale)
@@ -132,7 +136,8 @@ async function answer(member: Member, question: Question, { pace }: ApiContext):
     );
     const { stale_ms } = await readState(member, stale, query.live);
     await pace();
-    // Entries are applied between the slices, but the whole answer is of one index.
+    // Pin the state, so that the whole answer reflects one Raft log index although entries are applied
+    // between the slices.
     pinned = member.state.pin?.();
     const state = pinned ?? member.state;
     const who = reader && asBearer(reader, state);
@@ -176,8 +181,9 @@ async function answer(member: Member, question: Question, { pace }: ApiContext):
 
 export const query_methods = {
   /**
-   * Rows are plain objects: with every field, or with those of `fields` that the resource has; null where
-   * there is no value. `names`: names, uuids or globs; empty: all. Linearizable unless `stale`.
+   * Runs a query and returns the rows as plain objects. They have every field, or those of `fields` that
+   * exist. A missing value is null. `names` selects rows by name, UUID or glob, and an empty list selects
+   * all. The read is linearizable unless `stale` is set.
    */
   query: clusterMethod({
     params: z.object({
@@ -201,15 +207,16 @@ export const query_methods = {
     },
   }),
   /**
-   * As Ganeti answers: cells with a status. `fields` absent: all. `filter`: its wire form, or as people write
-   * it. `ganeti`: in its words, mirrored disks are `drbd`.
+   * Runs a query and answers in Ganeti's format, in which each cell has a status. Without `fields`, it
+   * returns all fields. `filter` may be in the wire format or in the text syntax. With `ganeti`, values use
+   * Ganeti's terms: for example, mirrored disks are `drbd`.
    */
   query2: clusterMethod({
     params: cells_schema,
     access: guardRows,
     run: answer,
   }),
-  /** The cluster as Ganeti tells of it (`/2/info` of the remote API). */
+  /** Returns the cluster information in Ganeti's format (`/2/info` of the remote API). */
   'cluster.info': clusterMethod({
     params: no_params,
     access: readsCluster,
@@ -242,7 +249,7 @@ export const query_methods = {
       };
     },
   }),
-  /** What fields there are, or what those named are. */
+  /** Returns the definitions of the named fields, or of all fields of the resource. */
   'query.fields': clusterMethod({
     params: z.object({ what: kind, fields: fields.optional() }),
     access: (_who, params, pass) => pass(params),

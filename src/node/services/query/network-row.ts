@@ -1,4 +1,6 @@
-/** A network as queries show it. What is in use is counted from the instances' NICs. Pure. */
+/**
+ * Builds the query row of a network. The addresses in use are derived from the NICs of the instances. Pure.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Network } from '../../../config/model.ts';
@@ -15,29 +17,31 @@ import {
 import { addressesInUse, poolCounts, reservedRanges } from '../../../config/networks/pool.ts';
 import { fillNicParams } from '../../../config/params.ts';
 
-/** Ganeti's largest pool, a /16: up to it every address is shown by itself, as Ganeti does. */
-const most_shown = 65_536n;
+/**
+ * The size of Ganeti's largest pool, a /16. Up to this size, addresses are listed individually, as in Ganeti.
+ */
+const max_shown = 65_536n;
 
 export interface NetworkRow extends Network {
-  /** Of IPv4 addresses; null: it has none. */
+  /** The number of free IPv4 addresses, or null if the network has no IPv4 subnet. */
   readonly free_count: number | null;
   readonly reserved_count: number | null;
   /**
-   * `X` for each IPv4 address that is taken, `.` for each that is free; null: it has none, or more than a
-   * /16.
+   * Has `X` for each IPv4 address that is taken and `.` for each that is free. Null if the network has no
+   * IPv4 subnet, or one larger than a /16.
    */
   readonly map: string | null;
   /**
-   * IPv4 addresses that no instance is given, the network's own and the gateway as well. Clients expect
-   * single ones, so at most 65,536.
+   * The reserved IPv4 addresses, including the network address and the gateway. Clients expect single
+   * addresses, so at most 65,536 are listed.
    */
   readonly external_reservations: readonly string[];
-  /** All of them as ranges. */
+  /** All reserved IPv4 addresses, as ranges. */
   readonly reserved_ranges: readonly string[];
-  /** The same for IPv6. */
+  /** All reserved IPv6 addresses, as ranges. */
   readonly reserved_ranges6: readonly string[];
   readonly groups: readonly (readonly [group: string, mode: string, link: string, vlan: string])[];
-  /** Names. */
+  /** The names of the instances that have a NIC in the network. */
   readonly instances: readonly string[];
 }
 
@@ -47,7 +51,7 @@ export function networkRow(state: StateView, network: Network): NetworkRow {
   const used = addressesInUse(members, uuid);
   const counts = poolCounts(network, used);
   const prefix = network.network === null ? null : prefixRange(network.network);
-  const small = prefix !== null && countOf([prefix]) <= most_shown;
+  const small = prefix !== null && countOf([prefix]) <= max_shown;
   const reserved = reservedRanges(network);
   const reserved4 = reserved.filter(({ first }) => isIPv4Value(first));
   const cluster = state.get('cluster', 'cluster')!;
@@ -59,7 +63,7 @@ export function networkRow(state: StateView, network: Network): NetworkRow {
       return small ? mapOf(prefix, reserved, used) : null;
     },
     get external_reservations() {
-      return valuesOf(reserved4).take(Number(most_shown)).map(addressText).toArray();
+      return valuesOf(reserved4).take(Number(max_shown)).map(addressText).toArray();
     },
     reserved_ranges: reserved4.map(rangeText),
     reserved_ranges6: reserved.filter(({ first }) => !isIPv4Value(first)).map(rangeText),

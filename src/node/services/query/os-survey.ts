@@ -1,6 +1,6 @@
 /**
- * All that nodes know of their OS definitions. Asked for when a query wants it: it is too much for every
- * renewal of a lease.
+ * Asks the nodes for the full details of their OS definitions when a query needs them. The details are too
+ * large to send with every lease renewal.
  */
 import type { Cluster } from '../../../config/model.ts';
 import type { OsDefinition } from '../../../drivers/os/types.ts';
@@ -10,7 +10,7 @@ import type { QueryWorld } from './types.ts';
 
 const ask_timeout_ms = 2_000;
 
-/** By node uuid, of those that were heard lately and answer in time. */
+/** Returns the definitions by node UUID, for the reachable nodes that answer in time. */
 export async function surveyOs(
   { mesh, env }: { readonly mesh: Pick<Member['mesh'], 'call'>; readonly env: Member['env'] },
   world: QueryWorld,
@@ -34,7 +34,10 @@ export async function surveyOs(
   return new Map(answers.flat());
 }
 
-/** Each variant of an OS definition has a name of its own, such as `debootstrap+default`. */
+/**
+ * Returns the names of the valid OS definitions that are neither hidden nor blacklisted. Each variant has a
+ * name of its own, such as `debootstrap+default`.
+ */
 export function installableOs(
   { hidden_os, blacklisted_os }: Cluster,
   rows: readonly Record<string, unknown>[],

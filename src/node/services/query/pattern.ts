@@ -1,9 +1,15 @@
-/** Regular expressions and globs of users. None of them can take more time than the text is long. */
+/**
+ * Compiles the regular expressions and globs that users supply. Matching takes time linear in the length of
+ * the text.
+ */
 import { RE2JS } from 're2js';
 import { QueryBudget, query_limits } from './query-limits.ts';
 import { QueryError } from './types.ts';
 
-/** @returns whether a text has what the pattern describes. @throws QueryError if that would take too long */
+/**
+ * Returns whether the text contains a match of the pattern.
+ * @throws QueryError if the match would take too long.
+ */
 export type Matcher = (text: string) => boolean;
 
 /** Parts that are slow to compile: a count, a Unicode class, and a range that may end far beyond ASCII. */
@@ -34,8 +40,8 @@ function estimatedSize(pattern: string): number {
 }
 
 /**
- * @throws QueryError when it is none, is too large, or uses what has no bound in time (back references,
- * looking around)
+ * @throws QueryError if the pattern is invalid or too large, or uses features that need unbounded time (back
+ * references and lookaround).
  */
 export function compilePattern(pattern: string, budget: QueryBudget = new QueryBudget()): Matcher {
   const { pattern_chars, match_steps } = query_limits;
@@ -57,7 +63,7 @@ export function compilePattern(pattern: string, budget: QueryBudget = new QueryB
       throw new QueryError(
         `a regular expression is too large to be matched with a text of ${text.length} characters: use a shorter one`,
       );
-    // Most matches take far fewer steps than they could.
+    // Charge only a fraction, because most matches take far fewer steps than the worst case.
     budget.spend(8 + steps / 8);
     return compiled.matcher(text).find();
   };
@@ -68,8 +74,8 @@ export function isGlob(text: string): boolean {
 }
 
 /**
- * The regular expression of a glob, by Ganeti's rules for host names: `*` and `?` stand for no dot, and the
- * first parts of a name are enough.
+ * Converts a glob to a regular expression by Ganeti's rules for host names: `*` and `?` do not match a dot,
+ * and it is enough to match the leading labels of a name.
  */
 export function globPattern(glob: string): string {
   const inner = glob

@@ -4,8 +4,8 @@ import { QueryError } from './types.ts';
 export const query_limits = {
   pattern_chars: 1_000,
   /**
-   * Of all regular expressions and globs together, as `pattern.ts` estimates it. They are compiled in one
-   * piece.
+   * The total size of all regular expressions and globs, as `pattern.ts` estimates it. Compiling them cannot
+   * be interrupted.
    */
   pattern_size: 10_000,
   /**
@@ -13,11 +13,11 @@ export const query_limits = {
    * interrupted.
    */
   match_steps: 1_000_000,
-  /** Comparisons, or work that takes as long, to select the rows. */
+  /** The number of comparisons, or equivalent work, for selecting the rows. */
   comparisons: 100_000_000,
 } as const;
 
-/** Much less than a slice of the scheduler. */
+/** The work between two chances to yield. It takes much less than one time slice of the request scheduler. */
 const comparisons_per_step = 1_024;
 
 /** Counts what one query has used. */

@@ -1,5 +1,6 @@
 /**
- * Queries: what Ganeti's clients ask for with field names and a filter, and what Skein's own do with names.
+ * The entry points for queries. Ganeti's clients select rows with a filter, and Skein's own clients select
+ * them by name.
  */
 
 import type { Pace } from '../../base/api/request-scheduler.ts';
@@ -9,8 +10,8 @@ import { type HiddenCell, type PreparedQuery, unknownField } from './resource.ts
 import type { Cell, FieldDefinition, QueryAnswer, QueryFilter, QueryWorld } from './types.ts';
 
 /**
- * Checks a query, so that what is wrong with it is said before anybody is asked for data.
- * @param names names, uuids or globs; empty: all
+ * Validates and compiles a query, so that its errors are reported before any data is fetched.
+ * @param names The names, UUIDs or globs of the rows. An empty list selects all.
  * @throws QueryError
  */
 export function prepareQuery(
@@ -24,7 +25,7 @@ export function prepareQuery(
   return resources[what].prepare(fields, filter, names, filter_redacted, hidden);
 }
 
-/** @throws QueryError when the filter means nothing */
+/** @throws QueryError if the filter is invalid. */
 export function runQuery(
   world: QueryWorld,
   what: QueryKind,
@@ -35,7 +36,8 @@ export function runQuery(
 }
 
 /**
- * What a resource's fields are; those that it lacks are of kind `unknown`. null: all that it has, by name.
+ * Returns the definitions of the named fields. A field that the resource lacks has the kind `unknown`. If
+ * `names` is null, it returns all fields, sorted by name.
  */
 export function fieldsOf(what: QueryKind, names: readonly string[] | null): readonly FieldDefinition[] {
   const { fields } = resources[what];
@@ -55,7 +57,7 @@ function rowMaker(fields: QueryAnswer['fields']): (cells: readonly Cell[]) => Re
   };
 }
 
-/** An answer as plain objects: null where there is no value, and nothing for a field that does not exist. */
+/** Converts an answer to plain objects. A missing value becomes null, and unknown fields are left out. */
 export function plainRows({ fields, data }: QueryAnswer): readonly Record<string, unknown>[] {
   return data.map(rowMaker(fields));
 }

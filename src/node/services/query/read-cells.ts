@@ -1,4 +1,7 @@
-/** Reads the cells of an answer in short steps, and says how large the answer grows. */
+/**
+ * Reads the cells of a query's answer in short steps. Each step yields the number of bytes by which the
+ * answer has grown.
+ */
 
 import { type Steps, sizeOf } from '../../base/api/paced.ts';
 import { cellOf, type Field } from './field.ts';
@@ -12,19 +15,25 @@ const slot_bytes = 8;
 const getters_per_step = 16;
 const bytes_per_step = 16 * 1024;
 
-/** Most columns repeat their values, and a cell that is used again takes no memory. */
+/**
+ * Reads one field for successive rows. It reuses the previous cell if the value is unchanged, which saves
+ * memory because most columns repeat their values.
+ */
 class Column<Row> {
   readonly #field: Field<Row>;
   #value: unknown;
   cell: Cell = cellOf(undefined);
-  /** What the cell adds to the answer each time that it is in it. */
+  /** The size that the current cell adds to the answer for each row that has it. */
   bytes = slot_bytes;
 
   constructor(field: Field<Row>) {
     this.#field = field;
   }
 
-  /** Moves on to a row. Returns the memory of a new cell. */
+  /**
+   * Reads the field of the next row. Returns the memory that a new cell takes, or 0 if the previous cell is
+   * reused.
+   */
   read(row: Row): number {
     const value = this.#field.get(row);
     if (value === this.#value || (isEmptyList(value) && isEmptyList(this.#value))) return 0;
@@ -37,7 +46,10 @@ class Column<Row> {
 
 const isEmptyList = (value: unknown): boolean => Array.isArray(value) && value.length === 0;
 
-/** @param fields undefined for one that the resource lacks. One that is there twice is read once. */
+/**
+ * @param fields The field of each column, or undefined if the resource lacks it. A field that is listed twice
+ * is read only once.
+ */
 export function* readCells<Row>(
   rows: readonly Row[],
   fields: readonly (Field<Row> | undefined)[],

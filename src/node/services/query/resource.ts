@@ -1,6 +1,6 @@
 /**
- * One kind of object that can be queried: its fields, where its rows come from, and how a query of it runs. A
- * getter is called for the fields that are asked for, and no other.
+ * Defines a query resource, which is one kind of object that can be queried, from its fields and the source
+ * of its rows. A query calls only the getters of the fields that it uses.
  */
 
 import type { NamedKind } from '../../../ops/rights.ts';
@@ -24,24 +24,35 @@ type RowAccess = 'cluster' | 'everything' | { readonly kind: NamedKind | 'job'; 
 interface ResourceTable<Row> extends Naming<Row> {
   readonly access: RowAccess;
   readonly fields: readonly Field<Row>[];
-  /** If rows are costly to make, return an iterator: the query can pause after each. */
+  /**
+   * Returns all rows. If they are costly to build, return an iterator, so that the query can pause after
+   * each.
+   */
   readonly rows: (context: QueryContext) => Iterable<Row>;
-  /** The row of that very name, without going through all. */
+  /** Looks up the row with this name without scanning all rows. */
   readonly one?: (context: QueryContext, name: string) => Row | undefined;
-  /** The rows for which a filter's `==` holds, without going through all; null: that cannot be done. */
+  /**
+   * Looks up the rows that match a filter's `==` without scanning all rows. Returns null if that is not
+   * possible for this field or value.
+   */
   readonly equal?: (context: QueryContext, field: unknown, value: unknown) => readonly Row[] | null;
-  /** Rows come in the order in which they are listed; otherwise that is by name. */
+  /** If set, rows keep the order in which `rows` returns them. Otherwise they are sorted by name. */
   readonly ordered?: true;
 }
 
-/** Whether the caller may not see this field of a row. It then has no value, for the filter too. */
+/**
+ * Returns whether the caller may not see this field of a row. The field then has no value, in filters too.
+ */
 export type HiddenCell = (field: string, row_name: string) => boolean;
 
-/** A query that was checked, and needs a world to run in. */
+/** A validated query that can be run against a {@link QueryWorld}. */
 export interface PreparedQuery {
-  /** Whether it needs what the nodes reported last. */
+  /** Whether the query needs the latest reports of the nodes. */
   readonly live: boolean;
-  /** The state of the world must not change between the steps. @throws QueryError, UnknownNames */
+  /**
+   * Runs the query in steps. The state of the world must not change between them.
+   * @throws QueryError, UnknownNames
+   */
   steps(world: QueryWorld): Steps<QueryAnswer>;
   /** Runs all steps at once, which is only for resources with few rows. */
   run(world: QueryWorld): QueryAnswer;
@@ -49,13 +60,16 @@ export interface PreparedQuery {
 
 export interface Resource {
   readonly access: RowAccess;
-  /** By name, in the order of listings. */
+  /** The field definitions by name, in the order in which they are listed. */
   readonly fields: ReadonlyMap<string, FieldDefinition>;
-  /** Names of the fields that together say everything once. */
+  /**
+   * The names of the fields that are returned by default. Together they cover all information without
+   * duplicates.
+   */
   readonly whole: readonly string[];
   /**
-   * @param names names, uuids or globs; empty: all
-   * @param filter_redacted whether the filter sees the values without their secrets
+   * @param names The names, UUIDs or globs of the rows. An empty list selects all.
+   * @param filter_redacted Whether the filter is applied to the values with their secrets removed.
    * @throws QueryError
    */
   prepare(
@@ -67,15 +81,18 @@ export interface Resource {
   ): PreparedQuery;
 }
 
-/** About the memory of a row before its cells are read. */
+/** The approximate memory of a row before its cells are read. */
 const row_bytes = 128;
 
-/** As Ganeti describes a field that is not there. */
+/** Returns the definition that Ganeti gives for a field that does not exist. */
 export function unknownField(name: string): FieldDefinition {
   return { name, title: name, kind: 'unknown', doc: `Unknown field '${name}'` };
 }
 
-/** The only rows that a query can be about, by name; null: all have to be looked at. */
+/**
+ * Uses indexes to find the only rows that the query can match, sorted by name. Returns null if all rows must
+ * be scanned.
+ */
 function* namedRows<Row>(
   table: ResourceTable<Row>,
   context: QueryContext,

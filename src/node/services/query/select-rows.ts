@@ -12,13 +12,13 @@ import { UnknownNames } from './types.ts';
 
 export interface Naming<Row> {
   readonly what: string;
-  /** What a row may be asked for by, its name first. */
+  /** Returns the identifiers by which a row can be selected. The first is its name. */
   readonly names: (row: Row) => readonly string[];
 }
 
 /**
- * Selects the rows that one of the names fits.
- * @param short whether the first parts of a host name are enough where they fit one row alone
+ * Returns a function that selects the rows that match one of the names.
+ * @param short Whether the leading labels of a host name are enough if they match exactly one row.
  */
 export function selector<Row>(
   { what, names }: Naming<Row>,
@@ -32,7 +32,7 @@ export function selector<Row>(
   return function* (rows) {
     const missing = new Set(plain);
     const picked = new Set<Row>();
-    /** Null if several rows begin with that name. */
+    /** Maps each requested short name to its row, or to null if it is ambiguous. */
     const by_start = new Map<string, Row | null>();
     for (const row of rows) {
       const own = names(row);

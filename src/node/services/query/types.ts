@@ -1,5 +1,6 @@
 /**
- * What queries are made of: Ganeti's resources, field kinds, result statuses and filters (its wire form).
+ * The basic types of queries, which follow Ganeti's: field kinds, cell statuses, and filters in the wire
+ * format.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -9,7 +10,7 @@ import type { OsDefinition } from '../../../drivers/os/types.ts';
 import type { ProviderReport } from '../../../drivers/storage/types.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 
-/** `unit`: MiB. `timestamp`: seconds. */
+/** A `unit` is a size in MiB, and a `timestamp` is in Unix seconds. */
 export type FieldKind = 'unknown' | 'text' | 'bool' | 'number' | 'float' | 'unit' | 'timestamp' | 'other';
 
 export interface FieldDefinition {
@@ -19,24 +20,30 @@ export interface FieldDefinition {
   readonly doc: string;
 }
 
-/** Ganeti's: 0 normal, 1 unknown field, 2 no data, 3 unavailable, 4 offline; the value is null unless 0. */
+/**
+ * A value with Ganeti's status: 0 normal, 1 unknown field, 2 no data, 3 unavailable, 4 offline. The value is
+ * null unless the status is 0.
+ */
 export type Cell = readonly [status: 0 | 1 | 2 | 3 | 4, value: unknown];
 
 export interface QueryAnswer {
   readonly fields: readonly FieldDefinition[];
-  /** One list a row, a cell for each of `fields`. */
+  /** One list for each row, with a cell for each of `fields`. */
   readonly data: readonly (readonly Cell[])[];
 }
 
-/** As it came: `["&", ["==", "status", "running"], ["?", "admin_up"]]`. Whoever uses it checks it. */
+/**
+ * A filter in the wire format, such as `["&", ["==", "status", "running"], ["?", "admin_up"]]`. It is not
+ * validated until it is compiled.
+ */
 export type QueryFilter = readonly unknown[];
 
-/** A filter that means nothing; the message says what is wrong with it and what was expected. */
+/** An invalid query or filter. The message says what is wrong and what was expected. */
 export class QueryError extends Error {
   override readonly name = 'QueryError';
 }
 
-/** Objects that were asked for by name and are not there. */
+/** Thrown if objects that were requested by name do not exist. */
 export class UnknownNames extends Error {
   override readonly name = 'UnknownNames';
   readonly names: readonly string[];
@@ -48,27 +55,36 @@ export class UnknownNames extends Error {
 
 export interface QueryWorld {
   readonly state: StateView;
-  /** By node uuid; missing when the leader has not heard it. */
+  /** The latest reports, by node UUID. A node from which the leader has no report has no entry. */
   readonly live: ReadonlyMap<string, LiveNode>;
-  /** Committed entries that a member lacks, by member number; absent: nobody asked the leader. */
+  /**
+   * The number of committed entries that each node lacks, by member ID. Undefined if the leader was not
+   * asked.
+   */
   readonly lags?: ReadonlyMap<number, number>;
-  /** Member number of the leader; 0 when unknown. */
+  /** The member ID of the leader, or 0 if it is unknown. */
   readonly leader: number;
-  /** Members that vote. */
+  /** The member IDs of the voters. */
   readonly voters: readonly number[];
   readonly wall_s: number;
-  /** The leader was not asked: `live` may be of any age. */
+  /** True if the leader was not asked, so `live` may be of any age. */
   readonly stale?: boolean;
-  /** In the place of the state's, where archived ones are asked for. */
+  /** If set, these jobs are used instead of those in the state. That is how archived jobs are included. */
   readonly jobs?: readonly Job[] | null;
-  /** By node uuid, of those that have just answered; absent: nobody was asked. */
+  /**
+   * The OS definitions of each node that has just answered, by node UUID. Undefined if the nodes were not
+   * asked.
+   */
   readonly definitions?: ReadonlyMap<string, readonly OsDefinition[]>;
-  /** The storage providers of each node that answered, by its UUID. Only queries about them ask. */
+  /**
+   * The storage providers of each node that has answered, by node UUID. It is only set for queries about
+   * providers.
+   */
   readonly providers?: ReadonlyMap<string, readonly ProviderReport[]>;
   /**
    * What a node says about its guests, by instance UUID; undefined if it was not asked (guest-details.ts).
    */
   readonly guestDetails?: (node: string) => ReadonlyMap<string, GuestDetails> | undefined;
-  /** For a client of Ganeti's: mirrored disks are `drbd` in what it is told, and in its filters. */
+  /** True for a Ganeti client. Mirrored disks are then called `drbd`, both in the answer and in filters. */
   readonly ganeti?: boolean;
 }

@@ -1,4 +1,4 @@
-/** JSON Schemas of answers, from the definitions of the fields that they are made of. Pure. */
+/** Builds the JSON Schemas of the remote API's answers from the definitions of their query fields. Pure. */
 import * as z from 'zod';
 import { cluster } from '../../../config/cluster/cluster-schemas.ts';
 import type { Cluster } from '../../../config/model.ts';
@@ -10,7 +10,7 @@ import type { FieldKind } from '../query/types.ts';
 import { objectOf } from './body-schema.ts';
 import { clusterInfo } from './routes/cluster-info.ts';
 
-/** null: a definition does not say more. */
+/** The JSON type of each field kind, or null if the kind does not determine it. */
 const types: Readonly<Record<FieldKind, string | null>> = {
   text: 'string',
   bool: 'boolean',
@@ -22,13 +22,13 @@ const types: Readonly<Record<FieldKind, string | null>> = {
   unknown: null,
 };
 
-/** Any text. */
+/** The schema of a string. */
 export const text = { type: 'string' };
 
-/** A list of these. */
+/** Returns the schema of a list of `items`. */
 export const listOf = (items: object) => ({ type: 'array', items });
 
-/** An object with all of these, and nothing else. */
+/** Returns the schema of an object that has all of these properties and no others. */
 export const having = (properties: Readonly<Record<string, object>>) =>
   objectOf(properties, Object.keys(properties));
 
@@ -37,7 +37,7 @@ const orNull = (schema: object) => ({ anyOf: [schema, { type: 'null' }] });
 const each = (schema: object, ...names: readonly string[]) => names.map((name) => [name, schema] as const);
 const parameters = params.schema!;
 
-/** Of fields of the kind `other`, by name. */
+/** The schemas of the fields of the kind `other`, by field name. */
 const shapes: ReadonlyMap<string, object> = new Map([
   ...each(text, 'uuid', 'gateway', 'network6', 'gateway6', 'mac_prefix'),
   ...each(whole, 'network_port', 'watermark', 'priority'),
@@ -80,8 +80,8 @@ const shapes: ReadonlyMap<string, object> = new Map([
 ]);
 
 /**
- * An object of these fields, each of which is null where it has no value.
- * @param aliases further names, each with its field's
+ * Returns the schema of an object with these query fields, each of which may be null.
+ * @param aliases Maps additional property names to the fields whose values they have.
  */
 export function rowOf(
   what: QueryKind,
@@ -100,12 +100,15 @@ export function rowOf(
   return having(Object.fromEntries(properties));
 }
 
-/** A list of names and addresses, or with `bulk=1` of rows. */
+/** Returns the schema of a listing. It has names and URIs, or whole rows with `bulk=1`. */
 export const shortOrBulk = (name: Readonly<Record<string, object>>, row: object) => ({
   anyOf: [listOf(having({ ...name, uri: text })), listOf(row)],
 });
 
-/** A stream of server-sent events, as the list that OpenAPI takes it for; `data` is the JSON in each. */
+/**
+ * Returns the schema of a stream of server-sent events, which OpenAPI models as a list. `data` is the schema
+ * of the JSON in each event.
+ */
 export const streamOf = (data: object) =>
   listOf(
     objectOf(
@@ -114,14 +117,15 @@ export const streamOf = (data: object) =>
     ),
   );
 
-/** What queries say of their fields. */
+/** The schema of the field definitions in the answer to a query. */
 export const definitions = listOf(
   having({ name: text, title: text, kind: { enum: Object.keys(types) }, doc: text }),
 );
 
 /**
- * `/2/info` is not made of fields. It is asked of a blank cluster; what it only hands on has the type that
- * the model has.
+ * Returns the schema of `/2/info`, which is not made of query fields. The types are derived from the answer
+ * for a blank cluster. Values that are merely copied from the cluster get their types from the configuration
+ * model.
  */
 export function infoSchema() {
   const blank = {

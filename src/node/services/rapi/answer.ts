@@ -1,4 +1,4 @@
-/** Writes answers so that neither a long list nor a slow reader holds anybody up. */
+/** Writes HTTP answers in such a way that neither a long answer nor a slow client blocks other work. */
 import type { ServerResponse } from 'node:http';
 import type { Env } from '../../../runtime/env.ts';
 import { JsonWriter } from '../../base/api/json-writer.ts';
@@ -9,7 +9,7 @@ import type { SendEvent } from './resource.ts';
 const max_unread_bytes = 4 * 1024 * 1024;
 const json = { 'content-type': 'application/json' };
 
-/** For a value that is known to be small. */
+/** Sends a value that is known to be small in one piece. */
 export async function sendJson(
   response: ServerResponse,
   status: number,
@@ -20,7 +20,9 @@ export async function sendJson(
   response.writeHead(status, { ...json, ...headers, 'content-length': Buffer.byteLength(text) }).end(text);
 }
 
-/** Sends a value of any size with the status 200. Rejects when the client goes before it has everything. */
+/**
+ * Sends a value of any size with the status 200. Rejects if the client disconnects before it has everything.
+ */
 export async function sendAnswer(
   response: ServerResponse,
   value: unknown,
@@ -33,7 +35,10 @@ export async function sendAnswer(
   response.end();
 }
 
-/** Server-sent events. A reader that does not read loses its connection, and resumes. */
+/**
+ * Starts a stream of server-sent events. A client that does not read fast enough is disconnected, and can
+ * then resume.
+ */
 export function openEvents(response: ServerResponse): { readonly send: SendEvent; beat(): void } {
   response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' });
   response.flushHeaders();

@@ -1,5 +1,6 @@
 /**
- * Who a request is from: the bearer of a token, the owner of a session, a user of the users file, or nobody.
+ * Authenticates a request to the remote API. The caller is the bearer of a token, the owner of a session, a
+ * user of the users file, or anonymous.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -27,11 +28,14 @@ export interface AuthorizeDeps {
   readonly env: Pick<Env, 'wall_s'>;
   readonly cluster: ClusterApi;
   users(): Promise<ReadonlyMap<string, User>>;
-  /** With all that was committed before the call: a node that is cut off believes no token. */
+  /**
+   * Returns the state with everything that was committed before the call. A node that is cut off therefore
+   * accepts no token.
+   */
   state(): Promise<StateView>;
   /** This node's own option. Either it or the cluster's parameter is enough to refuse anonymous clients. */
   readonly require_authentication: boolean;
-  /** Without it nobody can log in, and no route uses the local replica. */
+  /** If this is undefined, nobody can log in, and no route falls back to the local copy of the state. */
   readonly sessions?: Sessions;
 }
 
@@ -40,13 +44,13 @@ export interface Client {
   readonly caller: Caller | null;
   /** Identifies the caller in the agent's log and in request IDs. */
   readonly name: string | null;
-  /** As far as it may ask. */
+  /** The cluster API, restricted to what this caller may do. */
   readonly cluster: ClusterApi;
   /** See {@link Reading}. */
   readonly stale_ms: number | null;
   /**
-   * Looks at the local replica again.
-   * @throws HttpError 401 if the credentials have ended, 503 if the rights have changed
+   * Checks the credentials again, against the local copy of the state.
+   * @throws HttpError 401 if they are no longer valid, or 503 if the caller's rights have changed.
    */
   recheck(): void;
 }
@@ -59,7 +63,10 @@ const nobody = (cluster: ClusterApi): Client => ({
   recheck: () => undefined,
 });
 
-/** A replica that may be out of date cannot tell that credentials are wrong. */
+/**
+ * Looks up credentials. If that fails on a copy of the state that may be out of date, the error is 503,
+ * because the credentials may still be valid.
+ */
 function believe<T>({ stale_ms }: Reading, find: () => T): T {
   try {
     return find();
@@ -135,7 +142,8 @@ function anonymous(deps: AuthorizeDeps, route: RouteAccess): Client {
       throw new HttpError(401, 'Unauthorized');
   }
   recheck();
-  // A read brings the local replica up to date, so the node may only learn of the parameter then.
+  // Check again after each call. The call's read brings the local copy of the state up to date, and only then
+  // may the node learn that authentication is required.
   return {
     ...nobody(deps.cluster.behind((_method, params, pass) => pass(params).finally(recheck))),
     recheck,

@@ -1,18 +1,18 @@
-/** JSON Schemas of requests' bodies, from the tables that opcodes read their parameters by. Pure. */
+/** Builds the JSON Schemas of request bodies from the parameter tables of the opcodes. Pure. */
 import { opcodes } from '../../../ops/opcodes/registry.ts';
 import { paramsOf } from '../../../ops/params.ts';
 
 type Properties = Readonly<Record<string, object>>;
 
-/** An object with nothing but these. */
+/** Returns the schema of an object that allows no other properties than these. */
 export function objectOf(properties: Properties, required: readonly string[] = []) {
   return { type: 'object', properties, required, additionalProperties: false };
 }
 
 /**
- * What `fillOpcode` takes as a body.
- * @param fixed parameters that the address says
- * @param renamed further names, each with the opcode's
+ * Returns the schema of the body that `fillOpcode` accepts for an opcode.
+ * @param fixed The parameters that come from the URL, and so are not in the body.
+ * @param renamed Maps alternative names in the body to the opcode's parameter names.
  */
 export function bodyOf(
   opcode: string,
@@ -26,7 +26,7 @@ export function bodyOf(
   )) {
     if (name === 'reason' || fixed.includes(name)) continue;
     const others = Object.keys(renamed).filter((other) => renamed[other] === name);
-    // Clients have a word of their own for one template (field-sets.ts).
+    // Allow any string, because clients may use the alias `drbd` for a disk template.
     const shape = name.includes('disk_template')
       ? { type: [name.endsWith('s') ? 'array' : 'string', 'null'] }
       : schema;

@@ -9,10 +9,13 @@ export type RequestHead = Pick<IncomingMessage, 'method' | 'headers'>;
 /** With this prefix, browsers let no other host of the same domain set the cookie. */
 export const cookie_name = '__Host-skein_session';
 
-/** It holds an OpenID Connect login that has begun. */
+/** The cookie that holds the state of an OpenID Connect login in progress. */
 export const sign_on_cookie = '__Host-skein_sign_on';
 
-/** The value of a `Set-Cookie` header. @param value null removes the cookie */
+/**
+ * Returns the value of a `Set-Cookie` header.
+ * @param value Null removes the cookie.
+ */
 export function cookieHeader(name: string, value: string | null, age_s: number): string {
   return `${name}=${value ?? ''}; Path=/; Max-Age=${value === null ? 0 : age_s}; HttpOnly; Secure; SameSite=Strict`;
 }
@@ -37,7 +40,8 @@ function isCrossSite({ headers }: RequestHead): boolean {
 }
 
 /**
- * A browser sends the password that it remembers along with what another site made it ask.
+ * Refuses cross-site requests other than GET. A browser would add a remembered password even to a request
+ * that another site has triggered.
  * @throws HttpError 403
  */
 export function refuseForeign(request: RequestHead): void {
@@ -45,7 +49,8 @@ export function refuseForeign(request: RequestHead): void {
 }
 
 /**
- * Browsers always send an Origin with a WebSocket or a POST; other clients need none.
+ * Refuses a request whose `Origin` is another host. Browsers always send that header with a WebSocket or a
+ * POST, and other clients need not send it.
  * @throws HttpError 403
  */
 export function refuseForeignOrigin({ headers: { origin, host } }: RequestHead): void {
@@ -54,9 +59,12 @@ export function refuseForeignOrigin({ headers: { origin, host } }: RequestHead):
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest();
 
-/** For a request that the cookie authenticates. @throws HttpError 403 */
+/**
+ * Guards a request that the session cookie authenticates against cross-site request forgery.
+ * @throws HttpError 403
+ */
 export function refuseForgery(request: RequestHead, secret: string): void {
-  // Some GET requests of Ganeti's API submit a job.
+  // Cross-site GET requests are refused too, because some GET requests of Ganeti's API submit a job.
   if (isCrossSite(request)) throw foreign();
   refuseForeignOrigin(request);
   if (request.method === 'GET') return;

@@ -1,6 +1,6 @@
 /**
- * What resources ask of the cluster: the methods of the agent's local API (api-methods.ts), so that a request
- * means the same on whichever way it comes.
+ * The interface through which the routes of the remote API reach the cluster. It calls the methods of the
+ * agent's local API (api-methods.ts), so that a request has the same effect through either API.
  */
 
 import type { DrbdSetting } from '../../../config/disk-templates.ts';
@@ -21,15 +21,18 @@ import { redactedMethods } from './redacted-methods.ts';
 import type { Dict, RapiRequest } from './request.ts';
 
 export interface ClusterApi {
-  /** The same cluster, as far as that guard allows. */
+  /** Returns this API with `guard` checking every call. */
   behind(guard: Guard): ClusterApi;
-  /** The same cluster and guard. The observer sees each call before the guard does. */
+  /** Returns this API with an observer, which sees each call before the guard does. */
   observed(observer: Guard): ClusterApi;
-  /** The same cluster, with secrets removed from all results and events. */
+  /** Returns this API with secrets removed from all results and events. */
   redacted(): ClusterApi;
-  /** The same cluster, whose methods work in the slices of one request. */
+  /** Returns this API with its methods running in the time slices of the given request. */
   paced(request: Pick<ApiContext, 'pace' | 'caller'>): ClusterApi;
-  /** Rejects as the guard would for `events`: a stream that has begun has no status to say it in. */
+  /**
+   * Rejects if the guard would refuse `events`. Call it before a stream begins, because the HTTP status
+   * cannot be changed afterwards.
+   */
   mayFollow(): Promise<unknown>;
   readonly version: string;
   after(delay_ms: number, fn: () => void): () => void;
@@ -39,22 +42,28 @@ export interface ClusterApi {
     signal: AbortSignal,
     onEvent?: (event: unknown) => void,
   ): Promise<ApiMethods[M]['result']>;
-  /** Objects with exactly `fields`; null where there is no value. */
+  /** Runs a query and returns objects that have exactly `fields`. A missing value is null. */
   rows(
     request: RapiRequest,
     what: QueryKind,
     fields: readonly string[],
     filter?: QueryFilter | null,
-    /** Of all, or of those. Rejects with `not-found` when one is not there. */
+    /** Limits the rows to these objects. The call rejects with `not-found` if one of them does not exist. */
     names?: readonly string[],
   ): Promise<readonly Dict[]>;
-  /** What the name `drbd` means. Every client may know that, so the guard is not asked. */
+  /**
+   * Returns the setting that decides what the template name `drbd` means. Every client may know that, so the
+   * guard is bypassed.
+   */
   drbdSetting(request: RapiRequest): Promise<DrbdSetting>;
-  /** One job of these opcodes; resolves with its id. */
+  /** Submits one job with these opcodes, and resolves with its ID. */
   submit(request: RapiRequest, source: string, ops: readonly OpInput[]): Promise<number>;
 }
 
-/** Ganeti's master daemon is the cluster here. */
+/**
+ * The HTTP status of each API error. A cluster that cannot answer gets the status that Ganeti uses when its
+ * master daemon cannot.
+ */
 const status_of: Readonly<Record<ApiError['code'], number>> = {
   invalid: 400,
   exists: 400,
@@ -76,10 +85,11 @@ export function toHttpError(error: unknown): HttpError {
     return new HttpError(error.is_own ? 429 : 503, error.message, { headers: retry_soon });
   const described = toApiError(error);
   const { code, message } = described;
-  // What nobody foresaw may say anything, such as paths of this host: its log has it.
+  // The message of an unexpected error may reveal anything, such as paths on this host. It only goes to the
+  // agent's log.
   const unforeseen = code === 'internal' && !(error instanceof ApiFailure);
   if (unforeseen) return new HttpError(status_of[code], 'Internal error: see the agent log on the node');
-  // Clients know Ganeti's first words for an opcode that it does not take.
+  // Clients recognize an invalid opcode by the prefix that Ganeti gives the message.
   const of_opcode = fieldsOf(error, 'invalid-parameter')?.opcode !== undefined;
   return new HttpError(status_of[code], of_opcode ? `Invalid body parameters: ${message}` : message, {
     info: infoOf(described),
@@ -149,7 +159,7 @@ export function createClusterApi(
   };
 }
 
-/** What Ganeti's clients say of the job inside of its opcodes. */
+/** Moves `depends` and `priority`, which Ganeti's clients put into the opcodes, to the job. */
 function jobOf(ops: readonly OpInput[]) {
   const depends = ops.flatMap((op) => dependsOf(op['depends']));
   const priority = ops.map((op) => op['priority']).find((value) => typeof value === 'number');

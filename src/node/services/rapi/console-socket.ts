@@ -1,6 +1,7 @@
 /**
- * The serial and graphical consoles as WebSockets. A browser cannot see the status of a failed handshake, so
- * every refusal but that of a foreign Origin is a close code with a reason (docs/reference/remote-api.md).
+ * Serves the serial and graphical consoles as WebSockets. A browser cannot see the status of a failed
+ * handshake. Refusals are therefore sent as a close code with a reason, except for that of a foreign `Origin`
+ * (docs/reference/remote-api.md).
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -19,7 +20,7 @@ import { mayUseConsole, needConsole, operates } from './routes/console-routes.ts
 
 export interface ConsoleDeps extends AuthorizeDeps, AuditDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
-  /** Without it the server has no consoles. */
+  /** Connects to a guest's console. If it is undefined, the server offers no consoles. */
   openConsole?(uuid: string, kind: ConsoleKind): Promise<FlowStream>;
 }
 
@@ -34,10 +35,10 @@ export const close_codes = {
 
 const path_pattern = /^\/skein\/v1\/instances\/([\w._-]+)\/console\/(serial|vnc)(?:\?|$)/;
 const max_consoles = 128;
-/** The members of one project leave the rest to others. */
+/** The limit for the members of one project, so that they cannot use up all consoles. */
 const max_consoles_of_project = 32;
 const max_frame_bytes = 64 * 1024;
-/** The guest's output is held back while this much waits for the browser. */
+/** The guest's output is paused while this much is waiting to be sent to the browser. */
 const high_water_bytes = 256 * 1024;
 const max_unsent_bytes = 8 * 1024 * 1024;
 const max_missed_pings = 2;
@@ -58,10 +59,10 @@ function closeFor(socket: WebSocket, error: unknown): void {
       ? [error.close_code, error.message]
       : [[401, 403, 404].includes(status) ? 4000 + status : close_codes.try_again, message];
   const bytes = new Uint8Array(max_reason_bytes);
-  // This cuts the text between two characters.
+  // `encodeInto` truncates the reason to the limit without splitting a character.
   const { written } = new TextEncoder().encodeInto(reason, bytes);
   socket.close(code, Buffer.from(bytes.subarray(0, written)));
-  // A paused socket would not read the client's answer.
+  // Resume the socket, because a paused one would not read the client's reply to the close frame.
   socket.resume();
 }
 
@@ -91,7 +92,7 @@ function asStream(socket: WebSocket): FlowStream {
 }
 
 interface Opened {
-  /** Present if the caller may open it only as a member of this project. */
+  /** Set if the caller may open the console only through a role in this project. */
   readonly project: string | undefined;
   readonly client: Pick<Client, 'recheck'>;
   readonly stream: FlowStream;
@@ -159,7 +160,7 @@ function relay(deps: ConsoleDeps, socket: WebSocket, { client, stream, admit }: 
 }
 
 export interface ConsoleSockets {
-  /** For a request for which {@link wantsConsole} is true. */
+  /** Takes over a request for which {@link wantsConsole} is true. */
   upgrade(request: IncomingMessage, connection: Duplex, head: Buffer): void;
   close(): void;
 }
@@ -203,7 +204,7 @@ export function serveConsoleSockets(deps: ConsoleDeps): ConsoleSockets {
         throw new Refusal(close_codes.try_again, `More than ${max_consoles} consoles are open on this node.`);
       const opened = await open(deps, request, gone.signal, audit);
       if (gone.signal.aborted) return opened.stream.close();
-      // The handshake may still fail.
+      // Close the guest's stream with the connection, because the WebSocket handshake may still fail.
       connection.once('close', () => opened.stream.close());
       // The right may have ended while the guest's node was being reached.
       opened.client.recheck();

@@ -1,4 +1,4 @@
-/** The table of resources as an OpenAPI document. */
+/** Generates an OpenAPI document from the table of routes. */
 
 import { type ReasonRow, reasons } from '../../../errors/reasons.ts';
 import { mapPaced } from '../../base/api/paced.ts';
@@ -41,7 +41,7 @@ function parametersOf({ path, query }: Resource) {
   return [...in_path, ...in_query];
 }
 
-/** Making the schemas of all routes takes about half a second. */
+/** Caches the descriptions, because building the schemas of all routes takes about half a second. */
 const operations = new WeakMap<Resource, object>();
 
 function operationOf(resource: Resource): object {
@@ -77,7 +77,7 @@ function describeOperation(resource: Resource) {
   };
 }
 
-/** Gives the same result as {@link describeApi}. */
+/** Gives the same result as {@link describeApi}, but yields to other work between the routes. */
 export async function describeApiPaced(resources: readonly Resource[], version: string, pace: Pace) {
   await mapPaced(resources, pace, operationOf);
   return describeApi(resources, version);

@@ -13,7 +13,10 @@ export const public_opcodes: readonly string[] = [...opcodes.values()]
   .map(({ id }) => id)
   .sort();
 
-/** With these, a job would pass for one of the cluster's own. */
+/**
+ * Clients may not set these parameters, which would make a job look like one that the cluster has submitted
+ * itself.
+ */
 export const internal_params = ['skein_repair', 'skein_cause', 'skein_if_ended', 'admin_state_source'];
 
 /** The JSON Schema of what {@link readPublicOpcode} accepts for this opcode. */
@@ -39,7 +42,10 @@ export function readPublicOpcode(given: unknown): OpInput {
   return op;
 }
 
-/** The check of rights looks the tagged object up by its kind. @throws HttpError 400 */
+/**
+ * Validates the `kind` of a tag opcode, because the check of rights looks up the tagged object by its kind.
+ * @throws HttpError 400
+ */
 export function checkTagKind(op: OpInput): void {
   if (op.OP_ID.startsWith('OP_TAGS_') && !tagged_kinds.includes(op['kind']))
     throw new HttpError(400, `Invalid kind ${shortened(op['kind'])}: expected ${tagged_kinds.join(', ')}`);

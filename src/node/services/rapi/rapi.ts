@@ -1,6 +1,7 @@
 /**
- * The remote API of a member, from when it has a certificate and its port: both may take a while (another
- * program's server may still have the port), and neither is a reason for the agent not to do its work.
+ * Runs the remote API on a cluster member. The server starts once it has a certificate and its port is free.
+ * Both may take a while, for example if another program still has the port, so it keeps retrying while the
+ * agent does its other work.
  */
 
 import { join } from 'node:path';
@@ -23,20 +24,21 @@ import { type RapiServer, startRapiServer } from './server.ts';
 import { acmeContexts } from './tls/acme-certificate.ts';
 import { certificateReport, createCertificates, namesOf } from './tls/certificates.ts';
 
-/** Then certificates are looked at again. */
+/** The interval at which the certificate is checked again. */
 const poll_ms = 60_000;
 const first_retry_ms = 500;
 const quiet_retry_ms = 2_000;
 
 export interface Rapi {
-  /** null: it speaks plain HTTP. */
+  /** Reports the certificate in use. Resolves with null if the server uses plain HTTP. */
   certificate(): Promise<CertificateReport | null>;
   close(): Promise<void>;
 }
 
 export interface RapiHooks extends Pick<AuditDeps, 'audit' | 'watchChanges' | 'hasUsedAllowance'> {
   /**
-   * Is told why the server keeps failing to start or to get its certificate, and null when it has succeeded.
+   * Is called with the error if the server keeps failing to start or to get its certificate, and with null
+   * after a success.
    */
   onObstacle?(error: Error | null): void;
 }
@@ -71,10 +73,13 @@ export function runRapi(
   let shown = '';
   const cluster = () => member.state.get('cluster', 'cluster');
   const source = () => cluster()?.rapi_pem ?? cluster()?.rapi_authority ?? '';
-  /** Changes whenever another certificate is due. */
+  /** Returns a value that changes whenever a different certificate is needed. */
   const inputs = (): string => [source(), ...namesOf(member)].join(' ');
   let seen_inputs = '';
-  /** The source when the last look began, and when the last one did that went well. */
+  /**
+   * `seen` is the certificate source at the start of the last refresh, and `taken` is that of the last
+   * successful refresh.
+   */
   let seen = '';
   let taken = '';
   const backoff = new Backoff(first_retry_ms, poll_ms);
@@ -96,7 +101,7 @@ export function runRapi(
     onObstacle?.(null);
   }
 
-  /** What the chain that is shown should end with. */
+  /** Returns the certificate that the presented chain must end with in order to be current. */
   function expected(): string {
     if (cluster()?.rapi_pem === undefined) return source();
     return taken === source() ? shown : '';
@@ -108,7 +113,8 @@ export function runRapi(
     retry_ms: () => retry_ms,
     on_failure(error) {
       retry_ms = backoff.next();
-      // A host that has just joined knows nothing yet.
+      // The first failures are only logged for debugging, because a host that has just joined has no
+      // configuration yet.
       const level = retry_ms > quiet_retry_ms ? 'warn' : 'debug';
       env.log(level, 'cannot start the remote API', { error: error.message, again_ms: retry_ms });
       if (level === 'warn') onObstacle?.(error);

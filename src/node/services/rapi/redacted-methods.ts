@@ -1,5 +1,6 @@
 /**
- * The API methods as a client without the right to secrets gets them. Every route goes through these methods.
+ * Wraps the API methods so that they remove secrets, for clients that may not see them. Every route goes
+ * through these wrappers.
  */
 import { namesAllowed } from '../../../config/access/api-token.ts';
 import { redacted, redactSecrets } from '../../../text/redact.ts';
@@ -10,12 +11,17 @@ import type { ApiMethods } from '../api/api-types.ts';
 
 type Methods = Pick<ReadonlyMap<string, ApiHandler>, 'get'>;
 
-/** `cluster:modify` is as much as root on the hosts, so nothing could be kept from its holder. */
+/**
+ * `cluster:modify` is equivalent to root on the hosts, so hiding secrets from its holder would be pointless.
+ */
 export function maySeeSecrets(rights: readonly string[]): boolean {
   return namesAllowed(rights, 'cluster', 'modify').includes('*');
 }
 
-/** A client that reads parameters, changes one and sends all of them back would overwrite the hidden ones. */
+/**
+ * Refuses OS parameters that contain the redaction placeholder. A client that reads the parameters, changes
+ * one and sends them all back would otherwise overwrite the hidden values.
+ */
 function refusePlaceholders({ jobs }: ApiMethods['submit']['params']): void {
   for (const op of jobs.flatMap(({ ops }) => ops))
     for (const [name, value] of Object.entries(op['osparams'] ?? {}))

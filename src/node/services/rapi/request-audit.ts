@@ -1,6 +1,7 @@
 /**
- * What the audit trail learns of one request. The methods that a route calls are recorded by their own rules.
- * A route that calls none is recorded under its path unless it is a GET, so a new route cannot be forgotten.
+ * Records one request of the remote API in the audit trail. The API methods that a route calls are recorded
+ * by their own rules. A route that calls none is recorded under its path unless it is a GET, so a new route
+ * cannot be forgotten.
  */
 import type { IncomingMessage } from 'node:http';
 import { HttpError } from '../../base/api/http-error.ts';
@@ -15,7 +16,7 @@ import type { ClusterApi } from './cluster-api.ts';
 import type { Resource } from './resource.ts';
 
 export interface AuditDeps extends Pick<AuthorizeDeps, 'sessions' | 'users'> {
-  /** Without it nothing is recorded. */
+  /** Stores an audit event. If it is undefined, nothing is recorded. */
   readonly audit?: Recorder;
   readonly requests?: RequestScheduler;
   readonly watchChanges?: ChangeWatcher;
@@ -46,7 +47,7 @@ export class RequestAudit {
     this.#address = (message.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
   }
 
-  /** Returns the client's cluster, with its calls recorded. */
+  /** Notes the authenticated client, and returns its cluster API wrapped so that all calls are recorded. */
   admitted({ caller, cluster }: Client): ClusterApi {
     this.#user = caller ? `${caller.kind} ${caller.name}` : '';
     if (caller?.roles && caller.rights.length === 0) this.#member_of = [...caller.roles.keys()];
@@ -92,11 +93,12 @@ export class RequestAudit {
 
   async succeeded(answer: unknown): Promise<void> {
     const { route, login } = this;
-    // These change nothing, and anybody or any user could fill the trail with them.
+    // These routes are not recorded. They change nothing, and anybody who may call them could fill the trail.
     if (route?.before_login || this.#action() === 'POST /skein/v1/session/totp') return;
     if (login === 'failed') return this.#record('refusal', 'unauthorized');
     if (route?.login) {
-      // Other routes may be open to everybody in the same way, but only a login answers with a session.
+      // Not every route with the `login` flag completes a login. A completed login is recognized by
+      // `noteLogin` or by the session in its answer.
       const name = login?.user ?? (fieldOf(answer, 'csrf_token') && fieldOf(answer, 'name'));
       if (typeof name !== 'string') return;
       this.#user = `${fieldOf(answer, 'kind') === 'file' ? 'file' : 'user'} ${name}`;
@@ -107,12 +109,13 @@ export class RequestAudit {
       return this.#record(this.#action() === 'logout' ? 'login' : 'change', 'success');
   }
 
-  /** Never rejects. */
+  /** Records a failed request where that is worthwhile. It never rejects. */
   async failed(error: unknown): Promise<void> {
     const { method, headers } = this.#message;
     const result = resultOf(error);
     const only_reads = method === 'GET' && !this.route?.login && !this.route?.opens_console;
-    // Browsers and Ganeti's clients first ask without credentials.
+    // A read without credentials is not recorded, because browsers and Ganeti's clients first try without
+    // them.
     const is_probe = headers.authorization === undefined && sessionSecretOf(this.#message) === null;
     const is_denial = denials.includes(result);
     if (!this.#deps.audit || this.#recorded || (only_reads && (is_probe || !is_denial))) return;
@@ -122,9 +125,12 @@ export class RequestAudit {
     await this.#record('refusal', result);
   }
 
-  /** A name that no user has may be a mistyped password, so it is not recorded. */
+  /**
+   * Returns the user that a failed login has named, or '' if there is no such user. An unknown name is not
+   * recorded, because it may be a password that was typed into the wrong field.
+   */
   async #claimedUser(): Promise<string> {
-    // A name in a realm has nothing to do with the local user of that name.
+    // A user name in a realm is unrelated to the local user of that name.
     if (this.route?.login && fieldOf(this.body, 'realm')) return '';
     const basic = /^basic +(\S+)/i.exec(this.#message.headers.authorization ?? '')?.[1] ?? '';
     const name = this.route?.login
@@ -135,7 +141,9 @@ export class RequestAudit {
     return (await this.#deps.users()).has(name) ? `file ${name}` : '';
   }
 
-  /** It has the route's pattern and not the URL, which may hold anything. */
+  /**
+   * Returns the action to record. It uses the route's pattern instead of the URL, which may contain anything.
+   */
   #action(): string {
     if (this.route === null) return 'request';
     if (this.route.login) return 'login';

@@ -1,4 +1,4 @@
-/** A request as resources see it, and Ganeti's rules for its arguments. */
+/** The request object that the routes of the remote API get, and Ganeti's rules for parsing its arguments. */
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { HttpError, shortened } from '../../base/api/http-error.ts';
@@ -9,36 +9,39 @@ import type { Sessions } from '../access/sessions.ts';
 export type Dict = Readonly<Record<string, unknown>>;
 
 export interface RapiRequest {
-  /** What stood in the places of the resource's path. */
+  /** The values of the placeholders in the route's path. */
   readonly path: Readonly<Record<string, string>>;
   readonly query: QueryArgs;
-  /** Parsed; undefined: there was none. */
+  /** The parsed body, or undefined if there was none. */
   readonly body: unknown;
-  /** The same for every repetition of this request by its client. */
+  /** An ID that stays the same when the client repeats this request. */
   readonly request_id: string;
-  /** Of a client that resumes a stream of events; null: it does not. */
+  /**
+   * The ID of the last event that a client has received if it resumes an event stream, and otherwise null.
+   */
   readonly last_event_id: string | null;
-  /** Aborted when the client has gone. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
-  /** Long work calls this in its loops (request-scheduler.ts). */
+  /** Long-running work calls this in its loops to yield to other requests (request-scheduler.ts). */
   readonly pace: Pace;
   /**
-   * The age of the local replica if the credentials were checked against it (see `stale_ok`); otherwise null.
+   * The age of the local copy of the state if the credentials were checked against it (see `stale_ok`), and
+   * otherwise null.
    */
   readonly stale_ms: number | null;
-  /** Returns what the user of a command should know about the cluster, or an empty text. */
+  /** Returns a notice about the cluster for the user of a command, or '' if there is none. */
   readonly notice?: (() => string) | undefined;
   /** For the routes that deal with the caller's session and rights. */
   readonly access: {
     readonly sessions: Sessions | undefined;
     /** Null if the request has no credentials. */
     readonly caller: Caller | null;
-    /** Identifies the caller, also among earlier ones of the same name. */
+    /** Identifies the caller, and distinguishes it from earlier users or tokens that had the same name. */
     readonly client?: string | null;
     /** The client's IP address. */
     readonly address: string;
     readonly headers?: IncomingHttpHeaders;
-    /** @throws HttpError if the credentials have ended, or the rights have changed */
+    /** @throws HttpError if the credentials are no longer valid, or the rights have changed. */
     recheck?(): void;
     setHeader(name: string, value: string): void;
     /**
@@ -60,7 +63,7 @@ export class QueryArgs {
     return this.#params.has(name);
   }
 
-  /** Booleans are integers, as Ganeti wants them. */
+  /** Reads a boolean argument. As in Ganeti, it must be given as an integer. */
   flag(name: string): boolean {
     const text = this.#params.get(name);
     if (text === null) return false;
@@ -86,7 +89,7 @@ export class QueryArgs {
     return this.#params.getAll(name);
   }
 
-  /** Separated by commas; null: not given. */
+  /** Reads a comma-separated list. Returns null if the argument is missing. */
   list(name: string): readonly string[] | null {
     const text = this.#params.get(name);
     return text === null ? null : text.split(',').filter((item) => item !== '');
@@ -97,7 +100,7 @@ export function isDict(value: unknown): value is Dict {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** No body is an empty one. */
+/** Returns the body as an object. A missing body counts as an empty object. */
 export function dictBody(body: unknown): Dict {
   if (body === undefined || body === null) return {};
   if (isDict(body)) return body;

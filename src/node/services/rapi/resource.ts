@@ -1,6 +1,7 @@
 /**
- * Resources are rows of a table: a method, a path, who may, and how the answer comes about. The server, the
- * description at `/skein/v1/openapi.json` and the tests all read the same table.
+ * Defines the routes of the remote API, which are called resources. Each has an HTTP method, a path, an
+ * access level and a handler. The server, the OpenAPI description at `/skein/v1/openapi.json` and the tests
+ * all read the same table of resources.
  */
 import type { ServerResponse } from 'node:http';
 import type { OpInput } from '../../../config/model.ts';
@@ -16,25 +17,31 @@ export interface Resource extends RouteAccess {
   readonly method: Method;
   /** `{name}` stands for a name or a UUID, `{#id}` for a number. */
   readonly path: string;
-  /** For the description. */
+  /** The summary in the OpenAPI description. */
   readonly about: string;
   readonly query: readonly string[];
-  /** The opcodes that a job is made of. */
+  /** The opcodes of the job that the route submits. The list is empty if it submits none. */
   readonly opcodes: readonly string[];
-  /** JSON Schema of its body. Absent: it reads none. */
+  /** The JSON Schema of the request body. Undefined if the route reads no body. */
   readonly schema?: () => object;
-  /** Its body is not JSON: `request.body` yields the bytes as they arrive. */
+  /** The request body is not JSON, and `request.body` yields the bytes as they arrive. */
   readonly binary?: true;
-  /** The audit trail records it as the opening of this console. */
+  /** The audit trail records the request as the opening of this kind of console. */
   readonly opens_console?: 'serial' | 'vnc' | 'spice';
-  /** JSON Schema of its answer. Absent: the number of a job. */
+  /** The JSON Schema of the answer. If it is undefined, the answer is a job ID. */
   readonly result?: () => object;
   answer(request: RapiRequest, cluster: ClusterApi): Promise<unknown>;
-  /** Its answer takes long and costs little: it does not count among the requests at a time. */
+  /**
+   * The route mostly waits and does little work, so it does not count against the limit on concurrent
+   * requests.
+   */
   readonly waits?: true;
-  /** Its answer is no JSON but a text of this media type. */
+  /** The answer is text of this media type instead of JSON. */
   readonly text_type?: string;
-  /** In place of the answer, which only says whether there can be any: sends events until the client goes. */
+  /**
+   * Sends server-sent events until the client disconnects. If this is set, `answer` only checks that the
+   * stream may begin.
+   */
   readonly events?: (request: RapiRequest, cluster: ClusterApi, send: SendEvent) => Promise<void>;
   /**
    * Like `events`, but it writes the response itself, which the server then ends. If it rejects after it has
@@ -68,18 +75,23 @@ export interface Submission {
   readonly opcode: string;
   readonly about: string;
   readonly query?: readonly string[];
-  /** What URL and query say: a body may not say it again. */
+  /**
+   * Returns the opcode parameters that come from the path and the query string. The body may not set them
+   * again.
+   */
   readonly fixed: (request: RapiRequest) => Dict;
-  /** Whether the body holds further parameters of the opcode; otherwise it is not looked at. */
+  /** Whether the body holds further parameters of the opcode. Otherwise it is ignored. */
   readonly body?: boolean;
-  /** Names that a body may use instead of the opcode's. */
+  /** Maps alternative names that the body may use to the opcode's parameter names. */
   readonly renamed?: Readonly<Record<string, string>>;
 }
 
-/** What is fixed has the same names in every request: this one is for learning them. */
+/**
+ * An empty request for finding out the names of the fixed parameters, which are the same in every request.
+ */
 const blank = { path: {}, query: new QueryArgs('') } as RapiRequest;
 
-/** A resource that submits one opcode and answers the job's id. */
+/** Builds a route that submits a job with one opcode and returns the job's ID. */
 export function submits(method: Method, path: string, given: Submission): Resource {
   const { opcode, about, query = [], fixed, body = false, renamed = {} } = given;
   const source = sourceOf(path);
@@ -112,7 +124,9 @@ export function sourceOf(path: string): string {
 
 const dryRun = ({ query }: RapiRequest) => ({ dry_run: query.flag('dry-run') });
 
-/** An opcode from a body and what is fixed. Parameters given as null are those that are not given. */
+/**
+ * Builds an opcode from a request body and the fixed parameters. A parameter that is null counts as omitted.
+ */
 export function fillOpcode(
   opcode: string,
   body: Dict,

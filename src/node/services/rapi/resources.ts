@@ -1,4 +1,4 @@
-/** The whole table, and how a request finds its row. */
+/** The table of all routes of the remote API, and the lookup of the route for a request. */
 
 import { HttpError } from '../../base/api/http-error.ts';
 import { call_resource } from './calls/call-route.ts';
@@ -62,7 +62,10 @@ export const resources: readonly Resource[] = [
   ),
 ];
 
-/** Ganeti's names in addresses; numbers of jobs and disks. The name of a user may be a mail address. */
+/**
+ * Compiles a route's path to a regular expression. `{name}` matches the characters that Ganeti allows in
+ * names, and `{#id}` matches a job or disk number. `{user}` also matches a mail address.
+ */
 function pattern(path: string): RegExp {
   const source = path
     .replaceAll('.', '\\.')

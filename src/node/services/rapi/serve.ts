@@ -1,6 +1,6 @@
 /**
- * One request from its first byte to its answer: the rules for everybody (who, how much, how long), then the
- * resource's own.
+ * Handles one request of the remote API from start to finish. It applies the checks that all routes share
+ * (authentication, size limits and scheduling), and then calls the route's handler.
  */
 
 import { createHash } from 'node:crypto';
@@ -55,8 +55,9 @@ function parseBody(text: string, type: string | undefined): unknown {
 }
 
 /**
- * A client that repeats a request under the same `Idempotency-Key` gets the job of the first time. The whole
- * request counts: a key that was used for something else by mistake keeps nothing from happening.
+ * Returns the request's ID. A client that repeats a request with the same `Idempotency-Key` gets the job of
+ * the first attempt. The ID covers the whole request, so a key that is reused by mistake for a different
+ * request does not suppress it.
  */
 function requestId(deps: ServeDeps, request: IncomingMessage, user: string | null, body: string): string {
   const key = request.headers['idempotency-key'];
@@ -65,7 +66,10 @@ function requestId(deps: ServeDeps, request: IncomingMessage, user: string | nul
   return `rapi-${createHash('sha256').update(JSON.stringify(parts)).digest('hex')}`;
 }
 
-/** Ganeti's clients expect 502 while there is no leader. A session gets the status that means "try again". */
+/**
+ * Turns 502 and 504 into 503, which means "try again", for a request with a session. Only Ganeti's clients
+ * expect 502 while there is no leader.
+ */
 function toSessionError(error: unknown): HttpError {
   const refusal = toHttpError(error);
   return refusal.status === 502 || refusal.status === 504
@@ -78,7 +82,10 @@ function schedulerCaller({ name, caller }: Client, message: IncomingMessage): Re
   return { key: `${caller.kind} ${name}`, is_admin: maySeeSecrets(caller.rights) };
 }
 
-/** @param onAdmitted called when the caller is known, and the scheduler has begun to count the request */
+/**
+ * @param onAdmitted Is called once the caller is authenticated and the scheduler has begun to count the
+ * request.
+ */
 export async function serve(
   deps: ServeDeps,
   message: IncomingMessage,
@@ -112,7 +119,7 @@ export async function serve(
     streamed = resource.binary === true;
     const text = streamed ? '' : await readBody(message);
     await pace();
-    // The body may have taken long to arrive.
+    // Check the credentials again, because the body may have taken long to arrive.
     client.recheck();
     const request: RapiRequest = {
       path: params,
@@ -170,12 +177,12 @@ export async function serve(
     }
     const headers: Record<string, string> = { ...refusal.extras.headers };
     const scheme = bearerOf(message.headers.authorization) === null ? 'Basic' : 'Bearer';
-    // With this header, a browser would show its own login dialog.
+    // The web interface does not get this header, because the browser would show its own login dialog.
     if (refusal.status === 401 && !of_session && !isFromPage(message))
       headers['www-authenticate'] = `${scheme} realm="${realm}"`;
-    // What is left of the request is not read. Only an upload, or a body that was announced as too large, is
-    // discarded, until the request times out: most clients send all of it before they read the answer, and
-    // would only see EPIPE.
+    // Normally the rest of the request is not read, and the connection is closed. An upload, or a body that
+    // was announced as too large, is instead read and discarded until the request times out. Most clients
+    // send the whole body before they read the answer, and would otherwise only see EPIPE.
     const discard = streamed || (refusal.status === 413 && 'content-length' in message.headers);
     if (streamed) message.resume();
     if (!message.complete && !discard) headers['connection'] = 'close';
@@ -188,7 +195,7 @@ export async function serve(
   }
 }
 
-/** Lets `write` run for as long as the caller has the right to it. */
+/** Runs `write`, and aborts it as soon as the caller loses the right to the stream. */
 async function stream(
   deps: ServeDeps,
   watch: Omit<Watch, 'onLost'>,
@@ -196,8 +203,8 @@ async function stream(
   response: ServerResponse,
 ): Promise<void> {
   const refused = Promise.withResolvers<never>();
-  // A short call may finish, because it may be the very change that ends the right, and an error status would
-  // deny that it ran.
+  // Abort only a response that has begun. A short call may finish, because it may be the very change that
+  // ends the right, and an error status would wrongly say that it did not run.
   const onLost = (error: unknown): void => void (response.headersSent && refused.reject(error));
   const stop = watchAccess(deps, { ...watch, onLost });
   try {

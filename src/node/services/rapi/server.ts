@@ -1,5 +1,6 @@
 /**
- * The remote API's listener: HTTPS, or plain HTTP on a loopback address. What a request means is in serve.ts.
+ * The listener of the remote API. It speaks HTTPS, or plain HTTP on a loopback address. Requests are handled
+ * in serve.ts.
  */
 import { createServer as createPlainServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
@@ -15,33 +16,40 @@ import { type ServeDeps, serve } from './serve.ts';
 import { isWebUiRequest, serveWebUi } from './web-ui.ts';
 
 const max_connections = 512;
-/** One client, whether it is slow or means harm, leaves room for others. */
-const max_connections_of_one = 64;
+/** The connection limit for each client address, so that a slow or hostile client cannot lock others out. */
+const max_connections_per_client = 64;
 /**
- * Requests whose caller is not known yet, and files of the web interface. The scheduler counts all others.
+ * Limits the concurrent requests that are not authenticated yet, and those for files of the web interface.
+ * The request scheduler limits all others.
  */
 const max_requests = 128;
 const max_headers = 100;
 const limits = {
   headersTimeout: 10_000,
-  /** For the whole request to arrive. */
+  /** The time within which the whole request must arrive. */
   requestTimeout: 30_000,
   connectionsCheckingInterval: 5_000,
   maxHeaderSize: 16 * 1024,
-  /** Any other request with an Upgrade header is served as if it had none. */
+  /**
+   * Only console requests are upgraded. Any other request with an `Upgrade` header is served as if it had
+   * none.
+   */
   shouldUpgradeCallback: wantsConsole,
 };
-/** A connection on which nothing moves for so long is closed: more than any answer takes. */
+/** A connection without any traffic for this long is closed. It is longer than any answer takes. */
 const idle_timeout_ms = 60_000;
 
 export interface RapiServer {
   readonly port: number;
-  /** For new connections. */
+  /** Replaces the certificate for new connections. */
   useCertificate(pair: PemPair): void;
   close(): Promise<void>;
 }
 
-/** Also connections that have shown nothing yet but that they are there. */
+/**
+ * Enforces the connection limit for each client address. Connections that have not sent anything yet count
+ * too.
+ */
 function limitClients(server: Server | TlsServer): void {
   const open = new Map<string, number>();
   server.on('connection', (socket: Socket) => {
@@ -53,13 +61,13 @@ function limitClients(server: Server | TlsServer): void {
       if (left === 0) open.delete(client);
       else open.set(client, left);
     });
-    if (count > max_connections_of_one) socket.destroy();
+    if (count > max_connections_per_client) socket.destroy();
   });
 }
 
 /**
- * @param certificate null: plain HTTP
- * @param contextFor may choose another certificate for the name that a client asks for
+ * @param certificate The TLS certificate, or null for plain HTTP.
+ * @param contextFor May choose another certificate for the server name that a client asks for.
  */
 export async function startRapiServer(
   where: { readonly host: string; readonly port: number },
@@ -108,7 +116,8 @@ export async function startRapiServer(
     server.listen(where.port, where.host, resolve);
   });
   server.removeAllListeners('error');
-  // Later errors (no descriptors left, say) cost the connection concerned, not the agent.
+  // Later errors, such as running out of file descriptors, must only affect one connection and not crash the
+  // agent.
   server.on('error', (error) => deps.env.log('error', 'remote API server error', { error: error.message }));
   const address = server.address();
   return {

@@ -1,4 +1,6 @@
-/** A route that submits no job. The same zod schemas check its body and describe it in OpenAPI. */
+/**
+ * Builds routes that submit no job. The same zod schemas validate a route's body and describe it in OpenAPI.
+ */
 import * as z from 'zod';
 import { issueInfo } from '../../../errors/error-info.ts';
 import { HttpError } from '../../base/api/http-error.ts';
@@ -17,7 +19,7 @@ function parseBody<Body>(schema: z.ZodType<Body>, given: unknown): Body {
   });
 }
 
-/** Without a schema, the body is ignored and the result is null. */
+/** Without a `body` schema the body is ignored, and without a `result` schema the result is null. */
 export function typedRoute<Body = undefined, Result extends z.ZodType = z.ZodNull>(
   line: `${Method} ${string}`,
   about: string,

@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import { manual_path } from '../../../text/runbooks.ts';
 
-/** The bundled agent is in dist/, beside the folder. */
+/** The built files are in dist/ui. The bundled agent is in dist/, so for it they are in ./ui. */
 const built_dir = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? '../../../../dist/ui' : './ui', import.meta.url),
 );

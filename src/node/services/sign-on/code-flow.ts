@@ -1,10 +1,10 @@
 /**
- * The two halves of an OpenID Connect login. Between them, only a sealed cookie knows of it, so any node can
- * finish it.
+ * The two halves of an OpenID Connect login. Between them, the login's state is only in an encrypted cookie,
+ * so any node can finish it.
  *
- * The provider sends the browser back to a page of the web interface, which posts the answer. That request
- * comes from our own origin, so it needs no exception from SameSite=Strict or from the guards against other
- * sites.
+ * The provider redirects the browser to a page of the web interface, which then posts the answer. That
+ * request comes from our own origin, so it needs no exception from SameSite=Strict or from the cross-site
+ * checks.
  */
 
 import { hash } from 'node:crypto';
@@ -60,8 +60,9 @@ export function loginPage(
 }
 
 /**
- * Returns the provider's login page, and the value of the cookie.
- * @param state_prefix tells the web interface to leave the login to the command line
+ * Returns the URL of the provider's login page, and the value of the cookie.
+ * @param state_prefix Tells the web interface that the login belongs to the command line, which will finish
+ * it.
  */
 export async function beginLogin(
   { deps, realms }: Sessions,
@@ -94,7 +95,8 @@ function readCookie({ deps }: Sessions, sealed: string): PendingLogin | null {
     const left_s = pending.expires - deps.env.wall_s();
     return left_s > 0 && left_s <= flow_lifetime_s + clock_tolerance_s ? pending : null;
   } catch {
-    // The client may have sent another sealed secret, which the error would quote.
+    // The error is dropped. The client may have sent some other encrypted secret, which the error message
+    // would quote.
     return null;
   }
 }

@@ -1,4 +1,7 @@
-/** Converts between the state and what the driver of identity providers uses. */
+/**
+ * Converts between the realms and users in the replicated state and the types of the identity provider
+ * driver.
+ */
 
 import { hash } from 'node:crypto';
 import { dnKey } from '../../../config/access/distinguished-names.ts';
@@ -28,7 +31,10 @@ export function hasAccess(state: Member['state'], user: Pick<ExternalUser, 'real
   return externalRights(state, user).length > 0 || externalRoles(state.list('projects'), user).size > 0;
 }
 
-/** Replicas compare groups exactly, so a user of a directory also gets the spellings that the grants use. */
+/**
+ * Returns the group names in grants that denote the same LDAP groups as `groups`. The state machine compares
+ * group names exactly, so the user must also get the spellings that the grants use.
+ */
 function grantedSpellings(
   state: Member['state'],
   realm: Realm,
@@ -37,7 +43,7 @@ function grantedSpellings(
   if (realm.settings.type !== 'ldap') return [];
   const keys = new Set(groups.map(dnKey));
   const granted = new Set([
-    // A grant may have been added while the directory was asked.
+    // Use the current realm, because a grant may have been added while the directory was being queried.
     ...(state.get('realms', realm.name) ?? realm).grants.map(({ group }) => group),
     ...state.list('projects').flatMap((project) => groupsWithRoles(project, realm.name)),
   ]);

@@ -22,7 +22,10 @@ export class RealmLogins {
     this.#deps = deps;
   }
 
-  /** Needs a leader. @throws HttpError 404 */
+  /**
+   * Returns the realm with this name and type. It needs a leader.
+   * @throws HttpError 404
+   */
   async find(name: string, type: Realm['settings']['type']): Promise<Realm> {
     const realm = (await this.#deps.read(false)).state.get('realms', name);
     if (realm?.settings.type === type) return realm;
@@ -33,13 +36,13 @@ export class RealmLogins {
   }
 
   /**
-   * The provider's login page. Anybody may ask for it, so requests share an answer for a while, even a
-   * failure.
+   * Returns the provider's login page. The result, even a failure, is cached for a while, because anybody may
+   * request it without logging in.
    */
   async endpoint(realm: Realm): Promise<URL> {
     const now_s = this.#deps.env.wall_s();
     const left_s = (this.#discovered.get(realm)?.until_s ?? 0) - now_s;
-    // More time is left than an answer ever gets if the clock was set back.
+    // If more time is left than the cache ever allows, the clock was set back, so fetch it again.
     if (left_s <= 0 || left_s > discovery_lifetime_s + 1)
       this.#discovered.set(realm, {
         until_s: now_s + discovery_lifetime_s,
@@ -50,9 +53,13 @@ export class RealmLogins {
     return new URL(answer.url);
   }
 
-  /** @throws HttpError 401 if the provider refuses, 403 without a group that has rights, 429, 503 */
+  /**
+   * Verifies a login with the provider.
+   * @throws HttpError 401 if the provider refuses it, 403 if none of the user's groups has rights, 429 if the
+   * client must wait, or 503 if the provider is unavailable or too many logins are waiting.
+   */
   verify(realm: Realm, question: Question, address: string): Promise<ExternalUser> {
-    // An attempt counts as a failure until it is decided, so it must not be counted while it waits.
+    // An attempt counts as a failure until it is decided, so it is only counted once it has left the queue.
     return this.#queueOf(realm).run(() => this.#verify(realm, question, address));
   }
 

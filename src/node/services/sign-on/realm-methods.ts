@@ -172,7 +172,7 @@ export const realm_methods = {
       });
     },
   }),
-  /** Without rights, it revokes all of them. */
+  /** If `rights` is empty, all rights of the group are revoked. */
   'realm.revoke': clusterMethod({
     params: grant,
     access: managesRealms,
@@ -184,7 +184,7 @@ export const realm_methods = {
   }),
   'realm.test': clusterMethod({
     params: test_params,
-    // It checks passwords without the limits on failed logins.
+    // This needs full rights, because it checks passwords without the limits on failed logins.
     access: ownsCluster,
     run: async (member, given) => testRealm(member, await needRealm(member, given.name), given),
   }),

@@ -1,6 +1,6 @@
 /**
- * Takes the steps of a login for `skein realm test`, with the code of a real one. It stores no user and no
- * session.
+ * Performs the steps of a login for `skein realm test`, using the same code as a real login. It stores no
+ * user and no session.
  */
 import * as z from 'zod';
 import { externalName, externalRights } from '../../../config/access/external-users.ts';
@@ -21,7 +21,7 @@ export const test_params = z.object({
   password: z.string().max(4096).optional(),
   /** The address of the web interface, to begin an OpenID Connect login. */
   origin: address.optional(),
-  /** Where the provider has sent the browser, to finish that login. */
+  /** The URL to which the provider has redirected the browser, with the challenge, to finish that login. */
   returned: challenge_schema.extend({ url: address }).optional(),
 });
 type Params = z.output<typeof test_params>;
@@ -57,7 +57,10 @@ async function ask(member: Member, realm: Realm, question: Question): Promise<An
   return (await askProvider({ ...providerOf(member, realm), reports_steps: true }, [question]))[0]!;
 }
 
-/** A login may work although the first confirmation, some minutes later, takes its rights away. */
+/**
+ * Tests the token refresh. A login may succeed although its first refresh, some minutes later, fails and
+ * takes the user's rights away.
+ */
 async function tryRefresh(
   member: Member,
   realm: Realm,
@@ -81,7 +84,7 @@ export async function testRealm(member: Member, realm: Realm, given: Params): Pr
   if ('reason' in answer) return { ...report, problem: answer.reason };
   if (answer.type === 'endpoint') {
     if (!given.origin) return report;
-    // The web interface leaves a login with this prefix to the command line.
+    // The prefix `test.` tells the web interface that the command line will finish this login.
     const { url, challenge } = loginPage(
       env,
       realm.settings as OidcSettings,

@@ -1,6 +1,6 @@
 /**
- * The leader asks the providers again for the groups of users who have a session or a token. Realms do not
- * wait for each other.
+ * The leader periodically asks the identity providers to confirm the groups of users who have a session or a
+ * token. Each realm is handled independently.
  */
 
 import { externalName } from '../../../config/access/external-users.ts';
@@ -17,7 +17,10 @@ import { providerOf, userOf, versionOf } from './identities.ts';
 const batch_size = 16;
 const max_pause_s = 30;
 
-/** A renewal is due after a third of the time, so that a short outage of the provider logs nobody out. */
+/**
+ * Returns the users whose confirmation must be renewed. That is due after a third of its validity, so that a
+ * short outage of the provider logs nobody out.
+ */
 function dueUsers({ state, env }: Member, realm: Realm): readonly ExternalUser[] {
   const now_s = env.wall_s();
   // A confirmation from the future no longer counts, so it is renewed too.
@@ -79,7 +82,10 @@ async function renewBatch(member: Member, realm: Realm, users: readonly External
   if (failure) throw new Error(failure.reason);
 }
 
-/** Returns what stops it. A cluster without users of realms has no timer for this. */
+/**
+ * Starts the periodic confirmations, and returns a function that stops them. No timer runs while the cluster
+ * has no users from realms.
+ */
 export function keepConfirmingUsers(member: Member): () => void {
   const { env, state, replica } = member;
   const tasks = new Map<string, Task>();

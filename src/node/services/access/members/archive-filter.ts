@@ -1,4 +1,4 @@
-/** The filter with which the archive of jobs is searched for a member. Pure. */
+/** Builds the filter with which the job archive is searched for a project member. Pure. */
 
 import type { Bearer } from '../../../base/api/bearer.ts';
 import type { QueryFilter } from '../../query/types.ts';
@@ -12,8 +12,9 @@ function plainConditions(filter: unknown): readonly unknown[] {
 }
 
 /**
- * The archive has every job with its secrets, and refuses a search that finds too many. So it gets only those
- * conditions that can reveal nothing, and the whole filter is applied later to what the member may see.
+ * The archive has every job, including secrets, and refuses a search with too many results. To keep that
+ * refusal from revealing anything, the archive gets only harmless conditions. The caller's whole filter is
+ * applied afterwards, to the jobs that the member may see.
  */
 export function archiveFilter({ token, is_user, roles }: Bearer, filter: QueryFilter | null): QueryFilter {
   const of_projects = [...(roles?.keys() ?? [])].map((name) => ['==', 'project', name]);

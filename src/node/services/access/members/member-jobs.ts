@@ -1,4 +1,4 @@
-/** Which jobs a role allows. All opcodes of such a job belong to one project. Pure. */
+/** Pure checks of which jobs a project role allows. All opcodes of such a job must belong to one project. */
 
 import type { OpInput, Project } from '../../../../config/model.ts';
 import { because } from '../../../../errors/error-info.ts';
@@ -11,7 +11,7 @@ import { OpError } from '../../../../ops/types.ts';
 import { type Bearer, hasRole } from '../../../base/api/bearer.ts';
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 
-/** A job holds its locks until its last opcode ends. */
+/** The number of opcodes is limited because a job holds its locks until its last opcode ends. */
 const max_ops = 16;
 
 /** The project of the visible object that the opcode acts on. */
@@ -32,7 +32,10 @@ function ownerOfObject(who: Bearer, op: OpInput): string | undefined {
   return owners[0];
 }
 
-/** The project that a member has named, or else their only one. @throws HttpError */
+/**
+ * Returns the project that a member has named, or else their only project.
+ * @throws HttpError
+ */
 export function chosenProject(who: Bearer, named: unknown): Project {
   const names = [...(who.roles?.keys() ?? [])];
   if (named == null && names.length > 1)
@@ -64,8 +67,8 @@ function confineAll(who: Bearer, ops: readonly OpInput[]): MemberJob {
   const other = ops.find(({ OP_ID }) => !member_ops.has(OP_ID) || !opcodes.has(OP_ID));
   if (other !== undefined) throw reserved(shortened(other.OP_ID));
   if (ops.length > max_ops) throw reserved(`more than ${max_ops} opcodes in one job`);
-  // The other opcodes would escape the project's share of the job slots, and hold locks that the run waits
-  // for.
+  // A schedule run is exempt from the project's share of the job slots, so other opcodes in its job would
+  // escape that limit. They would also hold locks that the run's child jobs wait for.
   if (ops.length > 1 && ops.some(({ OP_ID }) => OP_ID === 'OP_BACKUP_SCHEDULE_RUN'))
     throw reserved('OP_BACKUP_SCHEDULE_RUN together with other opcodes');
   const project = projectOf(who, ops[0]!);
@@ -87,7 +90,10 @@ interface MemberJob {
   readonly project: string;
 }
 
-/** @throws HttpError */
+/**
+ * Checks a job against the caller's project roles, and returns it confined to one project.
+ * @throws HttpError
+ */
 export function permitByRole(who: Bearer, ops: readonly OpInput[]): MemberJob {
   try {
     return confineAll(who, ops);

@@ -7,7 +7,10 @@ import { type Bearer, hasRole, mayAll, needAll, type Pass } from '../../../base/
 import { HttpError } from '../../../base/api/http-error.ts';
 import { chosenProject } from './member-jobs.ts';
 
-/** Sets `projects` to their UUIDs. */
+/**
+ * For a caller without `cluster:modify`, sets the parameter `projects` to the UUIDs of the projects that they
+ * administer.
+ */
 export function usesUploads<P>(who: Bearer, params: P, pass: Pass<P>): Promise<unknown> {
   if (mayAll(who, 'cluster', 'modify')) return pass(params);
   const projects = who.state.list('projects').filter(({ name }) => hasRole(who, name, 'admin'));

@@ -1,16 +1,22 @@
-/** What roles add to each query resource. A resource that is not listed needs rights. Pure. */
+/**
+ * Declares what a project role may see of each query resource. A resource that is not listed here can only be
+ * queried with rights. Pure.
+ */
 import type { TableName } from '../../../../config/model.ts';
 import { type Bearer, mayRead } from '../../../base/api/bearer.ts';
 import type { QueryKind } from '../../query/fields/index.ts';
 import type { HiddenCell } from '../../query/resource.ts';
 
 interface Scope {
-  /** The tables that the query sees only in part. */
+  /** The tables that are narrowed to the objects that the member may see. */
   readonly tables: readonly TableName[];
   readonly hidden?: (who: Bearer) => HiddenCell;
 }
 
-/** Other projects use these objects too, so a new field is hidden until it is listed. */
+/**
+ * Hides every field except `fields`, unless the caller has the right to read the object. Other projects use
+ * these objects too, so a new field stays hidden until it is listed.
+ */
 function allBut(fields: readonly string[], kind?: 'network' | 'group'): (who: Bearer) => HiddenCell {
   return (who) => {
     const byRight = kind && mayRead(who, kind);
@@ -35,8 +41,8 @@ const image_fields = ['name', 'uuid', 'project', 'ctime', 'format', 'size', 'dis
 
 export const query_scopes: ReadonlyMap<QueryKind, Scope> = new Map<QueryKind, Scope>([
   ['project', { tables: ['projects'] }],
-  // A role shows no node. An empty list lets members use the routes that also ask for nodes, such as the
-  // metrics.
+  // A role lets a member see no nodes. They get an empty list instead of a refusal, so that they can use
+  // routes that also query nodes, such as the metrics.
   ['node', { tables: ['nodes'] }],
   ['instance', { tables: ['instances'] }],
   ['disk', { tables: ['disks'], hidden: () => (field) => field === 'logical_id' }],

@@ -1,6 +1,6 @@
 /**
- * How an access rule tells its method for whom it answers, so that the method never looks at what they may
- * not see.
+ * The `reader` parameter, with which an access rule tells an API method who the caller is. The method can
+ * then restrict itself to what that caller may see.
  */
 import * as z from 'zod';
 import type { StateView } from '../../../../config/api.ts';

@@ -1,4 +1,4 @@
-/** The state without the objects that a member of projects may not see. Pure. */
+/** Provides a view of the state without the objects that a project member may not see. Pure. */
 import { namesAllowed } from '../../../../config/access/api-token.ts';
 import type { StateView } from '../../../../config/api.ts';
 import type { Instance, Job, Project, TableName, Tables } from '../../../../config/model.ts';
@@ -25,7 +25,10 @@ export function seesInstanceNamed(who: Bearer): (name: string) => boolean {
     (isMember(who) && hasRole(who, who.state.find('instances', `name ${name}`)[0]?.project, 'viewer'));
 }
 
-/** A project's job stays with the project when its submitter leaves. */
+/**
+ * Returns a test for the jobs that the caller may see. A project's job is visible to its current members, and
+ * no longer to a submitter who has left the project.
+ */
 export function seesJob(who: Bearer): (job: Job) => boolean {
   if (mayAll(who, 'job', 'read')) return () => true;
   const own = new Set(projectsOf(who).map(({ uuid }) => uuid));
@@ -58,7 +61,10 @@ function testsFor(who: Bearer): Tests {
   };
 }
 
-/** The index makes the cost of a member's list independent of the size of the cluster. */
+/**
+ * Returns the objects that the caller might be allowed to see. It uses the project index where it can, so
+ * that the cost of a member's list does not depend on the size of the cluster.
+ */
 function candidates(who: Bearer, table: TableName): readonly unknown[] {
   const { state, token } = who;
   if (namesAllowed(token.rights, 'instance', 'read').length > 0) return state.list(table);
@@ -72,7 +78,10 @@ function candidates(who: Bearer, table: TableName): readonly unknown[] {
   return [...attached.flatMap((uuid) => state.get(table, uuid) ?? []), ...owned(table)];
 }
 
-/** Only `tables` are narrowed. The others stay whole, so that a visible object can be described with them. */
+/**
+ * Returns a view in which `tables` contain only what the caller may see. The other tables stay complete,
+ * because they are needed to describe the visible objects.
+ */
 export function visibleState(who: Bearer, tables: readonly TableName[]): StateView {
   const { state } = who;
   const tests = testsFor(who);

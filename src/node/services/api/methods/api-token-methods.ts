@@ -23,7 +23,7 @@ const new_token = z.object({
   rights: z.array(z.string()).default([]),
   project: z.string().optional(),
   role: role.optional(),
-  /** Null means never. */
+  /** The token's lifetime. Null means that it never expires. */
   expires_s: z
     .int()
     .min(1)
@@ -78,8 +78,9 @@ function expiryOf({ expires_s, not_after }: Wanted, now_s: number): number | nul
 }
 
 /**
- * The secret is never stored, but any node can compute it again from the same request. It also depends on the
- * UUID, so that a repetition cannot bring a revoked secret back.
+ * Derives the secret of a new token from the request. The secret is never stored, but any node can compute it
+ * again for a repeated request. It also depends on the token's UUID, so that a repeated request cannot bring
+ * back a revoked secret.
  */
 async function secretFor(
   member: Member,

@@ -1,4 +1,6 @@
-/** The methods behind `skein node bmc`. They are no jobs, because a job would record the password. */
+/**
+ * The API methods behind `skein node bmc`. They do not run as jobs, because a job would record the password.
+ */
 import * as z from 'zod';
 import { levelHasCommand } from '../../../../config/commands.ts';
 import type { Node } from '../../../../config/model.ts';
@@ -14,7 +16,7 @@ import type { Member } from '../../../base/member-types.ts';
 import { bmc_status_timeout_ms } from '../../../local/admin/out-of-band.ts';
 import { administers } from '../../access/administration.ts';
 
-const most_ipmi_password_bytes = 20;
+const max_ipmi_password_bytes = 20;
 const check_timeout_ms = bmc_status_timeout_ms + 5_000;
 
 const params = stored.omit({ ip: true }).extend({
@@ -29,11 +31,14 @@ function checkSettings({ protocol, password, cipher, system, fingerprint }: z.in
   if (protocol === 'redfish') return;
   if (system !== undefined || fingerprint !== undefined)
     throw new ApiFailure('invalid', 'only Redfish has a certificate and the path of a system');
-  if (Buffer.byteLength(password) > most_ipmi_password_bytes)
-    throw new ApiFailure('invalid', `an IPMI password has at most ${most_ipmi_password_bytes} bytes`);
+  if (Buffer.byteLength(password) > max_ipmi_password_bytes)
+    throw new ApiFailure('invalid', `an IPMI password has at most ${max_ipmi_password_bytes} bytes`);
 }
 
-/** A wrong address that says "off" must not start the guests of a node that may be running. */
+/**
+ * Returns whether it is safe to accept a BMC that reports its host as off. The BMC of a wrong host that says
+ * "off" must not cause a failover of guests that may still be running.
+ */
 function mayBeOff({ state }: Member, node: Node): boolean {
   return (
     isLost(node) &&
@@ -41,7 +46,10 @@ function mayBeOff({ state }: Member, node: Node): boolean {
   );
 }
 
-/** Asks the other voters to use the BMC, one at a time, because a BMC has few sessions. */
+/**
+ * Checks that the other voters can use the BMC, and returns a warning for each that cannot. They are asked
+ * one at a time, because a BMC allows few sessions.
+ */
 async function checkVoters(
   { state, replica, mesh, node_uuid }: Member,
   target: Node,
@@ -60,7 +68,7 @@ async function checkVoters(
 }
 
 export const bmc_methods = {
-  /** Logs in first, and stores nothing if that fails. */
+  /** Sets a node's BMC. It logs in to the BMC first, and stores nothing if that fails. */
   'node.bmc-set': clusterMethod({
     params,
     access: administers,

@@ -1,6 +1,6 @@
 /**
- * What an instance can be made of. Whoever may create or modify an instance needs this, even without
- * `cluster:read`.
+ * The API method that lists the images, OS definitions, disk templates and networks that an instance can use.
+ * Everyone who may create or modify an instance needs it, even without `cluster:read`.
  */
 import * as z from 'zod';
 import { isAmong, namesAllowed } from '../../../../config/access/api-token.ts';
@@ -18,7 +18,10 @@ import { query_methods } from '../../query/methods.ts';
 import { installableOs } from '../../query/os-survey.ts';
 import type { InstanceChoices } from '../choice-types.ts';
 
-/** Those that need nothing but a size, in the groups whose policy allows them and that have enough nodes. */
+/**
+ * Returns the disk templates that need no parameter but a size. Each comes with the groups whose policy
+ * allows it and that have enough usable nodes.
+ */
 function templateChoices(state: StateView): InstanceChoices['disk_templates'] {
   const cluster = clusterOf(state);
   const usable = Map.groupBy(

@@ -36,7 +36,10 @@ async function survey(member: Member, instance: Instance, node: Node): Promise<C
     .catch((error: { code?: string }) => (error.code === 'no-method' ? old_node : Promise.reject(error)));
 }
 
-/** Connects to a console that `instance.consoles` has reported. @throws ApiFailure */
+/**
+ * Connects to a console that `instance.consoles` has reported.
+ * @throws ApiFailure
+ */
 export async function openConsoleStream(
   member: Member,
   uuid: string,

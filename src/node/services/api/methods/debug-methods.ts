@@ -20,8 +20,9 @@ export const test_methods = {
     run: (member) => member.flush().then(() => null),
   }),
   /**
-   * This agent's process dies at the job's n-th entry that it proposes (null: only counts). Answers the
-   * entries counted since the last order.
+   * Makes this agent's process crash at the `entry`-th Raft log entry that it proposes for the job. If
+   * `entry` is null, it only counts entries. Returns the number of entries that were counted since the
+   * previous call.
    */
   'test.crash': clusterMethod({
     params: z.object({

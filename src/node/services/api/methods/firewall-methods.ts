@@ -56,7 +56,8 @@ export const firewall_methods = {
     access(who, params, pass) {
       if (!isMember(who) || right_kinds.every((kind) => mayAll(who, kind, 'read')))
         return needs('*', 'read', 'a check of security groups')(who, params, pass);
-      // The way to an address would reveal the addresses of nodes and the port forwards of others.
+      // A member may only name one of their instances as the destination. The path to an arbitrary address
+      // would reveal the addresses of nodes and the port forwards of others.
       const [name, ...nic] = params.to.split(':');
       return pass({
         ...params,

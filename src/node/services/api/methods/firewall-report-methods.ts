@@ -27,7 +27,10 @@ const readsAll = needs('*', 'read', 'the counters and logs of security groups');
 const readsAsMember = (who: Bearer): boolean =>
   isMember(who) && !right_kinds.every((kind) => mayAll(who, kind, 'read'));
 
-/** The answers quote rules, so the right to read an instance is not enough without a role. */
+/**
+ * The answers quote firewall rules, so the right to read the instance is not enough. The caller needs a role
+ * in its project, or the right to read everything.
+ */
 function readsFilter<P extends { readonly instance: string }>(
   who: Bearer,
   params: P,
@@ -48,7 +51,7 @@ const nicsOf = (instance: Instance): string[] => heldNics(instance).map(({ uuid 
 const hostOf = ({ state }: Member, { owner }: Instance): number =>
   state.get('nodes', owner.node)?.member ?? 0;
 
-/** It names no node, because the members of projects read it too. */
+/** The message names no node, because project members see it too. */
 const unanswered = ({ name }: Instance): string =>
   `the host of ${name} does not answer, or has a release without counters and logs`;
 
@@ -58,7 +61,7 @@ function whyNoFilter({ state }: Member, instance: Instance): string {
     : `${instance.name} has no NIC with a security group or source checks, so Skein drops none of its packets`;
 }
 
-/** @param instances must have the same host */
+/** @param instances They must all be on the same node. */
 function countersOf(
   member: Member,
   instances: readonly Instance[],
@@ -95,7 +98,9 @@ export const firewall_report_methods = {
       return { counters: [], warnings: [whyNoFilter(member, instance)] };
     },
   }),
-  /** Adds up the counters of the guests that the caller may see. An empty list means all groups. */
+  /**
+   * Adds up the counters of the guests that the caller may see. An empty `groups` means all security groups.
+   */
   'firewall.totals': clusterMethod({
     params: z.object({ groups: z.array(word).max(1_000).default([]), reader: reader_schema.optional() }),
     access: (who, params, pass) =>
@@ -132,8 +137,8 @@ export const firewall_report_methods = {
     },
   }),
   /**
-   * The client asks again with the cursor. Each call finds the host and checks the rights again, so it
-   * follows a migration.
+   * Returns dropped packets. The client polls with the returned cursor. Each call looks up the host and
+   * checks the rights again, so the log follows a migration.
    */
   'firewall.log': clusterMethod({
     params: z.object({ instance: word, cursor: word.optional() }),

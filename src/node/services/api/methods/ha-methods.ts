@@ -46,7 +46,10 @@ export const ha_methods = {
       };
     },
   }),
-  /** The leader's wall clock, by which timed tags end. If it has not reported one, this node's own. */
+  /**
+   * Returns the leader's wall-clock time, which decides when timed tags expire. If the leader has not
+   * reported its time, this node's own is returned.
+   */
   'cluster.time': clusterMethod({
     params: no_params,
     access: readsCluster,
@@ -75,12 +78,16 @@ export const ha_methods = {
       return null;
     },
   }),
-  /** `lost`: names of the nodes that are declared so by it; null: the storm brake was not on. */
+  /**
+   * Lifts the mass-failure protection. `lost` has the names of the nodes that are declared lost as a result,
+   * or is null if the protection was not active.
+   */
   'ha.lift-brake': clusterMethod({
     params: no_params,
     access: modifiesCluster,
     async run(member) {
-      // Not repeated: a new leader has seen no storm yet, and would say that there is none.
+      // The call is not repeated, because a new leader has not detected the mass failure yet and would report
+      // that there is none.
       const lost = await member.leader.call(
         'lead.lift-brake',
         {},
@@ -100,7 +107,7 @@ export const ha_methods = {
       return null;
     },
   }),
-  /** What a manual fence confirmation would do. */
+  /** Previews what a manual fence confirmation would do. */
   'node.vouch-look': clusterMethod({
     params: z.object({ node: z.string().min(1) }),
     access: modifiesCluster,
@@ -110,8 +117,9 @@ export const ha_methods = {
     },
   }),
   /**
-   * Confirms that a node is off in that boot, by default its present one. It is refused while the node is
-   * reachable. The confirmation counts after `horizon_ms` without a heartbeat.
+   * Records a manual fence confirmation: the node is off in the given boot, by default its current one. It is
+   * refused while the node is reachable. The confirmation takes effect after `horizon_ms` (the failover
+   * timeout) without a heartbeat.
    */
   'node.vouch': clusterMethod({
     params: z.object({

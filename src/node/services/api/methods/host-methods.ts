@@ -34,7 +34,7 @@ const settings_schema = z.object({
   file_storage_dir: z.exactOptional(z.string().startsWith('/').nullable()),
   shared_file_storage_dir: z.exactOptional(z.string().startsWith('/').nullable()),
   qemu: z.exactOptional(z.boolean()),
-  /** Whether a member repeats its probes, which is the default. */
+  /** Whether a cluster member also runs its health checks again. The default is true. */
   probes: z.exactOptional(z.boolean()),
 });
 
@@ -127,7 +127,7 @@ async function checkHost(
 ): Promise<{ findings: Finding[] }> {
   const joined = member()?.state.get('cluster', 'cluster');
   const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given };
-  // A member listens on these ports itself.
+  // A cluster member skips the check for free ports, because it listens on them itself.
   const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
   const findings = (await host.check?.(settings, { ports, kvmProblem: () => kvmProblem(drivers) })) ?? [];
   return {
@@ -141,21 +141,22 @@ async function checkHost(
   };
 }
 
-/** Answers the node that writes a support bundle. */
+/** Handles the calls of another node that collects a support bundle. */
 export function serveHostReports({ mesh }: Member, deps: HostDeps): void {
   mesh.handle('agent.status', () => agentStatus(deps));
   mesh.handle('agent.host-check', () => checkHost(deps, {}));
 }
 
 export const host_methods = {
-  /** This agent alone, without quorum. */
+  /** Returns the status of this agent. It needs no quorum. */
   status: hostMethod({
     params: no_params,
     access: readsHosts,
     run: (deps: HostDeps): Promise<AgentStatus> => agentStatus(deps),
   }),
   /**
-   * Whether this host is ready to run guests. What is not given comes from the cluster, or from the defaults.
+   * Checks whether this host is ready to run guests. Omitted settings come from the cluster, or from the
+   * defaults.
    */
   'host.check': hostMethod({
     params: settings_schema,
@@ -163,7 +164,7 @@ export const host_methods = {
     access: 'root',
     run: checkHost,
   }),
-  /** Hands the lead on, stops serving; guests go on. */
+  /** Stops the agent, which hands over its leadership first. The guests keep running. */
   'agent.stop': hostMethod({
     params: no_params,
     access: 'root',

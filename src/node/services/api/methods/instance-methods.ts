@@ -33,8 +33,8 @@ const one_instance = z.object({ instance: z.string().min(1) });
 export const instance_methods = {
   ...choice_methods,
   /**
-   * The end of what the guest has written to its serial console on its present node; with `ended`, before it
-   * last ended.
+   * Returns the end of the guest's serial console output on its current node. With `ended`, it returns the
+   * output from before the guest last ended.
    */
   'instance.console-log': clusterMethod({
     params: one_instance.extend({ ended: z.boolean().optional() }),
@@ -98,9 +98,9 @@ export const instance_methods = {
   }),
   'instance.why': clusterMethod({
     /**
-     * `brief` leaves out the reasons, which may name any node, instance or job. The answer never has console
-     * output: `has_last_words` tells a caller who may read it to ask `instance.console-log`, which the audit
-     * trail records.
+     * `brief` leaves out the reasons, which may name any node, instance or job. The answer never contains
+     * console output. If `has_last_words` is set, the caller can fetch it with `instance.console-log`, which
+     * the audit trail records.
      */
     params: one_instance.extend({ brief: z.boolean().optional(), no_console: z.boolean().optional() }),
     access(who, params, pass) {
@@ -165,15 +165,18 @@ export const instance_methods = {
   }),
 };
 
-const most_obstacles = 5;
+const max_obstacles = 5;
 
-/** What the probes of nodes have found against running the instance there. */
+/**
+ * Describes the problems that the nodes' health checks have found and that would affect the instance on those
+ * nodes.
+ */
 function obstacleLines(member: Member, instance: Instance): readonly string[] {
   const { state } = member;
   const live = member.liveNodes();
   const unmet = unmetRequirements(state, (uuid) => live.get(uuid));
   return Object.entries(obstacleFinder(state, unmet)(instance) ?? {})
-    .slice(0, most_obstacles)
+    .slice(0, max_obstacles)
     .map(([uuid, obstacle]) => {
       const node = state.get('nodes', uuid)?.name;
       return uuid === instance.owner.node && !obstacle.prevents_start
@@ -199,8 +202,8 @@ export async function withOwner(member: Member, name: string): Promise<{ instanc
 }
 
 /**
- * Answers a question about an instance on its node: by `here` if that is this one, otherwise by the mesh call
- * `method`.
+ * Runs a request on the instance's primary node. It calls `here` if that is this node, and otherwise makes
+ * the mesh call `method`.
  */
 async function askOwner<M extends 'console.log' | 'console.last-words' | 'instance.dry-start'>(
   member: Member,

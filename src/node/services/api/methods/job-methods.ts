@@ -21,7 +21,7 @@ import type { PeerParams } from '../../../base/peer-calls.ts';
 import { hasJobRole, isOwn, needJob, permitJobs } from '../../access/token-jobs.ts';
 import { stepsUnderWay } from '../job-why.ts';
 
-/** For all names of one submission. */
+/** The total time for resolving all names of one submission. */
 const look_up_timeout_ms = 20_000;
 
 const op_status = z.enum(['queued', 'waiting', 'canceling', 'running', 'canceled', 'success', 'error']);
@@ -61,8 +61,8 @@ export const job_methods = {
   submit: clusterMethod({
     params: submit_schema,
     async access(who, params, pass) {
-      // The first attempt may have created or removed the object, so its repetition could fail the check of
-      // rights.
+      // A repeated request returns the jobs of its first attempt without a new check. That attempt may have
+      // created or removed the object, so the check of rights could now fail.
       const jobs = who.state.get('requests', params.request_id)?.jobs;
       const first = jobs && who.state.get('jobs', jobKey(jobs[0]!));
       return first && isOwn(who, first.reason) ? { jobs } : pass(permitJobs(who, params));
@@ -78,7 +78,7 @@ export const job_methods = {
       };
     },
   }),
-  /** Streams {@link JobEvent}s until the job has ended; result is the job. */
+  /** Streams {@link JobEvent}s until the job has ended, and then returns the job. */
   'job.watch': clusterMethod({
     params: job_schema,
     access: (who, params, pass) => {
@@ -103,7 +103,7 @@ export const job_methods = {
       return redactUrls(job);
     },
   }),
-  /** `unless_begun`: one that runs goes on, as in Ganeti. */
+  /** Cancels a job. With `unless_begun`, a job that is already running continues, as in Ganeti. */
   'job.cancel': clusterMethod({
     params: job_schema.extend({ unless_begun: z.boolean().optional() }),
     access: (who, params, pass) => {
@@ -115,7 +115,8 @@ export const job_methods = {
       const before = jobOf(member, job);
       if (before.end_timestamp !== null)
         return { canceled: false, message: `job ${job} has already finished (${before.status})` };
-      // Whether it has begun is for the log to say: it may do so before this entry.
+      // The state machine decides whether the job has begun, because it may start before this entry is
+      // applied.
       const only = unless_begun ? { unless_begun } : {};
       const { value } = await propose(member, {
         type: 'job-cancel',
@@ -167,7 +168,10 @@ export const job_methods = {
       return { archived: jobs.length };
     },
   }),
-  /** Unless the job is a member's, the answer may name other jobs and the objects that they have locked. */
+  /**
+   * Explains what a job waits for. Unless the job is a member's, the answer may name other jobs and the
+   * objects that they have locked, so it needs `job:read` for all jobs.
+   */
   'job.why': clusterMethod({
     params: job_schema,
     access: (who, params, pass) => {

@@ -1,6 +1,6 @@
 /**
- * `node.log`: the log of this agent, or that of another member. Needs no leader, since it helps most without
- * one.
+ * The API method `node.log`, which reads the log file of this agent or of another node. It needs no leader,
+ * because logs are needed most when there is none.
  */
 import * as z from 'zod';
 import type { LogPage } from '../../../../drivers/host/log-file.ts';

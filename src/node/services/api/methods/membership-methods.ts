@@ -30,7 +30,9 @@ export interface MembershipMethodsDeps {
   readonly keeper: Pick<KeeperClient, 'boot' | 'boot_id'>;
   readonly drivers: Pick<Drivers, 'switches'>;
   member(): Member | null;
-  /** The membership of a host whose cluster was recovered without it. */
+  /**
+   * Returns the former membership of this host if its cluster was recovered without it, and otherwise null.
+   */
   stood(): MemberFile | null;
   /** Whether a recovery has stopped the member, and the agent is about to restart. */
   restarting(): boolean;
@@ -51,14 +53,15 @@ export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<stri
 }
 
 /**
- * A membership that cannot begin here (its port is taken, say) is none: the next start must not try it again.
+ * Starts a new membership. If that fails, for example because its port is taken, the member file is removed,
+ * so that the next start of the agent does not try it again.
  */
 async function beginNew(deps: Membership, file: MemberFile): Promise<Member> {
   try {
     return await deps.begin(file);
   } catch (error) {
     await removeMemberFile(deps.host.membership);
-    // What it had opened already is closed by a new start.
+    // Restart the agent to close whatever the failed attempt has opened.
     deps.env.after(100, () => deps.exit(1));
     throw new ApiFailure(
       'unavailable',
@@ -109,7 +112,7 @@ export const membership_methods = {
         };
       }),
   }),
-  /** Joins this host to the cluster that made the token. Resolves when it is a member and has caught up. */
+  /** Joins this host to the cluster that issued the token. Resolves when it is a member and has caught up. */
   'cluster.join': hostMethod({
     params: z.custom<Input<typeof join_schema>>(),
     access: 'root',
@@ -121,7 +124,8 @@ export const membership_methods = {
           { options, env, host, boot: keeper.boot, boot_id: keeper.boot_id, life },
           joining,
         );
-        // From here on it may vote under that number.
+        // The host may vote under its new member ID from now on, so a later join must not count as a
+        // repetition of this one.
         deps.life = env.uuid();
         const started = await beginNew(deps, file);
         const arrived = () => started.state.get('nodes', file.node_uuid) !== undefined;
@@ -130,8 +134,8 @@ export const membership_methods = {
       }),
   }),
   /**
-   * Ends all guests of this host and forgets its membership. Refused while the cluster knows this host, or
-   * cannot be asked, unless `force`.
+   * Stops all guests of this host and deletes its membership. Unless `force` is set, it is refused while the
+   * cluster still has this node or cannot be reached.
    */
   'cluster.leave': hostMethod({
     params: z.object({ force: z.boolean().optional() }),
@@ -147,7 +151,8 @@ export const membership_methods = {
       await deps
         .leave(`requested on this host${force ? ' with --force' : ''}`, leave_tries)
         .catch((error: Error) => {
-          // It was put out of action before: a new start makes a whole member of it again.
+          // The member was already stopped for the attempt. Restart the agent, so that it becomes a working
+          // member again.
           deps.env.after(100, () => deps.exit(1));
           throw new ApiFailure(
             'refused',

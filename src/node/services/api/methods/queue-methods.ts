@@ -1,4 +1,4 @@
-/** API methods on the job queue as a whole: its rules, whether it takes jobs, and what is old in it. */
+/** API methods for the job queue as a whole: job filters, draining the queue, and archiving old jobs. */
 import * as z from 'zod';
 import type { Command } from '../../../../config/commands.ts';
 import { compileJobFilter, compileStoredFilter } from '../../../../config/jobs/job-filter.ts';
@@ -18,7 +18,7 @@ const propose_timeout_ms = 30_000;
 const max_filter_size = 5_000;
 const max_size_of_filters = 20_000;
 
-/** What is in it is for the state to check, which says what is wrong. */
+/** The schema is loose on purpose. The state machine validates the filter and explains what is wrong. */
 const filter_schema = z.object({
   uuid: z.string().min(1).max(128).optional(),
   priority: z.number().default(0),
@@ -27,13 +27,13 @@ const filter_schema = z.object({
   reason: z.array(z.unknown()).default([]),
 });
 
-/** None of these does harm when it is done twice. */
+/** Proposes a command with retries, which is safe because all commands in this file are idempotent. */
 const propose = ({ leader }: Member, command: Command) =>
   leader.call('lead.propose', { command }, { timeout_ms: propose_timeout_ms, repeat: true });
 
 /**
- * Every node compiles a new filter in one turn of its event loop, and the leader tries all filters on each
- * job.
+ * Limits the size of one filter and of all filters together. Every node compiles a new filter in one turn of
+ * its event loop, and the leader tries all filters on each job.
  */
 async function checkFilterSize(
   { state }: Member,
@@ -43,19 +43,19 @@ async function checkFilterSize(
 ): Promise<void> {
   const others = state.list('filters').filter((filter) => filter.uuid !== uuid);
   const sizes = await mapPaced(others, pace, (filter) => compileStoredFilter(filter).size);
-  const room = sizes.reduce((left, size) => left - size, max_size_of_filters);
+  const size_left = sizes.reduce((left, size) => left - size, max_size_of_filters);
   const predicates = given.filter((each) => Array.isArray(each)) as [string, unknown][];
   try {
-    compileJobFilter({ predicates, watermark: 0 }, Math.min(max_filter_size, room));
+    compileJobFilter({ predicates, watermark: 0 }, Math.min(max_filter_size, size_left));
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
-    // An invalid filter is left for the state to refuse.
+    // Only the size is checked here. The state machine refuses a filter that is invalid.
     if (error.refusal.code === 'full') throw new ApiFailure('refused', error.message, 'skein filter list');
   }
 }
 
 export const queue_methods = {
-  /** In the order in which they are looked at. */
+  /** Lists the job filters in the order in which they are evaluated. */
   'filter.list': clusterMethod({
     params: no_params,
     access: readsCluster,
@@ -64,7 +64,7 @@ export const queue_methods = {
       return { filters: [...member.state.list('filters')].sort(byPriority) };
     },
   }),
-  /** Makes a rule of the job queue, or replaces the one with that uuid. */
+  /** Creates a job filter, or replaces the one with the given UUID. */
   'filter.set': clusterMethod({
     params: filter_schema,
     access: needs(['cluster'], 'modify', 'job filters'),
@@ -105,7 +105,7 @@ export const queue_methods = {
       };
     },
   }),
-  /** A drained queue takes no new jobs but the cluster's own. */
+  /** Drains the queue or ends that. A drained queue accepts only the jobs that the cluster submits itself. */
   'queue.drain': clusterMethod({
     params: z.object({ drained: z.boolean() }),
     access: modifiesCluster,
@@ -115,7 +115,7 @@ export const queue_methods = {
       return null;
     },
   }),
-  /** Those that ended at least so long ago, and on which no other waits. */
+  /** Archives the jobs that ended at least `age_s` ago and on which no unfinished job depends. */
   'job.autoarchive': clusterMethod({
     params: z.object({ age_s: z.number().min(0) }),
     access: modifiesCluster,

@@ -14,7 +14,7 @@ import { asBearer, reader_schema } from '../../access/members/reader.ts';
 import { guardEvents, visibleEvents } from '../../access/visible-events.ts';
 
 export const raft_methods = {
-  /** As the leader sees the group. */
+  /** Returns the status of the Raft group as the leader sees it. */
   'raft.status': clusterMethod({
     params: no_params,
     access: readsHosts,
@@ -36,7 +36,10 @@ export const raft_methods = {
       return null;
     },
   }),
-  /** Streams {@link ClusterEvent}s from `since` (log index; 0: from now) until the client goes. */
+  /**
+   * Streams {@link ClusterEvent}s until the client disconnects. They begin after the Raft log index `since`,
+   * or now if that is 0.
+   */
   events: clusterMethod({
     params: z.object({ since: z.number().int().nonnegative().optional(), reader: reader_schema.optional() }),
     access: guardEvents,
@@ -65,7 +68,10 @@ export const raft_methods = {
   }),
 };
 
-/** Refuses what consensus would, in the operator's words. */
+/**
+ * Refuses a transfer of leadership that the consensus layer would refuse too, but with a message for the
+ * operator.
+ */
 function checkNewLeader(member: Member, node: Node): void {
   const { configuration } = member.replica.status();
   const leader = knownLeader(member);

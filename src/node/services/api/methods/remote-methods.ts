@@ -1,11 +1,14 @@
-/** API methods that have something done on the host of another member. The API's socket is root's alone. */
+/**
+ * API methods that run a command on another node's host or copy a file to it. They are only available through
+ * the local socket, which only root can open.
+ */
 import * as z from 'zod';
 import { needNode } from '../../../base/api/member-calls.ts';
 import { clusterMethod } from '../../../base/api/method.ts';
 import type { Member } from '../../../base/member-types.ts';
 import { awaitLink } from '../await-link.ts';
 
-/** For the answer to come back after the command's own time limit. */
+/** Extra time for the answer to arrive after the command's own timeout. */
 const answer_grace_ms = 15_000;
 const part_timeout_ms = 60_000;
 
@@ -16,7 +19,9 @@ async function reach(member: Member, name: string): Promise<number> {
 }
 
 export const remote_methods = {
-  /** Runs a command line on a member's host, as root; `output` is the end of what it said. */
+  /**
+   * Runs a command line as root on a node's host. `output` in the result is the end of the command's output.
+   */
   'node.command': clusterMethod({
     params: z.object({
       node: z.string().min(1),
@@ -35,7 +40,7 @@ export const remote_methods = {
       );
     },
   }),
-  /** Puts a file of this host on a member's host, under the same path. */
+  /** Copies a file of this host to the same path on another node's host. */
   'node.copy-file': clusterMethod({
     params: z.object({ node: z.string().min(1), path: z.string().startsWith('/').max(4_096) }),
     access: 'root',

@@ -1,6 +1,6 @@
 /**
- * API methods that answer with a report on the whole cluster: as the leader's jobs see it, after a read that
- * the leader confirmed, worked out on a thread of this agent.
+ * API methods that compute reports and plans for the whole cluster. They use the same view as the leader's
+ * jobs, after a read that the leader has confirmed. The computation runs on a worker thread of this agent.
  */
 
 import * as z from 'zod';
@@ -51,10 +51,13 @@ interface Planned<Plan> {
   readonly out_of_sync?: readonly string[];
 }
 
-/** A viewer keeps the rows of the nodes that have not changed, which take long to make in a large cluster. */
+/**
+ * The viewer is reused because it caches the rows of unchanged nodes, which take long to build in a large
+ * cluster.
+ */
 const viewers = new WeakMap<Member, PlacementViewer>();
 
-/** @param failed the uuid of a node that is taken to have failed */
+/** @param failed The UUID of a node that is assumed to have failed. */
 function viewNow(member: Member, failed?: string): PlacementView {
   const { state } = member;
   const live = member.liveNodes();
@@ -75,7 +78,10 @@ function queueOf(member: Member): FairQueue {
   return queues.get(member)!;
 }
 
-/** One report runs at a time, and a request that waits holds no view of the cluster. */
+/**
+ * Computes a report. Only one runs at a time, and the view of the cluster is built only when it is the
+ * request's turn, so waiting requests hold no view.
+ */
 async function report<R extends Report>(
   member: Member,
   { caller = '', pace, signal }: ApiContext,
@@ -104,8 +110,8 @@ function trouble(member: Member): string | null {
 
 export const report_methods = {
   /**
-   * What the cluster still holds, and what losses would do. `lost`: only that, of `n3`, `n3,n4`, `rack:r7`,
-   * `2` or `rack`. Linearizable.
+   * Reports the cluster's remaining capacity and the effect of node failures. With `lost`, it reports only
+   * that failure scenario, such as `n3`, `n3,n4`, `rack:r7`, `2` or `rack`. The read is linearizable.
    */
   'cluster.capacity': clusterMethod({
     params: z.object({ disk_template: z.string().optional(), lost: z.string().optional() }),
@@ -165,7 +171,10 @@ export const report_methods = {
   }),
   'balance.plan': clusterMethod({
     params: z.object({
-      /** Whether instances count with the CPU load of the last ten minutes, instead of all alike. */
+      /**
+       * Whether each instance is weighted by its CPU load of the last ten minutes. Otherwise all instances
+       * count the same.
+       */
       measured_load: z.boolean().optional(),
       group: z.string().max(255).optional(),
       max_moves: z.number().int().min(1).max(1_000),
@@ -187,8 +196,8 @@ export const report_methods = {
     },
   }),
   /**
-   * The cluster as the engine that places instances sees it now. Linearizable. The node that leads is the
-   * `master`.
+   * Returns the cluster as the placement engine sees it now. The leader is marked as `master`. The read is
+   * linearizable.
    */
   'placement.cluster': clusterMethod({
     params: no_params,
@@ -204,7 +213,10 @@ export const report_methods = {
       return { cluster: { ...cluster, nodes } };
     },
   }),
-  /** `refused`: why a job with these parameters would not begin; null: it would. */
+  /**
+   * Plans an evacuation. `refused` says why a job with these parameters would not start, and is null if it
+   * would.
+   */
   'evacuation.plan': clusterMethod({
     params: z.object({
       node: z.string().max(255),
@@ -247,13 +259,16 @@ export const report_methods = {
   }),
 };
 
-/** That of any one node, and what the cluster's admission is about if that is more. */
+/**
+ * Returns the failure scenarios to report by default: that of any one node, and the cluster's
+ * `admission_loss` if it differs.
+ */
 function lossesOfNote(state: Member['state']): readonly Loss[] {
   const text = state.get('cluster', 'cluster')?.admission_loss ?? '1';
   return text === '1' ? [one_node] : [one_node, readLoss(text)];
 }
 
-/** What names nothing is the caller's mistake. */
+/** Runs a lookup by name, and turns its OpError into an API error for the caller. */
 function named<T>(find: () => T): T {
   try {
     return find();

@@ -17,7 +17,8 @@ const shared_directory_wait_ms = 2_000;
 
 export function storageDeps(member: Member) {
   const { state, env } = member;
-  // Nodes do not report the shared directory. It is measured once at a time, because a share may hang.
+  // Nodes do not report the space in the shared directory, so it is measured here. Only one measurement runs
+  // at a time, because a network share may hang.
   const shared_directory = backgroundValue(env, 'the space in the shared directory', async () => {
     const cluster = clusterOf(state);
     return isPoolEnabled(cluster, 'shared-dir') ? spaceOfPool(member, cluster.shared_file_storage_dir) : null;

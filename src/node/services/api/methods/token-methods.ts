@@ -23,7 +23,10 @@ export const token_methods = {
       vm_capable: z.boolean(),
       /** `secondary_ip`, `ndparams`, `hv_state` and `disk_state`, as OP_NODE_SET_PARAMS takes them. */
       settings: z.record(z.string(), z.unknown()).optional(),
-      /** The node whose place the host takes. Its group and capabilities count instead of those above. */
+      /**
+       * The node that the new host replaces. That node's group and capabilities are used instead of the
+       * parameters above.
+       */
       replaces: z.string().min(1).optional(),
     }),
     access: addsJoinToken,

@@ -24,7 +24,7 @@ export const new_upload = z.strictObject({
 });
 
 const access = usesUploads;
-/** With `projects`, a list of UUIDs, only their uploads exist for the call. */
+/** If `projects` (a list of UUIDs) is given, the call sees only the uploads of these projects. */
 const scoped = z.object({ projects: z.array(z.string()).optional() });
 const by_id = scoped.extend({ id: z.string() });
 const http_statuses = { conflict: 409, 'too-long': 413, 'no-space': 507 } as const;
@@ -35,7 +35,7 @@ async function withStore<T>(member: Member, use: (store: UploadStore) => Promise
   } catch (error) {
     if (!(error instanceof UploadError)) throw error;
     if (error.reason !== 'unknown') throw new HttpError(http_statuses[error.reason], error.message);
-    // The body of a 404 cannot have a message.
+    // The status is 410 because this API's 404 responses cannot carry a message.
     throw new HttpError(
       410,
       `node ${ownName(member)} does not have this upload, because it began on another node, has ended or has expired; start it again`,
@@ -67,7 +67,10 @@ function visibleUpload(member: Member, { id, projects }: z.infer<typeof by_id>):
   });
 }
 
-/** Returns the project's UUID. The quota is checked again when the image is added. */
+/**
+ * Checks that the file fits into the project's disk quota, and returns the project's UUID. The quota is
+ * checked again when the image is added.
+ */
 function projectWithSpace({ state }: Member, name: string, file_bytes: number): string {
   const project = state.get('projects', name);
   if (project === undefined) throw new ApiFailure('invalid', `there is no project ${JSON.stringify(name)}`);

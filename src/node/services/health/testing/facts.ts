@@ -1,4 +1,6 @@
-/** Facts for tests: a healthy cluster of three voters that n1 leads, with changes. */
+/**
+ * Builds health facts for tests. By default they describe a healthy cluster of three voters that n1 leads.
+ */
 import type { Disk, Instance, Job, Node } from '../../../../config/model.ts';
 import { aCluster, aNode, aReport, sceneState } from '../../../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
@@ -8,9 +10,9 @@ import type { Facts } from '../facts.ts';
 export const now_s = 1_800_000_000;
 
 export interface Scene {
-  /** Changes by name. Further names add nodes that do not vote. */
+  /** Overrides for nodes, by name. Names other than n1 to n3 add nodes that do not vote. */
   readonly nodes?: Readonly<Record<string, Partial<Node>>>;
-  /** By name; null leaves the report out. */
+  /** The reports by node name. Null means that the node has no report. */
   readonly reports?: Readonly<Record<string, LiveNode | null>>;
   readonly instances?: readonly Instance[];
   readonly disks?: readonly Disk[];

@@ -15,7 +15,10 @@ import { instanceReport } from './instance-report.ts';
 import { LoadWindow } from './load-window.ts';
 import { type Collector, status_codes } from './report.ts';
 
-/** Clients need no credentials, so they must not be able to make the agent run LVM all the time. */
+/**
+ * LVM results are cached, because clients need no credentials and must not be able to make the agent run LVM
+ * all the time.
+ */
 const lvm_cache_ms = 5_000;
 
 const isXen = (hypervisor: string): boolean => hypervisor.startsWith('xen');
@@ -103,8 +106,8 @@ export class MondCollectors {
   }
 
   /**
-   * `hbal --mond-xen` wants a load for every instance, so this has all hypervisors, and 0 for a stopped
-   * instance.
+   * `hbal --mond-xen` needs a load for every instance. The result therefore covers all hypervisors, and has 0
+   * for a stopped instance.
    */
   #guestLoads(): object {
     const loads = this.#primaries().flatMap(({ name, uuid, admin_state }) => {
@@ -137,7 +140,7 @@ export class MondCollectors {
       window.add(sample, collectorSetting(cluster, name as CollectorName).interval / 1000);
   }
 
-  /** None before this node has the cluster's configuration. */
+  /** Returns the enabled collectors. The list is empty until this node has the cluster's configuration. */
   active(): readonly Collector[] {
     const cluster = this.#member.state.get('cluster', cluster_key);
     if (cluster === undefined) return [];

@@ -12,7 +12,7 @@ const reconnecting_states = [
   'WFReportParams',
 ];
 
-/** By their abbreviation in /proc/drbd. */
+/** Maps the abbreviations in /proc/drbd to the names in Ganeti's report. */
 const indicators: Readonly<Record<string, string>> = {
   ns: 'networkSend',
   nr: 'networkReceive',

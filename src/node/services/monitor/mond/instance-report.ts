@@ -6,8 +6,8 @@ import { good, type Status, status_codes, worstOf } from './report.ts';
 export interface ObservedInstance {
   readonly instance: Pick<Instance, 'name' | 'uuid' | 'admin_state' | 'mtime'>;
   /**
-   * The hypervisor's word for its guest: `shutdown` if there is none, and `unknown` before the hypervisor was
-   * asked.
+   * The guest's state as the hypervisor reports it. It is `shutdown` if there is no guest, and `unknown`
+   * before the hypervisor has been asked.
    */
   readonly state: string;
   readonly usage: InstanceFigures | null;

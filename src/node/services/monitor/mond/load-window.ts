@@ -2,7 +2,7 @@
 import type { Sample } from '../sampler.ts';
 
 const window_ms = 600_000;
-/** Samples are not exactly one interval apart. */
+/** A tolerance, because samples are not exactly one interval apart. */
 const slack_ms = 2_000;
 
 interface Reading {

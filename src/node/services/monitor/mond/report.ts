@@ -1,4 +1,4 @@
-/** The form that Ganeti's monitoring agent gives all reports. Pure. */
+/** The common format of all reports of Ganeti's monitoring agent. Pure. */
 import type { CollectorName } from '../../../../config/cluster/data-collectors.ts';
 
 export const status_codes = { good: 0, repairing: 1, unknown: 2, failed: 4 } as const;
@@ -13,13 +13,13 @@ export const good: Status = { code: status_codes.good, message: '' };
 export interface Collector {
   readonly name: CollectorName;
   readonly category: 'instance' | 'storage' | null;
-  /** 0: performance figures. 1: the data has a `status`. */
+  /** 0 for a collector of performance figures, and 1 for a collector whose data has a `status`. */
   readonly kind: 0 | 1;
   /** The report's `data`. It resolves within about a second. */
   data(): Promise<unknown>;
 }
 
-/** The worst code, and all messages. */
+/** Combines statuses into one that has the worst code and all messages. */
 export function worstOf(all: readonly Status[]): Status {
   return {
     code: all.reduce((worst, { code }) => Math.max(worst, code), 0),

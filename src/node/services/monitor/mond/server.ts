@@ -1,6 +1,7 @@
 /**
- * The HTTP server of Ganeti's monitoring agent. Another program, such as Ganeti's own agent, may have the
- * port. The agent then works without this server, and tries again every minute.
+ * The HTTP server that implements the API of Ganeti's monitoring agent. Another program, such as Ganeti's own
+ * monitoring agent, may be using the port. Skein's agent then works without this server, and tries again
+ * every minute.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';

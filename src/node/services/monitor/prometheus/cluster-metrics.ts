@@ -16,7 +16,7 @@ export interface ClusterFacts extends SiteFacts {
   readonly instances: readonly Row[];
   readonly projects: readonly Row[];
   readonly jobs: readonly Row[];
-  /** The age of the rows; null if a leader has just confirmed them. */
+  /** The age of the rows, or null if a leader has just confirmed them. */
   readonly stale_ms: number | null;
 }
 

@@ -27,7 +27,7 @@ export interface HostFacts {
 
 export interface InstanceFacts {
   readonly name: string;
-  /** Null if it is not running. */
+  /** Null if the guest is not running. */
   readonly counters: GuestCounters | null;
   /** One for each replicated disk. */
   readonly replicas: readonly {
@@ -38,7 +38,7 @@ export interface InstanceFacts {
     readonly stalled: boolean;
   }[];
   readonly backups: readonly BackupStatus[];
-  /** Null if no schedule covers it. */
+  /** Null if no backup schedule covers the instance. */
   readonly backup_overdue: boolean | null;
 }
 

@@ -11,7 +11,7 @@ import { type Metric, metric, type Sample } from './metric.ts';
 
 const lease_stages = ['ok', 'suspect', 'pause', 'kill'];
 
-/** The name of each counter's metric ends with its key. */
+/** The help text of each traffic counter. The key also appears in the name of the counter's metric. */
 export const traffic_help: Readonly<Record<keyof TrafficCounters, string>> = {
   receive_bytes: 'Bytes received.',
   receive_packets: 'Packets received.',

@@ -1,16 +1,20 @@
-/** Metrics as rows of a table, from which both the answer to a scrape and the reference page are made. */
+/**
+ * Declares Prometheus metrics as data. Both the answer to a scrape and the reference page are generated from
+ * these declarations.
+ */
 import { Counter, Gauge, Registry } from 'prom-client';
 import { type Pace, unpaced } from '../../../base/api/request-scheduler.ts';
 
 export const exposition_type = 'text/plain; version=0.0.4; charset=utf-8';
 
 /**
- * The values of the metric's labels in order, and its own value. A sample whose value is unknown is left out.
+ * A sample has the values of the metric's labels, in order, and the metric's value. A sample whose value is
+ * unknown is left out.
  */
 export type Sample = readonly [labels: readonly unknown[], value: unknown];
 
 export interface Metric<Facts> {
-  /** Without the prefix `skein_`. A name that ends in `_total` is a counter. */
+  /** The name without the prefix `skein_`. A name that ends in `_total` is a counter. */
   readonly name: string;
   readonly help: string;
   readonly labels: readonly string[];
@@ -30,8 +34,8 @@ export function metric<Facts>(
 }
 
 /**
- * Prometheus's text format. Each scrape has a registry of its own, so a series ends with its guest, and
- * clients with different rights share nothing.
+ * Renders the metrics in Prometheus's text format. Each scrape uses new registries, so a series disappears
+ * with its guest, and clients with different rights share no data.
  */
 export async function exposition<Facts>(
   metrics: readonly Metric<Facts>[],

@@ -45,7 +45,7 @@ function instanceFacts(
   return { name: instance.name, counters, replicas, backups, backup_overdue };
 }
 
-/** 0 if a leader confirms the local replica now. */
+/** Returns the age of this node's copy of the state, which is 0 if a leader confirms it now. */
 async function stateAgeSeconds(member: Member): Promise<number> {
   try {
     await member.readBarrier(confirm_timeout_ms, false);

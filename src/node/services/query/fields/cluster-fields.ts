@@ -1,4 +1,4 @@
-/** Fields of the cluster as a whole: one row. */
+/** The query fields of the cluster itself. This resource has a single row. */
 
 import { cluster_parameter_list } from '../../../../config/cluster/cluster-parameters.ts';
 import { fillIPolicy } from '../../../../config/cluster/ipolicy.ts';
@@ -29,7 +29,7 @@ const stored: readonly (readonly [name: keyof Cluster, title: string, kind: Fiel
   ...cluster_parameter_list
     .filter(([name]) => name !== 'ipolicy')
     .map(([name, { title, type, help }]) => {
-      // Clients know this field by the kind that it has always had.
+      // This field keeps the kind `other`, because existing clients expect it.
       const kind = name === 'instance_communication_network' ? 'other' : kinds[type.kind];
       return [name, title, kind, help] as const;
     }),
@@ -37,7 +37,7 @@ const stored: readonly (readonly [name: keyof Cluster, title: string, kind: Fiel
   ['feature_level', 'FeatureLevel', 'number', 'Feature level that every node must support'],
 ];
 
-/** What is answered as `/2/info` has it. */
+/** Fields that have the same values as in `/2/info`. */
 const of_info = [
   ['software_version', 'SoftwareVersion', 'text', 'Ganeti version that Skein is compatible with'],
   ['protocol_version', 'ProtocolVersion', 'number', 'Protocol version of that Ganeti release'],

@@ -1,6 +1,6 @@
 /**
- * Fields of an instance's disks and network interfaces: each property as a list, and of each device by its
- * number.
+ * The query fields of an instance's disks and NICs. Each property is available as a list over all devices,
+ * and for each device by its index.
  */
 
 import { missingGroups, type NicFilter, nicFilter } from '../../../../config/firewall/nic-filter.ts';
@@ -14,11 +14,11 @@ import type { FieldKind } from '../types.ts';
 type Words = readonly [name: string, title: string, doc: string];
 
 interface Property {
-  /** Of one device: `disk.size` becomes `disk.size/0` and so on. */
+  /** The field for a single device. The name `disk.size` becomes `disk.size/0` and so on. */
   readonly one: Words;
   readonly kind: FieldKind;
   readonly list: Words;
-  /** Of every device; null: this one has none. */
+  /** Returns the property's value for every device, with null for a device that lacks it. */
   readonly all: (row: InstanceRow) => readonly unknown[];
 }
 
@@ -171,7 +171,7 @@ function ordinal(number: number): string {
   return `${number}${['th', 'st', 'nd', 'rd'][last] ?? 'th'}`;
 }
 
-/** The list, and one field for each of the devices that there may be. */
+/** Returns the list field of a property, and one field for each possible device index. */
 function propertyFields(
   { one: [name, title, doc], kind, list, all }: Property,
   device: string,
@@ -192,7 +192,7 @@ function propertyFields(
   ];
 }
 
-/** Numbers of devices are limited as in Ganeti. */
+/** The numbers of disks and NICs that have their own fields are the same as Ganeti's limits. */
 export const device_fields: readonly Field<InstanceRow>[] = [
   field('disk.count', 'Disks', 'number', 'Number of disks', ({ disks }) => disks.length),
   ...disk_properties.flatMap((property) => propertyFields(property, 'disk', 16)),

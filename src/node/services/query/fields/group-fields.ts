@@ -25,7 +25,7 @@ const sorted = (items: readonly { readonly name: string }[]) =>
     (name) => name,
   );
 
-/** Of every disk template that there is. */
+/** Returns the group's effective disk parameters for every disk template. */
 function diskparams({ context, group }: GroupRow): unknown {
   const templates = new Set([...policy_template_names, ...context.cluster.enabled_disk_templates]);
   return Object.fromEntries(

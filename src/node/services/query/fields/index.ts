@@ -1,6 +1,5 @@
 /**
- * Every kind of object that can be queried. Each subject declares its fields, rows and access in its own
- * file.
+ * Lists every resource that can be queried. Each declares its fields, rows and access rules in its own file.
  */
 
 import { cluster_resource } from './cluster-fields.ts';
@@ -32,7 +31,7 @@ export const resources = {
   network: network_resource,
   node: node_resource,
   os: os_resource,
-  // Ganeti does not have the rest.
+  // The remaining resources do not exist in Ganeti.
   disk: disk_resource,
   snapshot: snapshot_resource,
   image: image_resource,

@@ -452,7 +452,7 @@ export const instance_fields: readonly Field<InstanceRow>[] = [
   ...guest_detail_fields,
 ];
 
-const most_namesakes = 10;
+const max_namesakes = 10;
 
 export const instance_resource: Resource = createResource({
   what: 'instance',
@@ -474,8 +474,9 @@ export const instance_resource: Resource = createResource({
             ...state.find('instances', `name ${normalizeName(value)}`),
             ...state.find('instances', `short ${normalizeName(value)}`),
           ];
-    // Repeated in each part of a filter, a short name of many would cost more than one pass.
-    if (found.length > most_namesakes) return null;
+    // If a short name matches many instances, fall back to a full scan. Repeating this lookup for each part
+    // of a filter would cost more.
+    if (found.length > max_namesakes) return null;
     return found.flatMap((instance) => (instance ? new InstanceRow(context, instance) : []));
   },
 });

@@ -19,7 +19,7 @@ import { type Field, field } from '../field.ts';
 import { createResource, type Resource } from '../resource.ts';
 import { projectField } from './project-fields.ts';
 
-/** Ganeti's summaries of these name no object, and clients compare them whole. */
+/** Ganeti's summaries of these opcodes name no object, and clients compare the whole summary. */
 const unnamed: ReadonlySet<string> = new Set([
   'OP_TAGS_SET',
   'OP_TAGS_DEL',
@@ -34,14 +34,14 @@ const summaryOf = (input: OpInput): string =>
 
 type Moment = readonly [seconds: number, microseconds: number];
 
-/** As Ganeti writes the times of jobs. */
+/** Converts a time to Ganeti's format for job timestamps. */
 function moment(time: number | null): Moment | null {
   if (time === null) return null;
   const microseconds = Math.round(time * 1e6);
   return [Math.floor(microseconds / 1e6), microseconds % 1e6];
 }
 
-/** One value for each opcode. */
+/** Builds a getter that returns a list with one value for each opcode. */
 const ofOps =
   (read: (op: JobOp) => unknown) =>
   ({ ops }: Job): unknown =>
@@ -50,23 +50,23 @@ const ofOps =
 const times = (what: string): string => `Timestamp of ${what} (tuple containing seconds and microseconds)`;
 const compared = { compared: 'moment' } as const;
 
-/** Ganeti's rule: the most urgent of its opcodes that have not ended. */
+/** As in Ganeti, a job has the priority of its most urgent unfinished opcode. */
 function priority({ ops }: Job): number {
   const open = ops.filter(({ end_timestamp }) => end_timestamp === null);
   return open.length === 0 ? 0 : Math.min(...open.map((op) => op.priority));
 }
 
-/** Each with its trail of reasons, as Ganeti has them. */
+/** Returns the job's opcodes without secrets, each with its reason trail as in Ganeti. */
 function inputs(job: Job): unknown {
   const queued = opcodeReasons(job);
   return job.ops.map(({ input }, at) => {
-    // What the first one came with is the job's.
+    // The first opcode's own reasons were merged into the job's trail at submission.
     const before = at > 0 && Array.isArray(input.reason) ? input.reason : job.reason;
     return { ...redactUrls(withoutSecrets(input)), reason: [...before, queued[at]] };
   });
 }
 
-/** A job of the state, or of an archive. */
+/** A job from the state or from an archive. */
 export type JobRow = Job & { readonly archived?: true; readonly project_name?: string | undefined };
 
 export function withProjectName(state: StateView, job: JobRow): JobRow {
@@ -148,7 +148,7 @@ export const job_fields: readonly Field<JobRow>[] = [
   ),
   field('start_ts', 'Start', 'other', times('job start'), (job) => moment(job.start_timestamp), compared),
   field('end_ts', 'End', 'other', times('job end'), (job) => moment(job.end_timestamp), compared),
-  // Not Ganeti's.
+  // The remaining fields do not exist in Ganeti.
   projectField(({ project_name }) => project_name),
   field(
     'cancel_requested',

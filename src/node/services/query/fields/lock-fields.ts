@@ -1,6 +1,6 @@
 /**
- * Who waits for which lock, as any replica can tell it. The order in which they get it is the leader's:
- * `skein job why`.
+ * The query fields of locks: which jobs hold them and which jobs wait for them. Any node can derive this from
+ * the state. Only the leader knows the order in which the jobs will get a lock (see `skein job why`).
  */
 import type { StateView } from '../../../../config/api.ts';
 import { isPending } from '../../../../config/jobs/job-status.ts';
@@ -37,13 +37,13 @@ function wanted(state: StateView, job: Job): readonly LockRequest[] {
   try {
     return jobLocks(opcodes, job, state).filter(({ if_free }) => !if_free);
   } catch (error) {
-    // It waits for nothing: the leader ends it with this error.
+    // A job with invalid opcodes waits for no lock, because the leader will fail it with this error.
     if (error instanceof OpError) return [];
     throw error;
   }
 }
 
-/** Every lock that is held, with the jobs that cannot begin while it is. */
+/** Returns every lock that is held, with the jobs that it blocks. */
 export function locksWithWaiters(state: StateView): readonly LockRow[] {
   const jobs = state.find('jobs', 'open');
   const wishes = Map.groupBy(

@@ -23,7 +23,10 @@ export interface NodeRow {
   readonly node: Node;
 }
 
-/** Ganeti's letter; who leads is its master. */
+/**
+ * Returns Ganeti's letter for the node's role. The leader is shown as the master, and the other voters as
+ * master candidates.
+ */
 export function nodeRole(
   node: Pick<Node, 'member' | 'offline' | 'drained'>,
   { leader, voters }: Pick<QueryWorld, 'leader' | 'voters'>,
@@ -42,7 +45,7 @@ function ndparams({ context, node }: NodeRow): Params {
 const stateOf = ({ context, node }: NodeRow) =>
   inheritedState(context.cluster, context.state.get('groups', node.group) ?? {}, node);
 
-/** As Ganeti: nothing is known of the power of a node without an out-of-band program. */
+/** As in Ganeti, the power state of a node without an out-of-band program is unknown. */
 function powered(row: NodeRow): boolean | null {
   return row.node.powered ?? (oobProgram(ndparams(row), row.node) === '' ? null : true);
 }
@@ -198,7 +201,7 @@ const reports: readonly Field<NodeRow>[] = [
     ({ accelerator }) => accelerator?.reason ?? null,
   ),
   reported('ctotal', 'CTotal', 'number', 'Number of logical processors', ({ cpus }) => cpus),
-  // None is kept from the guests.
+  // Always 0, because no CPU is reserved for the host.
   reported(
     'cnos',
     'CNOs',
@@ -254,7 +257,9 @@ const reports: readonly Field<NodeRow>[] = [
   }),
 ];
 
-/** An ailing node is a member like all others. */
+/**
+ * Returns the node's fault if it is degraded. A degraded node has the health `member`, like a healthy one.
+ */
 const ailing = ({ node }: NodeRow) => (node.health === 'member' ? node.ailing : undefined);
 
 const skeins_own: readonly Field<NodeRow>[] = [

@@ -1,4 +1,4 @@
-/** Fields of OS definitions, which are what the nodes say that they have. */
+/** The query fields of OS definitions. The rows come from the definitions that the nodes report. */
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import type { OsDefinition } from '../../../../drivers/os/types.ts';
 import { usableNames } from '../../../local/guests/facts.ts';
@@ -9,24 +9,30 @@ import { createResource, type Resource } from '../resource.ts';
 export interface OsRow {
   readonly context: QueryContext;
   readonly name: string;
-  /** Those that every node has that has the definition. */
+  /** The variants that are available on every node that has the definition. */
   readonly variants: readonly string[];
-  /** Names of nodes that have it. */
+  /** The names of the nodes that have the definition. */
   readonly nodes: readonly string[];
-  /** Every node that may run instances and has answered has it, and the same variant of it if it has any. */
+  /**
+   * True if every VM-capable node that has answered has the definition, with at least one variant in common
+   * if it has variants.
+   */
   readonly valid: boolean;
 }
 
-/** One row a definition; nodes report it as `debian`, or as `debian+small` for each of its variants. */
+/**
+ * Returns one row for each definition. Nodes report a definition as `debian`, or as `debian+small` for each
+ * of its variants.
+ */
 function osRows(context: QueryContext): readonly OsRow[] {
   const found = new Map<string, Map<string, Set<string>>>();
   for (const [uuid, { os }] of context.live) {
     const node = context.state.get('nodes', uuid);
     if (node === undefined) continue;
-    const told = context.definitions?.get(uuid);
-    // Also those that are valid nowhere.
-    for (const { name } of told ?? []) if (!found.has(name)) found.set(name, new Map());
-    for (const full_name of told ? usableNames(told) : os) {
+    const reported = context.definitions?.get(uuid);
+    // Definitions that are not valid on any node get a row too.
+    for (const { name } of reported ?? []) if (!found.has(name)) found.set(name, new Map());
+    for (const full_name of reported ? usableNames(reported) : os) {
       const [name = '', variant = ''] = full_name.split('+');
       const variants = found.get(name) ?? new Map<string, Set<string>>();
       found.set(name, variants.set(variant, (variants.get(variant) ?? new Set()).add(node.name)));
@@ -54,7 +60,10 @@ function osRows(context: QueryContext): readonly OsRow[] {
   });
 }
 
-/** What all nodes say alike that have a valid one; undefined: none that has it has answered. */
+/**
+ * Returns the items that all valid copies of the definition have in common. Returns undefined if no node that
+ * has it has answered.
+ */
 function common<T>(
   { context, name }: OsRow,
   of: (found: OsDefinition) => readonly T[],
@@ -70,8 +79,8 @@ const parametersOf = ({ parameters }: OsDefinition) =>
   parameters.map(({ name, description }) => [name, description]);
 
 /**
- * In Ganeti's form: for each node's uuid a list, empty where it is missing. The last of an entry says that it
- * is trusted.
+ * Returns the status in Ganeti's format: a list for each node UUID, which is empty if the node lacks the
+ * definition. The last element of an entry says whether the definition is trusted.
  */
 function nodeStatus({ context: { definitions }, name }: OsRow): unknown {
   if (definitions === undefined) return undefined;
@@ -147,7 +156,7 @@ export const os_fields: readonly Field<OsRow>[] = [
     'Whether this OS is trusted',
     (row) => common(row, ({ untrusted }) => (untrusted ? [] : [true]))?.length !== 0,
   ),
-  // Not Ganeti's.
+  // The remaining fields do not exist in Ganeti.
   field(
     'osparams_private',
     'PrivateOsParameters',

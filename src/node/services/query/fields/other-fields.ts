@@ -111,7 +111,7 @@ export interface ExportRow {
   readonly export: string | null;
 }
 
-/** As its hosts have told lately. */
+/** Returns the exports that the nodes list in their current reports. */
 function exportRows({ state, heard }: QueryContext): readonly ExportRow[] {
   return state
     .list('nodes')

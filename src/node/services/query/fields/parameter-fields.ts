@@ -15,7 +15,10 @@ interface Parameter {
   readonly title: string;
 }
 
-/** `acpi:bool:ACPI`; without a title it is called as it is named. */
+/**
+ * Parses a list of words of the form `NAME:KIND:TITLE`, such as `acpi:bool:ACPI`. The default kind is
+ * `other`, and the default title is the field's name.
+ */
 function parameters(prefix: string, text: string): readonly Parameter[] {
   return text
     .trim()
@@ -69,7 +72,7 @@ const tables = {
   ndp: { what: 'node', list: node },
 } as const;
 
-/** @param filled the parameters in force for a row */
+/** @param filled Returns the effective parameters of a row. */
 export function parameterFields<Row>(
   prefix: keyof typeof tables,
   filled: (row: Row) => Params,

@@ -10,7 +10,10 @@ import type { QueryWorld } from '../types.ts';
 export interface ProviderRow {
   readonly context: QueryContext;
   readonly name: string;
-  /** The nodes that answered, each with what it has of this provider. */
+  /**
+   * The nodes that have answered, each with its report on this provider, or undefined if it lacks the
+   * provider.
+   */
   readonly nodes: readonly { readonly node: Node; readonly found: ProviderReport | undefined }[];
 }
 
@@ -19,7 +22,10 @@ const ask_timeout_ms = 10_000;
 
 const runsGuests = (node: Node): boolean => node.vm_capable && !node.offline;
 
-/** By node UUID, for the nodes that answer in time. */
+/**
+ * Asks the nodes for their storage providers. The result maps the UUID of each node that answers in time to
+ * its providers.
+ */
 export async function surveyProviders(
   { mesh, env }: { readonly mesh: Pick<Member['mesh'], 'call'>; readonly env: Member['env'] },
   world: QueryWorld,
@@ -71,7 +77,7 @@ function nodeStatus({ nodes }: ProviderRow): unknown {
   );
 }
 
-/** A provider is valid for a group if every node of it that runs guests has it. */
+/** A provider is valid for a group if it is valid on every node of the group that can run guests. */
 function groupStatus({ context, nodes }: ProviderRow): Readonly<Record<string, boolean>> {
   const valid = new Set(nodes.filter(({ found }) => found?.valid).map(({ node }) => node.uuid));
   return Object.fromEntries(
@@ -96,7 +102,7 @@ const provider_fields: readonly Field<ProviderRow>[] = [
   field('node_status', 'NodeStatus', 'other', 'Status from node', nodeStatus, live),
   field('nodegroup_status', 'NodegroupStatus', 'other', 'Overall Nodegroup status', groupStatus, live),
   field('parameters', 'Parameters', 'other', 'ExtStorage provider parameters', commonParameters, live),
-  // Ganeti does not have the rest.
+  // The remaining fields do not exist in Ganeti.
   field(
     'valid',
     'Valid',

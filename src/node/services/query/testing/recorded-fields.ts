@@ -1,6 +1,5 @@
 /**
- * The fields that a Ganeti 3.0.2 lists (`GET /2/query/KIND/fields`), in its order: name, title and kind of
- * each.
+ * The fields that Ganeti 3.0.2 lists (`GET /2/query/KIND/fields`), in its order, each as `NAME:TITLE:KIND`.
  */
 export const recorded_fields = {
   export: `

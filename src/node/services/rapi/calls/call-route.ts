@@ -20,7 +20,9 @@ import { checkParams, type MethodName, offeredMethod } from './offered-methods.t
 import { remoteSubmission } from './remote-jobs.ts';
 
 const media_type = 'application/x-ndjson';
-/** A client takes a longer silence for the death of this node. */
+/**
+ * The keep-alive interval. A client that receives nothing for much longer assumes that this node has failed.
+ */
 const beat_ms = 2_000;
 const max_advertised_nodes = 8;
 const codes_by_status: Readonly<Record<number, ApiError['code']>> = {
@@ -29,7 +31,10 @@ const codes_by_status: Readonly<Record<number, ApiError['code']>> = {
   409: 'exists',
 };
 
-/** The nodes to which a client can turn. They are assumed to use the same port as this one. */
+/**
+ * Returns the endpoints of the nodes that a client can fall back to. They are assumed to use the same port as
+ * this node.
+ */
 function endpointsOf(state: StateView, port: number): readonly string[] {
   return state
     .list('nodes')

@@ -26,7 +26,7 @@ export const reserved_params: readonly string[] = [
   'is_remote',
 ];
 
-/** They transfer files, and have routes of their own. */
+/** These methods transfer files, and have routes of their own. */
 const with_own_route: readonly string[] = ['upload.append', 'backup.extract'];
 
 /** @throws HttpError 403, 501 */
@@ -39,7 +39,8 @@ export function offeredMethod(name: string): MethodName {
 }
 
 /**
- * Access rules rely on the types of their parameters, so this must come first.
+ * Validates the parameters of a call. This must happen before the access rule runs, because that relies on
+ * their types.
  * @throws HttpError, ApiFailure
  */
 export function checkParams(method: MethodName, params: Dict): void {

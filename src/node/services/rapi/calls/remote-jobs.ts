@@ -7,7 +7,10 @@ import { checkTagKind, internal_params, public_opcodes } from '../public-opcodes
 
 type Submission = ApiMethods['submit']['params'];
 
-/** Commands need these besides the public opcodes. Those that are internal still need `cluster:modify`. */
+/**
+ * The opcodes that CLI commands need besides the public ones. Those that are internal still need
+ * `cluster:modify`.
+ */
 export const command_opcodes: readonly string[] = `
   BACKUP_CONFIG CLUSTER_ACTIVATE_MASTER_IP CLUSTER_DEACTIVATE_MASTER_IP CLUSTER_REDIST_CONF CLUSTER_RENAME CLUSTER_UPGRADE
   INSTANCE_AWAIT_SYNC INSTANCE_MULTI_ALLOC NODE_FENCE_TEST NODE_GO_DOWN NODE_MODIFY_STORAGE NODE_QUERY_STORAGE NODE_QUERYVOLS
@@ -16,9 +19,15 @@ export const command_opcodes: readonly string[] = `
   .split(/\s+/)
   .map((name) => `OP_${name}`);
 
-/** Only the job's own fields of these names are checked against the caller's rights. */
+/**
+ * These are refused inside opcodes, because only the job's own fields of these names are checked against the
+ * caller's rights.
+ */
 const job_fields = ['reason', 'priority', 'depends'];
-/** Other sources say who has submitted a job, or that the cluster has. */
+/**
+ * The reason sources that a client may give. Others are dropped, because they could misstate who submitted
+ * the job, or pass it off as the cluster's own.
+ */
 const client_source = /^(gnt:user|gnt:client:[\w-]+|hbal)$/;
 
 function checkOpcode(op: OpInput): void {
@@ -33,7 +42,8 @@ function checkOpcode(op: OpInput): void {
 }
 
 /**
- * @param client identifies the caller, so that nobody can claim or repeat the request of another
+ * @param client Identifies the caller. It becomes part of the request ID, so that nobody can claim or repeat
+ * the request of another caller.
  * @throws HttpError
  */
 export function remoteSubmission(client: string, { request_id, jobs }: Submission): Submission {

@@ -1,4 +1,4 @@
-/** `/2/info`: what Ganeti tells of a cluster, from what Skein knows of it. Pure. */
+/** Builds the answer of `/2/info`, which describes the cluster in Ganeti's format. Pure. */
 
 import { ganetiParameters } from '../../../../config/cluster/cluster-parameters.ts';
 import { ganetiCollectors } from '../../../../config/cluster/data-collectors.ts';
@@ -13,7 +13,7 @@ import { policyForClients } from './field-sets.ts';
 
 const ganeti = { version: ganeti_version, config_version: 3_000_000, os_api: 20 } as const;
 
-/** What is the same in every cluster: Ganeti has a setting for it, Skein has not. */
+/** Constant values for the Ganeti settings that Skein does not have. */
 const fixed = {
   drbd_usermode_helper: null,
   drbd_helper: null,
@@ -28,9 +28,9 @@ const fixed = {
   ssh_key_bits: 2048,
 };
 
-/** @param master name of the node that leads */
+/** @param master The name of the leader. */
 export function clusterInfo(cluster: Cluster, master: string | null, version: string) {
-  // Xen has defaults to show only where it is enabled.
+  // The defaults of Xen are only shown if it is enabled.
   const shown = Object.keys(default_hvparams).filter(
     (name) => !hypervisorTraits(name)?.level || cluster.enabled_hypervisors.includes(name),
   );

@@ -1,4 +1,4 @@
-/** The cluster itself: rows of the table of resources. */
+/** The remote API routes for the cluster itself, such as `/2/info` and `/2/modify`. */
 
 import type { Cluster } from '../../../../config/model.ts';
 import { HttpError } from '../../../base/api/http-error.ts';

@@ -1,5 +1,6 @@
 /**
- * Which consoles an instance has, and the file for a SPICE client. The WebSockets are in console-socket.ts.
+ * The routes that report an instance's consoles and return the connection file for a SPICE client. The
+ * WebSockets are in console-socket.ts.
  */
 import { isAmong } from '../../../../config/access/api-token.ts';
 import { consolesAllowed } from '../../../../config/access/grants.ts';
@@ -26,7 +27,10 @@ export function operates(caller: Caller | null, sessions: Sessions | undefined, 
   return project !== undefined && includesRole(caller?.roles?.get(project), 'operator');
 }
 
-/** A SPICE client connects to the host itself, so its session could not be ended with the role. */
+/**
+ * A project role is not enough for SPICE. The client connects to the host directly, so its session could not
+ * be ended when the role is revoked.
+ */
 const spice_needs_right = 'SPICE needs the right instance:console. Use the graphical console instead.';
 
 /** @throws HttpError 403 */

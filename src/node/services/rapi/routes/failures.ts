@@ -1,4 +1,4 @@
-/** Routes about node failures: what one would do, and what past ones did. */
+/** Routes about node failures: the predicted effect of a failure, and the history of past ones. */
 import { having, listOf, text } from '../answer-schema.ts';
 import { get, type Resource } from '../resource.ts';
 

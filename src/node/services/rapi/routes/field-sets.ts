@@ -1,4 +1,7 @@
-/** What `bulk=1` and single objects answer, by Ganeti's names (its field sets), and what it adds to them. */
+/**
+ * The fields that Ganeti's remote API returns for single objects and for listings with `bulk=1`, and the
+ * compatibility values that it adds to them.
+ */
 import { type DrbdSetting, toGanetiTemplate } from '../../../../config/disk-templates.ts';
 import { type Dict, isDict } from '../request.ts';
 
@@ -113,7 +116,7 @@ export const job_fields = [
   'end_ts',
 ] as const;
 
-/** Ganeti's tools refuse a policy with a key that they do not know. */
+/** Converts an instance policy for Ganeti's tools, which refuse a policy with a key that they do not know. */
 export function policyForClients(policy: unknown, cluster: DrbdSetting): unknown {
   if (!isDict(policy)) return policy;
   const { 'memory-ratio': _ours, 'disk-templates': templates, ...rest } = policy;
@@ -124,7 +127,7 @@ export function policyForClients(policy: unknown, cluster: DrbdSetting): unknown
   };
 }
 
-/** What Ganeti's remote API adds to a row for clients of long ago. */
+/** Adapts a row to Ganeti's remote API, which adds some fields for old clients. */
 export function adapted(kind: keyof typeof field_sets, row: Dict, cluster: DrbdSetting): Dict {
   switch (kind) {
     case 'instance': {

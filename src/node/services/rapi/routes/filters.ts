@@ -1,7 +1,4 @@
-/**
- * `/2/filters`, the rules of the job queue: rows of the table of resources. They are changed at once, not by
- * a job.
- */
+/** The routes under `/2/filters`, which manage job filters. Filters are changed directly, without a job. */
 
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 import { rowOf, shortOrBulk, text } from '../answer-schema.ts';
@@ -28,7 +25,7 @@ async function filterOf(request: RapiRequest, cluster: ClusterApi) {
   return row;
 }
 
-/** What is not given is as for a new rule; with a UUID in the path that one is replaced, or made. */
+/** Creates a job filter, or replaces the one whose UUID is in the path. Omitted fields get their defaults. */
 async function setFilter(request: RapiRequest, cluster: ClusterApi) {
   const given = Object.entries(dictBody(request.body)).filter(([, value]) => value !== null);
   const unknown = given.find(([name]) => !parameters.includes(name))?.[0];

@@ -1,11 +1,14 @@
-/** `/2/groups` and `/2/networks`: rows of the table of resources. */
+/** The routes under `/2/groups` and `/2/networks`. */
 
 import { type Method, type Resource, type Submission, submits } from '../resource.ts';
 import { listing, tagsOf } from './listing.ts';
 
 type More = Partial<Omit<Submission, 'opcode' | 'about'>>;
 
-/** @param parameter that names the object in its opcodes */
+/**
+ * Returns a builder for routes that submit an opcode for the object in the path.
+ * @param parameter The opcode parameter that names the object.
+ */
 const actOn =
   (base: string, parameter: string) =>
   (method: Method, verb: string, opcode: string, about: string, more: More = {}): Resource => {

@@ -1,4 +1,4 @@
-/** `/2/instances`: rows of the table of resources. */
+/** The routes under `/2/instances`. */
 
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 import { listOf, text } from '../answer-schema.ts';
@@ -18,7 +18,7 @@ import { findRow, listing, tagsOf } from './listing.ts';
 const base = '/2/instances';
 const create_names = { os: 'os_type', name: 'instance_name' } as const;
 
-/** One opcode on the instance of the path. */
+/** Builds a route that submits one opcode for the instance in the path. */
 function act(
   method: Method,
   verb: string,
@@ -35,7 +35,10 @@ function act(
   });
 }
 
-/** Lists of USB devices are separated by commas in a parameter; old clients send spaces. */
+/**
+ * Builds `OP_INSTANCE_CREATE` from a request body. Old clients separate `usb_devices` with spaces, which are
+ * converted to commas.
+ */
 function createOpcode(body: Dict, dry_run: boolean) {
   const hvparams = body['hvparams'];
   const usb = isDict(hvparams) ? hvparams['usb_devices'] : undefined;
@@ -43,7 +46,7 @@ function createOpcode(body: Dict, dry_run: boolean) {
     typeof usb === 'string'
       ? { ...body, hvparams: { ...(hvparams as Dict), usb_devices: usb.trim().replace(/\s+/g, ',') } }
       : body;
-  // Its client is about to fill the disks.
+  // With `no_install` the instance is not started, because the client is about to fill the disks itself.
   const down = body['no_install'] === true ? { start: false } : {};
   return fillOpcode('OP_INSTANCE_CREATE', { ...fixed, ...down }, { dry_run }, create_names);
 }
@@ -131,7 +134,7 @@ const reinstall: Resource = {
   },
 };
 
-/** `0,1` or a list of numbers. */
+/** Accepts disk numbers either as a string such as `0,1` or as a list. */
 function diskNumbers(given: unknown): unknown {
   if (typeof given !== 'string') return given;
   return given
@@ -177,7 +180,7 @@ const growDisk = submits('POST', `${base}/{name}/disk/{#disk}/grow`, {
 
 const integer = { type: 'integer' };
 
-/** How to get to the console of a running instance, or to its screen. */
+/** Returns how to connect to the serial or graphical console of a running instance. */
 const console = get(
   `${base}/{name}/console`,
   'Returns how to connect to the console',
@@ -227,7 +230,7 @@ export const instance_resources: readonly Resource[] = [
       query: ['static'],
       fixed: ({ path, query }) => ({ instances: [path['name']], static: query.flag('static') }),
     }),
-    // Ganeti lets anybody make this job.
+    // This route needs no write access although it submits a job, because Ganeti lets anybody submit it.
     access: 'read',
   },
   act('POST', '/reboot', 'OP_INSTANCE_REBOOT', 'Reboots the instance; `type` is soft, hard or full', {

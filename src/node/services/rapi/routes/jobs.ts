@@ -1,4 +1,4 @@
-/** `/2/jobs`: rows of the table of resources. */
+/** The routes under `/2/jobs`. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { JobEvent } from '../../../base/api/api-data.ts';
@@ -10,7 +10,7 @@ import { type Dict, dictBody, type RapiRequest } from '../request.ts';
 import { get, type Resource } from '../resource.ts';
 import { job_fields } from './field-sets.ts';
 
-/** A client that waits for longer asks again. */
+/** The maximum duration of one wait request. A client that wants to wait longer repeats the request. */
 const wait_ms = 10_000;
 
 const all_fields = [...job_fields, 'oplog', 'opresult', 'operror'];
@@ -19,7 +19,11 @@ type LogEntry = readonly [serial: number, ...unknown[]];
 
 const idOf = ({ path }: RapiRequest) => Number(path['id']);
 
-/** Of that job alone: a filter would be tried on all that are kept. @throws HttpError 404 */
+/**
+ * Returns the row of the job in the path. It selects the job by name, because a filter would be tested
+ * against all stored jobs.
+ * @throws HttpError 404
+ */
 export async function jobRow(
   request: RapiRequest,
   cluster: ClusterApi,
@@ -43,8 +47,8 @@ function readWait(request: RapiRequest) {
 }
 
 /**
- * Answers as soon as the job is not what the client knows of it, at the latest after {@link wait_ms}: as it
- * is then. That is what Ganeti 3.0 does, although its manual says null.
+ * Answers as soon as the job differs from what the client already knows. After {@link wait_ms} it answers
+ * with the unchanged job. Ganeti 3.0 does the same, although its manual says that it returns null.
  */
 async function waitForChange(request: RapiRequest, cluster: ClusterApi) {
   const { fields, previous, serial } = readWait(request);
@@ -56,8 +60,8 @@ async function waitForChange(request: RapiRequest, cluster: ClusterApi) {
   };
   const cancel = cluster.after(wait_ms, end);
   request.signal.addEventListener('abort', end);
-  // It ends with the job, with this request, or because the cluster cannot be asked: then the next look says
-  // so.
+  // The watch ends with the job or with this request. If it fails because the cluster is unavailable, the
+  // next query reports that error.
   cluster
     .call('job.watch', { job: idOf(request) }, over.signal, (event) => {
       if ((event as JobEvent).type === 'job') changed.resolve();

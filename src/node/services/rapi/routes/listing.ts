@@ -1,4 +1,4 @@
-/** Lists of objects, single objects and their tags: the same for every kind. */
+/** Builders for the routes that every kind of object has: the listing, the single object, and its tags. */
 
 import { HttpError } from '../../../base/api/http-error.ts';
 import { mapPaced } from '../../../base/api/paced.ts';
@@ -13,7 +13,8 @@ import { adapted, field_sets } from './field-sets.ts';
 type Kind = keyof typeof field_sets;
 
 /**
- * By name, UUID, or, of instances and nodes, the first part of a name if there is only one such.
+ * Finds the object in the path by its name or UUID. An instance or a node is also found by a short name that
+ * is unique.
  * @throws HttpError 404
  */
 export async function findRow(
@@ -31,11 +32,11 @@ export async function findRow(
   return row;
 }
 
-/** @param key what Ganeti calls an object's name in the short list */
+/** @param key The property under which Ganeti returns an object's name in the listing without `bulk=1`. */
 export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly Resource[] {
   const fields: readonly string[] = field_sets[kind];
   const result = () => rowOf(kind, fields, kind === 'node' ? { secondary_ip: 'sip' } : {});
-  // Only groups have a policy with template names.
+  // Only groups need the DRBD setting, because only their rows have a policy with disk template names.
   const settingOf = async (request: RapiRequest, cluster: ClusterApi) =>
     kind === 'group' ? await cluster.drbdSetting(request) : {};
   return [
@@ -68,7 +69,10 @@ export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly 
 
 type TagKind = 'cluster' | 'nodegroup' | 'node' | 'instance' | 'network';
 
-/** @param read the tags as they are */
+/**
+ * Builds the routes that list, add and remove tags.
+ * @param read Returns the current tags.
+ */
 export function tagging(path: string, kind: TagKind, read: Resource['answer']): readonly Resource[] {
   const change = (method: 'PUT' | 'DELETE', opcode: string, about: string) =>
     submits(method, path, {
@@ -84,7 +88,7 @@ export function tagging(path: string, kind: TagKind, read: Resource['answer']): 
   ];
 }
 
-/** Tags of an object that has a name. */
+/** Builds the tag routes for a kind of object that is identified by its name. */
 export function tagsOf(path: string, kind: Exclude<TagKind, 'cluster'>): readonly Resource[] {
   const rows = kind === 'nodegroup' ? 'group' : kind;
   return tagging(`${path}/{name}/tags`, kind, async (request, cluster) => {

@@ -45,8 +45,8 @@ async function clusterFacts(
     );
     return { rows, stale_ms };
   }
-  // Only the short list has the time limit. The others may take longer on a busy node, which is no sign of a
-  // lost quorum.
+  // Only the short node query has this timeout. The other queries may take longer on a busy node, which does
+  // not indicate a lost quorum.
   const nodes = await (stale
     ? ask('node')
     : within(cluster.after, ask('node'), leader_timeout_ms, 'the leader'));
@@ -66,10 +66,14 @@ async function clusterFacts(
   };
 }
 
-/** Rejects as queries do. */
+/**
+ * Returns the cluster's metrics. If no leader answers, they come from the local copy of the state. It rejects
+ * with the same errors as a query.
+ */
 export async function clusterMetrics(request: RapiRequest, cluster: Cluster): Promise<string> {
   const fromReplica = () => clusterFacts(request, cluster, true);
-  // An error that is not about the leader, such as a missing right, occurs again in the second attempt.
+  // Falling back after any error is safe. An error that is not about the leader, such as a missing right,
+  // occurs again in the second attempt.
   const facts =
     typeof request.stale_ms === 'number'
       ? fromReplica()

@@ -1,4 +1,4 @@
-/** `/2/nodes`: rows of the table of resources. */
+/** The routes under `/2/nodes`. */
 
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 import { bodyOf } from '../body-schema.ts';
@@ -16,7 +16,7 @@ import { findRow, listing, tagsOf } from './listing.ts';
 
 const base = '/2/nodes';
 
-/** By the letter that queries answer. */
+/** Maps the letter in the query field `role` to the name of the role. */
 const roles: Readonly<Record<string, string>> = {
   M: 'master',
   C: 'master-candidate',
@@ -25,7 +25,7 @@ const roles: Readonly<Record<string, string>> = {
   O: 'offline',
 };
 
-/** What becomes of a node's flags; what is not named stays. */
+/** The node flags that setting each role changes. Flags that are not listed keep their values. */
 const flags_of_role: Readonly<Record<string, Readonly<Record<string, boolean>>>> = {
   regular: { master_candidate: false, offline: false, drained: false },
   'master-candidate': { master_candidate: true },

@@ -1,4 +1,7 @@
-/** Turns the answers of the three planners into one form, a list of steps. Pure. */
+/**
+ * Converts the plans for a drain, a rebalance and a rolling reboot to one common format, a list of steps.
+ * Pure.
+ */
 import type { NodeEvacuation } from '../../../../ops/planning/evacuation.ts';
 import type { BalancePlan } from '../../../../placement/balance/balance-plan.ts';
 import type { MaintenancePlan } from '../../../../placement/maintenance/maintenance-plan.ts';
@@ -62,7 +65,7 @@ export function maintenanceSteps({ groups, seconds }: MaintenancePlan): Omit<Pla
   const steps = groups.flatMap((group, at) => {
     const own = group.steps.flatMap(({ action, why }): PlanStep[] => {
       const { kind } = action;
-      // These two are part of draining and of rebooting.
+      // These two actions are not shown as steps, because they are part of draining and of rebooting.
       if (kind === 'hand-over' || kind === 'check') return [];
       const instance = 'instance' in action ? action.instance.name : null;
       const where =

@@ -57,8 +57,8 @@ function localDisks(query: QueryArgs): LocalAction | undefined {
 }
 
 /**
- * Targets that are equally good change with each report of free memory, so the job is told which ones were
- * shown.
+ * Returns the planned moves for the job's parameter `skein_moves`. The job would otherwise choose again, and
+ * the choice among equally good targets changes with each report of free memory.
  */
 const movesOf = ({ steps }: Pick<Plan, 'steps'>) =>
   steps

@@ -1,4 +1,4 @@
-/** `/2/query`: rows of the table of resources. */
+/** The routes under `/2/query`. */
 
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 import { type QueryKind, query_kinds } from '../../query/fields/index.ts';

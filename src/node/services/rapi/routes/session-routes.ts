@@ -81,8 +81,8 @@ function ownUser({ access }: RapiRequest): Account {
 
 /**
  * Changes the caller's account after checking the password again, because a session alone must not be enough
- * to take it over.
- * @param given with a `code`, a user who has TOTP must also give the right one
+ * to take over the account.
+ * @param given The credentials. If it has a `code`, a user who has TOTP must also pass that check.
  */
 async function changeAccount(
   request: RapiRequest,
@@ -105,7 +105,7 @@ async function changeAccount(
     deps.env.log('info', 'user changed their account', { user: name, changed: Object.keys(changes) });
     return null;
   } catch (error) {
-    // The status 401 would tell the client that its session has ended.
+    // Wrong credentials become a 403 here, because a 401 would tell the client that its session has ended.
     const is_wrong = isDenied(error) || (error instanceof HttpError && error.status === 401);
     throw is_wrong
       ? new HttpError(403, hasReason(error, 'wrong-password') ? 'Wrong password' : (error as Error).message)

@@ -1,4 +1,7 @@
-/** `/skein/v1/sites`. Clusters are paired through the route of calls. */
+/**
+ * The routes under `/skein/v1/sites`. Pairing two clusters has no route here, and uses `/skein/v1/calls`
+ * instead.
+ */
 
 import * as z from 'zod';
 import { HttpError } from '../../../base/api/http-error.ts';
@@ -7,7 +10,9 @@ import { type Resource, submits } from '../resource.ts';
 import { typedRoute } from '../typed-route.ts';
 
 const base = '/skein/v1/sites';
-/** Clients ask every few seconds, and a start check runs programs on the nodes. */
+/**
+ * Allows cached results, because clients poll every few seconds and a start check runs programs on the nodes.
+ */
 const polled = { max_age_ms: 30_000 };
 
 const action = (verb: string, opcode: string, about: string): Resource =>

@@ -1,4 +1,7 @@
-/** `/skein/v1`: what Ganeti's interface has no place for. */
+/**
+ * Skein's own routes under `/skein/v1` for instance choices and event streams, which have no equivalent in
+ * Ganeti's API.
+ */
 
 import * as z from 'zod';
 import type { ClusterEvent, JobEvent } from '../../../base/api/api-data.ts';
@@ -40,7 +43,9 @@ const job_event: Schemas<Extract<JobEvent, { type: 'job' }>> = {
   },
 };
 
-/** Where a client was when its connection broke; null: it begins now. */
+/**
+ * Returns the ID of the event after which the client wants to resume, or null if it wants only new events.
+ */
 function resumeAt({ last_event_id, query }: RapiRequest): number | null {
   const given = last_event_id ?? query.text('since');
   if (given === null || given === '') return null;
@@ -73,8 +78,8 @@ export const own_resources: readonly Resource[] = [
     ),
     async events(request, cluster, send) {
       const last = resumeAt(request);
-      // One entry of the log may have caused several events: those of the last one are sent again rather than
-      // lost.
+      // One Raft log entry may have caused several events. Those of the last entry are sent again, so that
+      // none is lost.
       const since = last === null ? 0 : Math.max(1, last - 1);
       await cluster.call('events', { since }, request.signal, (event) => {
         const { index, kind } = event as ClusterEvent;

@@ -1,4 +1,4 @@
-/** The resources for what hosts and guests use. */
+/** The routes that report the resource usage of hosts and guests. */
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
 import { instance_series, max_history_s, node_series } from '../../monitor/usage-types.ts';
 import { having, listOf, text } from '../answer-schema.ts';

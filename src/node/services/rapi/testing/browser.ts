@@ -31,7 +31,10 @@ export class Browser {
     this.url = url;
   }
 
-  /** Resolves when the head of the answer has arrived. @param line such as `GET /version` */
+  /**
+   * Sends a request, and resolves when the headers of the response have arrived.
+   * @param line The method and the path, such as `GET /version`.
+   */
   async open(line: string, body?: unknown, more: Headers = {}): Promise<IncomingMessage> {
     const [method, path] = line.split(' ');
     const text = JSON.stringify(body) ?? '';
@@ -45,7 +48,7 @@ export class Browser {
       ...more,
     };
     const request = this.url.startsWith('https:') ? tlsRequest : plainRequest;
-    // A lab's CA is its own.
+    // The certificate is not verified, because a lab cluster has its own CA.
     const sent = request(`${this.url}${path}`, { method, headers, agent: false, rejectUnauthorized: false });
     const [response] = await once(sent.end(text), 'response');
     return response as IncomingMessage;

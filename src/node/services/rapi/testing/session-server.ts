@@ -1,6 +1,6 @@
 /**
- * The remote API with sessions, on a real socket and a real state. The leader, the clock and the guests are
- * the test's.
+ * A test server that runs the remote API with sessions, on a real socket and a real state machine. The test
+ * controls the leader, the clock and the guests.
  */
 
 import type { TestContext } from 'node:test';
@@ -21,7 +21,10 @@ import { startRapiServer } from '../server.ts';
 import { Browser } from './browser.ts';
 
 export const password = 'correct horse';
-/** Made by Python's hashlib.scrypt, with settings that cost no time. */
+/**
+ * The hash of `password`. It was generated with Python's hashlib.scrypt, with settings that make it very fast
+ * to check.
+ */
 const password_hash = 'scrypt$4$8$1$c2FsdA$6RkQHNQ6zELzESTzJo0wnZlVAV456dXFIFwb9N3o9WU';
 
 export async function sessionServer(t: TestContext, openConsole?: () => Promise<FlowStream>) {

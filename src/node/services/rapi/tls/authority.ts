@@ -1,49 +1,65 @@
 /**
- * The cluster's own authority: one certificate that clients may pin, whichever node they ask. The log has the
- * certificate; its key is in a file on every member, each of which got it from another over the mesh. A
- * leader makes it when the log has none or nobody has the key any more. Before it ends it is renewed with the
- * same key and name, so that clients which pin the former certificate go on until that ends.
+ * Maintains the cluster's CA for the remote API. Clients can pin this one certificate, whichever node they
+ * connect to.
+ *
+ * The certificate is in the replicated state. Its key is in a file on each member, which fetches it from
+ * another member over the mesh. The leader creates a new CA if there is none, or if no member has its key any
+ * more.
+ *
+ * The CA is renewed before it expires, with the same key and name. Clients that pin the former certificate
+ * therefore keep working until that one expires.
  */
 import type { PemPair } from '../../../base/secrets/make-certificate.ts';
 
-/** `renews`: the certificate of the same key that it follows. */
+/** If the CA was renewed, `renews` is the previous certificate for the same key. */
 export type Authority = PemPair & { readonly renews?: string };
 
 export interface AuthorityDeps {
-  /** What the log has; null: none yet. */
+  /** Returns the CA certificate in the replicated state, or null if there is none yet. */
   published(): string | null;
   publish(cert: string): Promise<void>;
-  /** Whether this node leads: nobody else makes one. */
+  /** Returns whether this node is the leader. Only the leader creates or renews the CA. */
   leads(): boolean;
-  /** Durable. */
+  /** Reads the CA that this node has stored on disk. */
   stored(): Promise<Authority | null>;
   store(pair: Authority): Promise<void>;
   make(): Promise<PemPair>;
-  /** A later certificate with the same key and name. */
+  /** Issues a new certificate with the same key and name and a later expiry. */
   renew(pair: PemPair): Promise<PemPair>;
   others(): readonly number[];
-  /** null: it has none. Rejects when it does not answer. */
+  /**
+   * Asks a member for its stored CA. Resolves with null if it has none, and rejects if it does not answer.
+   */
   ask(member: number): Promise<PemPair | null>;
-  /** When a certificate ends, in Unix seconds. */
+  /** Returns when a certificate expires, in Unix seconds. */
   endOf(cert: string): number;
-  /** When it becomes valid. Absent: it always was. */
+  /**
+   * Returns when a certificate becomes valid. If it is undefined, every certificate counts as already valid.
+   */
   startOf?(cert: string): number;
   now_ms(): number;
   wall_s(): number;
 }
 
-/** A year before its end it is renewed: what nodes show is good for 13 months at most. */
+/**
+ * The CA is renewed this long before it expires, because a node's certificate is valid for up to 13 months.
+ */
 export const renew_before_s = 400 * 86_400;
-/** Clocks differ a little, and no certificate is replaced for that. */
+/**
+ * The tolerance for clock differences. A certificate that becomes valid this much in the future is not
+ * replaced.
+ */
 const max_early_s = 60;
-/** A clock that shows a time before 2024 was reset, so it says nothing against a certificate. */
+/** A clock that shows a time before 2024 must have been reset, so it is not used to judge a certificate. */
 const earliest_s = Date.UTC(2024, 0) / 1000;
 
-/** Whether a certificate that becomes valid at `starts` was made by a clock that was ahead. */
+/**
+ * Returns whether a certificate that becomes valid at `starts` was issued by a node whose clock was ahead.
+ */
 export const isFromFuture = (starts: number, now_s: number): boolean =>
   now_s >= earliest_s && starts > now_s + max_early_s;
 
-/** Whether the CA ends soon, or is not valid yet. */
+/** Returns whether the CA expires soon, or is not valid yet. */
 export function needsRenewal(
   deps: Pick<AuthorityDeps, 'endOf' | 'startOf' | 'wall_s'>,
   cert: string,
@@ -52,10 +68,13 @@ export function needsRenewal(
   return deps.endOf(cert) - now_s < renew_before_s || isFromFuture(deps.startOf?.(cert) ?? 0, now_s);
 }
 
-/** So long a leader looks for a key that somebody may have who does not answer. */
+/** How long the leader keeps searching for the CA's key while a member that may have it does not answer. */
 const search_ms = 600_000;
 
-/** Answers the authority as it is now; null: there is none yet, or nobody who answers has its key. */
+/**
+ * Returns a function that resolves with the current CA and its key. It resolves with null if there is no CA
+ * yet, or if no reachable member has its key.
+ */
 export function createAuthority(deps: AuthorityDeps): () => Promise<PemPair | null> {
   let search: { readonly cert: string; readonly since_ms: number } | null = null;
 
@@ -71,10 +90,14 @@ export function createAuthority(deps: AuthorityDeps): () => Promise<PemPair | nu
     return { pair: null, all_answered };
   }
 
-  /** Whatever else is stored is never published: it may be one that an operator has had replaced. */
+  /**
+   * Finds the key for the published certificate. A stored CA that does not match it is never published,
+   * because an operator may have had that CA replaced on purpose.
+   */
   async function withKey(cert: string): Promise<PemPair | 'lost' | null> {
     const own = await deps.stored();
-    // Renewed, and not published: this node died in between, or lost the lead.
+    // `renews` matches if this node renewed the CA but did not publish it, because it crashed or lost the
+    // leadership in between.
     if (own?.cert === cert || own?.renews === cert) return { cert, key: own.key };
     const { pair, all_answered } = await fromOthers(cert);
     if (pair) {

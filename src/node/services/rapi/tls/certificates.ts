@@ -1,6 +1,7 @@
 /**
- * What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the
- * cluster was given, or makes.
+ * Chooses the TLS certificate of this node's remote API. It is the operator's `rapi.pem` if there is one,
+ * then a certificate that was installed for the whole cluster, and otherwise one that the cluster's CA
+ * issues.
  */
 
 import { readFile, stat } from 'node:fs/promises';
@@ -15,7 +16,7 @@ import { endOf, makeNodeCertificate, type PemPair, startOf } from '../../../base
 import { isFromFuture } from './authority.ts';
 import { keepAuthority } from './member-authority.ts';
 
-/** What a node shows is made anew so long before its end. */
+/** A node's certificate is reissued this long before it expires. */
 const renew_before_s = 60 * 86_400;
 
 interface NodeCertificate extends PemPair {
@@ -23,7 +24,10 @@ interface NodeCertificate extends PemPair {
   readonly authority: string;
 }
 
-/** As Ganeti's: certificate, further ones and key in one file. null: there is none. */
+/**
+ * Reads the operator's file, which has the certificate, its chain and the key together, as in Ganeti. Returns
+ * null if there is no such file.
+ */
 async function operatorsPair(path: string): Promise<PemPair | null> {
   const text = await decodeFile({ stat, readFile }, path, input_limits.small_file, { lenient: true }).then(
     cleanPem,
@@ -38,10 +42,11 @@ async function operatorsPair(path: string): Promise<PemPair | null> {
 const validity = (cert: string) => ({ starts: startOf(cert), ends: endOf(cert) });
 
 /**
- * How it stands with this node's certificate. An operator's file is judged as it is now: as the next start
- * would find it.
- * @param shown what the server shows; '': nothing yet
- * @param authority what that should end with, by the log; '': nothing will do
+ * Reports the state of this node's certificate. An operator's file is read again, so it is judged as the next
+ * start would find it.
+ * @param shown The certificate chain that the server presents, or '' if it has none yet.
+ * @param authority The certificate that the chain must end with according to the replicated state. If it is
+ * '', no chain counts as current.
  */
 export async function certificateReport(
   operators: string,
@@ -61,7 +66,7 @@ export async function certificateReport(
   return { state: authority !== '' && shown.endsWith(authority) ? 'current' : 'former', ...validity(shown) };
 }
 
-/** Names and addresses that clients may ask this node by, its own first. */
+/** Returns the names and addresses under which clients may reach this node, with the node's own first. */
 export function namesOf({ state, node_uuid, file }: Member): readonly string[] {
   const node = state.get('nodes', node_uuid);
   const cluster = state.get('cluster', 'cluster');
@@ -71,8 +76,8 @@ export function namesOf({ state, node_uuid, file }: Member): readonly string[] {
 }
 
 /**
- * Answers the certificate to show now. Rejects while there is none.
- * @param dir this node's own directory for it
+ * Returns a function that resolves with the certificate to present now, and rejects while there is none.
+ * @param dir The directory in which this node stores its certificate.
  */
 export function createCertificates(member: Member, dir: string, operators: string): () => Promise<PemPair> {
   const { state, env } = member;
@@ -89,7 +94,8 @@ export function createCertificates(member: Member, dir: string, operators: strin
   return async () => {
     const given = (await operatorsPair(operators)) ?? clustersPair();
     if (given) {
-      // Other nodes may have no such file, and only a leader makes what they need.
+      // The leader still maintains the CA, because other nodes may have no such file and only the leader can
+      // create it.
       if (member.replica.status().role === 'leader')
         await authority().catch((error: Error) =>
           env.log('warn', 'cannot load the CA of the remote API', { error: error.message }),

@@ -1,7 +1,7 @@
 /**
- * A member's part in the authority of the remote API. Every member has one, also without an API of its own:
- * only a leader makes or renews the authority, and any member may lead. It does so when it needs one itself,
- * or when another asks.
+ * Connects the remote API's CA (authority.ts) to a cluster member. Only the leader creates or renews the CA,
+ * and any member may become the leader, so this also runs on members without a remote API. The leader does it
+ * when it needs the CA itself, or when another member asks.
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,8 +19,9 @@ import { createAuthority, needsRenewal } from './authority.ts';
 const ask_timeout_ms = 5_000;
 
 /**
- * Answers the authority as it is now; null: there is none yet, or nobody who answers has its key.
- * @param dir this node's own directory for it
+ * Returns a function that resolves with the current CA and its key. It resolves with null if there is no CA
+ * yet, or if no reachable member has its key.
+ * @param dir The directory in which this node stores the CA.
  */
 export function keepAuthority(member: Member, dir: string): () => Promise<PemPair | null> {
   const { state, mesh, env } = member;
@@ -57,7 +58,7 @@ export function keepAuthority(member: Member, dir: string): () => Promise<PemPai
   });
   mesh.handle('rapi.authority', stored);
 
-  /** Two looks at a time would make two authorities. */
+  /** Concurrent callers share one refresh, because two at a time would create two CAs. */
   let refreshing: Promise<PemPair | null> | null = null;
   const refresh = () => {
     refreshing ??= authority().finally(() => {
@@ -68,12 +69,13 @@ export function keepAuthority(member: Member, dir: string): () => Promise<PemPai
   mesh.handle('rapi.tend', () => refresh().then(() => null));
 
   return async () => {
-    // One that was begun for somebody else may be of a former authority.
+    // Let a running refresh finish and then start a new one, because the running one may return a former CA.
     await Promise.allSettled([refreshing]);
     const found = await refresh();
     const good = found !== null && !needsRenewal({ endOf, startOf, wall_s: env.wall_s }, found.cert);
     if (!good && member.replica.status().role !== 'leader')
-      // Not waited for: what the leader publishes comes by the log, and is looked at then.
+      // The call is not awaited. The leader publishes the CA through the Raft log, which triggers another
+      // refresh here.
       member.leader
         .call('rapi.tend', {}, { timeout_ms: ask_timeout_ms, repeat: true })
         .catch((error: Error) =>

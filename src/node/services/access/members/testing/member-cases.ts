@@ -45,7 +45,7 @@ const schedule = {
 const schedule_name = 'own-schedule';
 const running = onOwn('INSTANCE_STARTUP');
 
-/** An opcode, and what root does before it. */
+/** Each case is a member's opcode, followed by the opcodes that root runs first to prepare for it. */
 export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   [
     {

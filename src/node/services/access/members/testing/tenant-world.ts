@@ -35,7 +35,10 @@ export async function outcomeOf(world: FakeWorld, id: number): Promise<string> {
   return `${status} ${JSON.stringify(ops.map(({ result, log }) => [result, log.map((line) => line[3])]))}`;
 }
 
-/** @param after a job that it waits for */
+/**
+ * Submits an opcode as a member with these roles, and returns the job ID.
+ * @param after The ID of a job that the new job waits for.
+ */
 export function submitAs(
   world: FakeWorld,
   op: OpInput,
@@ -99,11 +102,11 @@ function objects(prefix: string, project: string | null, n: number): readonly Op
   ];
 }
 
-/** Nothing but the project `shop`, whose objects are called `own-…`. */
+/** Creates a world with only the project `shop`, whose objects are called `own-…`. */
 export async function worldOfOneTenant(): Promise<FakeWorld> {
   const world = createFakeWorld(1);
   const ports = world.ports();
-  // The rules tell UUIDs from names by their form.
+  // Use real UUID syntax, because the access rules distinguish UUIDs from names by their format.
   const uuid = (): string =>
     `${ports.uuid().replace('uuid-', '').padStart(8, '0')}-0000-4000-8000-000000000000`;
   const engine = createJobEngine({ ...ports, uuid }, opcodes);

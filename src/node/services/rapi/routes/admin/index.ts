@@ -27,7 +27,7 @@ function logChange({ method, path }: Resource, request: RapiRequest): void {
   });
 }
 
-/** Their methods limit the members of a project to that project. */
+/** The routes that project members may use too. Their API methods restrict a member to their own project. */
 const of_projects: readonly Resource[] = [...token_resources, audit_resource];
 
 function forAdministrators(resource: Resource): Resource {

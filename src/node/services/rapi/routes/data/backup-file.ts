@@ -1,6 +1,6 @@
 /**
- * `/skein/v1/backup-file`: downloads a file from a backup. A download that fails is broken off, so it never
- * looks whole.
+ * `/skein/v1/backup-file`: downloads a file from a backup. If a download fails, the connection is aborted, so
+ * that it never looks complete.
  */
 import type { ServerResponse } from 'node:http';
 import { connect } from 'node:net';
@@ -21,7 +21,7 @@ function paramsOf({ query }: RapiRequest): Params {
   return Object.fromEntries(names.map((name) => [name, query.text(name) ?? ''])) as Params;
 }
 
-/** The guest has chosen the name, so it is encoded. */
+/** Returns the headers of a download. The file name is encoded, because the guest has chosen it. */
 function headersOf(path: string, { format, size_bytes }: Announced): Record<string, string> {
   const name = `${path.split('/').findLast(Boolean)?.slice(0, 200)}${format === 'tar' ? '.tar' : ''}`;
   const encoded = Buffer.from(name).toString('hex').replace(/../g, '%$&');
@@ -52,12 +52,14 @@ async function respond(request: RapiRequest, cluster: ClusterApi, response: Serv
     request.access.recheck?.();
     response.strictContentLength = true;
     response.setTimeout(stall_timeout_ms).writeHead(200, headersOf(params.path, what)).flushHeaders();
-    // An iterator turns a write that throws, such as one beyond the length, into a rejection.
+    // With an iterator as the source, a write that throws, such as one beyond the content length, becomes a
+    // rejection.
     await pipeline(socket.iterator(), response, { end: false, signal });
     return socket.bytesRead;
   }
 
-  // Nothing is sent while the backup is copied to this node. That copy has a timeout of its own.
+  // Disable the idle timeout, because nothing is sent while the backup is copied to this node. That copy has
+  // a timeout of its own.
   response.setTimeout(0);
   try {
     const extraction = cluster.call('backup.extract', params, signal, (event) => {
@@ -65,7 +67,8 @@ async function respond(request: RapiRequest, cluster: ClusterApi, response: Serv
       if (socket) offered.resolve(socket);
       if (begins) announced.resolve(begins);
     });
-    // This has no effect after an offer. Without one, the download would wait forever.
+    // If the extraction ends without offering a socket, the download would wait forever. The rejection has no
+    // effect after an offer.
     const extracted = extraction.then((result) => {
       offered.reject(new Error('the extraction ended without data'));
       return result;
@@ -73,7 +76,8 @@ async function respond(request: RapiRequest, cluster: ClusterApi, response: Serv
     const [{ size_bytes }, sent_bytes] = await Promise.all([extracted, forward()]);
     if (sent_bytes !== size_bytes) throw new Error(`only ${sent_bytes} of ${size_bytes} bytes were sent`);
   } catch (error) {
-    // With the usual 502, a client would have every other node copy the backup too.
+    // Answer 409 instead of the usual 502. After a 502 the client would retry on every other node, and each
+    // would copy the backup too.
     throw error instanceof ApiFailure && error.code === 'unavailable'
       ? new HttpError(409, error.message)
       : error;
@@ -87,7 +91,7 @@ export const backup_file_resource: Resource = {
     '/skein/v1/backup-file',
     'Downloads a file from a backup, or a directory as a tar archive',
     async ({ access: { caller } }) => {
-      // The method's access rule does not apply to these users.
+      // Users of the users file are refused here, because the method's access rule is not applied to them.
       if (caller?.kind === 'file')
         throw new HttpError(403, 'Forbidden: a user of the users file cannot read the files in a backup');
       return null;

@@ -1,5 +1,6 @@
 /**
- * `/skein/v1/uploads`: receives a file in parts, and adds it to the catalog like any other file of the node.
+ * `/skein/v1/uploads`: receives a file in parts, and then adds it to the image catalog like any other file on
+ * the node.
  */
 
 import * as z from 'zod';
@@ -50,7 +51,7 @@ async function finish(request: RapiRequest, cluster: ClusterApi): Promise<number
     ...(project && { project }),
   };
   const op = fillOpcode('OP_IMAGE_ADD', { checksum, ...dictBody(request.body) }, fixed);
-  // Requests that overlap get the same job.
+  // The request ID is derived from the upload, so concurrent requests get the same job.
   return cluster.submit({ ...request, request_id: `upload-${id}-${job ?? 0}` }, 'uploads', [op]);
 }
 
