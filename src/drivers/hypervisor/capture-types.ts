@@ -1,13 +1,13 @@
 /**
- * The hypervisor feature `capture`: the disks of a running guest as they were at one instant, readable while
- * it goes on writing.
+ * The types of the hypervisor feature `capture`. A capture lets a reader see the disks of a running guest as
+ * they were at one instant, while the guest goes on writing.
  */
 
 import type { DiskExport } from '../nbd/disk-reader.ts';
 
 /**
- * Asks the hypervisor to record writes from the instant of a capture. The records exist only as long as they
- * have seen every write.
+ * Asks the hypervisor to record which ranges the guest writes after the instant of a capture. A record is
+ * discarded as soon as it could have missed a write.
  */
 export interface Tracking {
   /**
@@ -17,11 +17,14 @@ export interface Tracking {
   readonly series: string;
   /** Names this capture within the series, with the same characters. It must never have been used before. */
   readonly id: string;
-  /** An earlier capture of the series, whose changes are wanted. The records of all others are dropped. */
+  /**
+   * The ID of an earlier capture of the series. The caller wants the changes since that capture. The records
+   * of all other captures of the series are dropped.
+   */
   readonly since: string | null;
   /**
-   * The guest was stopped with this token, and the caller knows that nothing has written to its disks since.
-   * It counts once.
+   * The token that was passed when the guest was stopped. By giving it here, the caller asserts that nothing
+   * has written to the guest's disks since. A token can be used only once.
    */
   readonly stop_token?: string | undefined;
 }
@@ -38,8 +41,8 @@ export interface CaptureExport extends DiskExport {
 
 export interface ServeOptions {
   /**
-   * The reader is another program, which may read holes too. Otherwise only data, or only the changes, are
-   * kept.
+   * True if the reader is an external program, which may also read holes. Otherwise the capture preserves
+   * only the allocated data, or only the changed ranges.
    */
   readonly whole?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -52,10 +55,13 @@ export interface Instant {
   readonly paused_ms: number;
 }
 
-/** In bytes. */
+/** A range of a disk that has changed. The offset and the length are in bytes. */
 export type ChangedRange = [offset: number, length: number];
 
-/** For all bitmaps of a guest. It bounds the agent's memory, and the message to another host. */
+/**
+ * The limit on the number of ranges in all bitmaps of a guest together. It bounds the agent's memory use and
+ * the size of the message to another host.
+ */
 export const max_changed_ranges = 100_000;
 
 export interface DiskPath {
@@ -64,12 +70,13 @@ export interface DiskPath {
 }
 
 /**
- * The records of {@link Tracking} outside a guest's process. No call rejects, and null means that the changes
- * are unknown.
+ * Keeps the change records of {@link Tracking} when the guest's process ends, at a stop or a migration. No
+ * method rejects. A null result means that the changes are unknown.
  */
 export interface CarriedChanges {
   /**
-   * Of a guest that the migration with this key has just sent. They are for {@link receive} on the target.
+   * Returns the change records of a guest that the migration with this key has just sent away. The caller
+   * passes them to {@link receive} on the target host.
    */
   ofSent(name: string, migration_key: string): Promise<Uint8Array | null>;
   receive(name: string, changes: Uint8Array): Promise<void>;
@@ -84,7 +91,10 @@ export interface CarriedChanges {
 /** A guest has at most one capture. A slow or absent reader never slows the guest down. */
 export interface DiskCapture {
   readonly carried?: CarriedChanges;
-  /** The uuids of the disks that the guest has, in its order. Only these can be captured. */
+  /**
+   * Returns the UUIDs of the disks that the running guest has, in the guest's order. Only these can be
+   * captured.
+   */
   disks(name: string): Promise<readonly string[]>;
   /**
    * Ends an earlier capture, and prepares a new one. It does not fix the instant, so a guest need not be
@@ -95,11 +105,11 @@ export interface DiskCapture {
   /** Fixes the instant for all prepared disks. */
   begin(name: string, tracking: Tracking | null): Promise<Instant>;
   /**
-   * Exports the disks, in their order. Empty if the guest never writes, so that its volumes can be read
-   * directly.
+   * Exports the prepared disks, in the order in which they were given. The result is empty if the
+   * hypervisor's guests never write, in which case the caller can read the volumes directly.
    */
   serve(name: string, options: ServeOptions): Promise<readonly CaptureExport[]>;
-  /** Rejects unless the exports have shown the data of the instant all the time until now. */
+  /** Rejects if the exports have, at any time so far, stopped showing the data of the captured instant. */
   check(name: string): Promise<void>;
   /** Does nothing if the guest has no capture or is not running. */
   end(name: string): Promise<void>;

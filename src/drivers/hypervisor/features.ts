@@ -1,4 +1,4 @@
-/** Access to what only some hypervisor drivers have. */
+/** Helpers for using the optional features that only some hypervisor drivers have. */
 import type { MirrorJob } from '../mirror/types.ts';
 import { DriverError } from '../types.ts';
 import type { HypervisorDriver, HypervisorFeatures } from './types.ts';
@@ -29,7 +29,7 @@ export function featureOf<F extends Feature>(driver: HypervisorDriver, feature: 
   return found;
 }
 
-/** The mirror jobs of a guest; none if its hypervisor cannot mirror. */
+/** Returns the mirror jobs of a guest, or an empty list if its hypervisor cannot mirror disks. */
 export function mirrorJobs(
   driver: Pick<HypervisorDriver, 'mirror'>,
   name: string,

@@ -1,4 +1,6 @@
-/** The resources of a hypervisor whose guests are processes of this Linux system. */
+/**
+ * Measures the memory and CPUs of this Linux host, for the hypervisors whose guests are ordinary processes.
+ */
 import { readFileSync } from 'node:fs';
 import {
   countSockets,
@@ -36,7 +38,10 @@ function readNuma(): readonly NumaResources[] {
   });
 }
 
-/** A host with many guests has a long table of mounts, so it is not read for every report. */
+/**
+ * How long the list of huge page mounts is cached. A host with many guests has a long mount table, which is
+ * too costly to read for every report.
+ */
 const mounts_age_ms = 30_000;
 let known_mounts: { readonly at_ms: number; readonly mounts: ReturnType<typeof hugeMounts> } | undefined;
 

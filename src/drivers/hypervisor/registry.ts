@@ -1,5 +1,6 @@
 /**
- * The driver of each hypervisor in src/config/hypervisors. A row there without a line here does not compile.
+ * Creates the driver of each hypervisor that src/config/hypervisors defines. A hypervisor without a driver
+ * here is a compile error.
  */
 import { join } from 'node:path';
 import type { HypervisorName } from '../../config/hypervisors/index.ts';
@@ -12,13 +13,18 @@ import { createXenDriver } from './xen/xen-driver.ts';
 
 /** What the agent gives to a hypervisor driver. */
 export interface HypervisorHost {
-  /** For state that ends with the host's boot. Each driver gets a directory of its own. */
+  /**
+   * The directory for state that does not survive a reboot of the host. Each driver gets its own
+   * subdirectory.
+   */
   readonly run_dir: string;
   readonly data_dir: string;
   readonly boot_id: string;
-  /** Refuses to start a guest that the lease does not allow. */
+  /**
+   * Starts and kills the guests' processes. It refuses to start a guest that the node's lease does not allow.
+   */
   readonly keeper: ProcessKeeper;
-  /** By NIC mode. */
+  /** The network drivers by NIC mode. */
   readonly network: ReadonlyMap<string, NetworkDriver>;
   readonly emulation_allowed: boolean;
   readonly live_emulated?: boolean;

@@ -2,12 +2,16 @@
  * The rules for a mirrored guest whose own host's storage does not answer (docs/internals/hung-primary.md).
  */
 
-/** A guest is reported when its storage has `stalled`, and is restarted elsewhere when that is `hung`. */
+/**
+ * `stalled` means that a request has waited long enough for the guest to be reported. `hung` means that the
+ * guest is restarted on another node.
+ */
 export type StorageHang = 'stalled' | 'hung';
 
 const stalled_ms = 15_000;
 /**
- * It outlasts a SCSI or NVMe timeout with its reset, and the minute for which a full thin pool queues writes.
+ * The wait after which storage counts as hung. It is longer than a SCSI or NVMe timeout with its reset, and
+ * than the minute for which a full thin pool queues writes.
  */
 export const hung_ms = 120_000;
 
@@ -18,16 +22,16 @@ export function storageHang(waited_ms: number): StorageHang | undefined {
 }
 
 export interface StuckProcess {
-  /** Removes its network interfaces, which the kernel would keep serving. */
+  /** Removes the guest's network interfaces, which the kernel would otherwise keep serving. */
   disconnect(): Promise<void>;
   /**
-   * Has the keeper hold it. Otherwise the watchdog would reset the host for its sake when the lease next
-   * expires.
+   * Makes the keeper freeze the process. Otherwise the watchdog would reset the host because of this process
+   * when the lease next expires.
    */
   hold(): Promise<void>;
 }
 
-/** Call it for a killed process that cannot exit. It is safe to repeat. */
+/** Isolates a killed process that cannot exit. It is safe to repeat. */
 export async function isolate(process: StuckProcess): Promise<void> {
   await process.disconnect();
   await process.hold();

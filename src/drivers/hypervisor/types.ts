@@ -23,16 +23,22 @@ export interface GuestDisk {
    * both copies have it, or when the export returns an error.
    */
   readonly mirror?: GuestMirror;
-  /** The disk is opened before it gets its `mirror`, as on the target of a migration. */
+  /** True if the disk is opened first and gets its `mirror` later, as on the target of a migration. */
   readonly awaits_mirror?: true;
-  /** An I/O error pauses the guest, which never sees it. This is fixed for the life of the process. */
+  /**
+   * If true, an I/O error pauses the guest instead of being reported to it. This cannot change while the
+   * process runs.
+   */
   readonly pauses_on_error?: true;
   /**
-   * Other hosts can reach the disk, so no write may wait in this host's page cache and land after a
-   * successor's.
+   * True if other hosts can access the disk. Writes must then bypass this host's page cache, where they could
+   * linger and land after the writes of a host that has taken the guest over.
    */
   readonly shared?: boolean;
-  /** The storage replicates the disk, and a successor's replica accepts no write of this guest. */
+  /**
+   * True if the storage itself replicates the disk. Once another host has taken the guest over, its replica
+   * accepts no more writes from this process.
+   */
   readonly replicated?: true;
   /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
   readonly slot?: number;
@@ -47,12 +53,15 @@ export interface GuestMirror {
   readonly socket: string;
   /** Where the guest's flushes are sent. Without it, the secondary syncs every write. */
   readonly flush_socket?: string;
-  /** The gates replicate discards. */
+  /** True if the disk gates replicate discards. */
   readonly may_discard?: true;
   readonly size_bytes: number;
   /** The disk's epoch when the guest was started. */
   readonly epoch: number;
-  /** The replica is identical to the local copy, so only new writes need to be copied. */
+  /**
+   * True if the secondary replica is already identical to the local replica, so that only new writes need to
+   * be copied.
+   */
   readonly even?: boolean;
 }
 
@@ -60,7 +69,7 @@ export interface GuestMirror {
 export interface MemoryModule {
   readonly slot: number;
   readonly size_mib: number;
-  /** In the guest's physical memory. */
+  /** The module's address in the guest's physical memory. */
   readonly address: number;
 }
 
@@ -72,11 +81,14 @@ export interface GuestSpec {
   readonly memory_mib: number;
   /** The guest can be asked to return memory while it runs. */
   readonly balloon?: true;
-  /** Set by the hypervisor. `memory_mib` includes them. */
+  /** The hotplugged memory modules, set by the hypervisor. `memory_mib` includes them. */
   readonly memory_modules?: readonly MemoryModule[];
   /** Set by the hypervisor once SCSI disks were hotplugged: the SCSI ID of the first CD-ROM. */
   readonly first_cdrom_id?: number;
-  /** Undefined if it was never asked to. A guest that is started with it is asked before it runs. */
+  /**
+   * The balloon's target, or undefined if none was ever set. If a guest is started with a target, it is
+   * applied before the guest runs.
+   */
   readonly balloon_setting?: BalloonSetting;
   readonly vcpus: number;
   readonly hvparams: Readonly<Record<string, string | number | boolean | null>>;
@@ -93,26 +105,35 @@ export interface GuestSpec {
   readonly exclusive_memory?: true;
   /** The cluster's UID pool, for `security_model=pool`. */
   readonly uid_pool?: readonly (readonly [first: number, last: number])[];
-  /** What the nodes of its group support, for `cpu_type=common`. A running guest has a real model instead. */
+  /**
+   * The CPU models that the nodes of the guest's node group support, to resolve `cpu_type=common`. A running
+   * guest has a real model instead.
+   */
   readonly group_cpus?: readonly CpuSupport[];
   readonly helper?: Helper;
-  /** What is in the cloud-init volume. It is set only on the way to the target of a live migration. */
+  /**
+   * The contents of the cloud-init volume. They are included only when the specification is sent to the
+   * target of a live migration.
+   */
   readonly seed_contents?: SeedContents;
   /**
-   * Which CD-ROM images Skein has provided: a catalog image by name, and the cloud-init volume. `ejected`:
-   * the first drive is empty.
+   * The CD-ROM images that Skein has provided. `iso` is the name of a catalog image in the first drive,
+   * `seed` marks the cloud-init volume, and `ejected` means that the first drive is empty.
    */
   readonly media?: {
     readonly iso?: string;
     readonly seed?: true;
     readonly ejected?: true;
-    /** The same for the second drive, which holds either an ISO or the cloud-init volume. */
+    /**
+     * Like `iso` and `ejected`, for the second drive. That drive holds either an ISO or the cloud-init
+     * volume.
+     */
     readonly iso2?: string;
     readonly ejected2?: true;
   };
 }
 
-/** An image that an instance boots once instead of its own system. */
+/** An image that an instance boots once, instead of its own operating system. */
 export interface Helper {
   /** Identifies this run. */
   readonly id: string;
@@ -123,16 +144,19 @@ export interface Helper {
 export interface Accelerator {
   /** `tcg` is QEMU's emulation of the processor. */
   readonly accel: 'kvm' | 'tcg';
-  /** Why it was chosen. */
+  /** Why this accelerator was chosen. */
   readonly reason: string;
 }
 
 export interface HostAccelerator extends Accelerator {
-  /** Emulated guests are not a fault on this host, as in a lab. */
+  /** True if emulated guests are not reported as a fault on this host, as in a lab. */
   readonly emulation_allowed: boolean;
 }
 
-/** What a running guest depends on, and must find again on a host that it migrates to. */
+/**
+ * The accelerator and CPU features that a running guest depends on. The target of a migration must provide
+ * them too.
+ */
 export interface GuestPlatform {
   readonly accel: 'kvm' | 'tcg';
   readonly cpu_vendor: string;
@@ -142,7 +166,8 @@ export interface GuestPlatform {
 }
 
 /**
- * The memory and CPUs available to guests. They differ from the host system's where that is itself a guest.
+ * The memory and CPUs available to guests. They differ from what the host's Linux sees if that Linux is
+ * itself a guest, as under Xen.
  */
 export interface HostResources {
   readonly total_memory_mib: number;
@@ -157,7 +182,7 @@ export interface HostResources {
   };
   /** Undefined if the host has only one NUMA node. */
   readonly numa?: readonly NumaResources[];
-  /** With `numa`: the mount points of huge pages. */
+  /** The mount points of huge pages. It is set only together with `numa`. */
   readonly hugetlbfs?: readonly string[];
   /** Undefined if no huge pages are mounted. */
   readonly huge_pages?: readonly HugePages[];
@@ -175,22 +200,27 @@ export interface NumaResources {
   readonly total_mib: number;
   /** Includes memory that can be reclaimed, but no huge pages. */
   readonly free_mib: number;
-  /** In huge pages of all sizes. */
+  /** The free memory in huge pages of all sizes. */
   readonly free_huge_mib: number;
 }
 
-/** What a running guest has to itself. */
+/** The host resources that a running guest has exclusively. */
 export interface Assignment {
   /** A list such as `2-3,10-11`. */
   readonly cpus: string;
   readonly numa_nodes: readonly number[];
-  /** The kind of pages that it holds on those NUMA nodes. Undefined if its memory is not bound to them. */
+  /**
+   * The kind of pages that the guest holds on those NUMA nodes. Undefined if its memory is not bound to them.
+   */
   readonly memory?: 'normal' | 'huge';
 }
 
 export type GuestCrash = 'panic' | 'watchdog' | 'internal-error';
 
-/** Why a guest that has not ended does not run, or may not. src/ops/guest-halts.ts describes each. */
+/**
+ * The reason why a guest that still exists is not running, or might not be. src/ops/guest-halts.ts describes
+ * each reason.
+ */
 export type GuestHalt =
   | 'monitor'
   | 'debugger'
@@ -210,23 +240,24 @@ export interface GuestInfo {
   readonly uuid: string;
   readonly epoch: number;
   /**
-   * A `killed` guest is mirrored and can never run again, but its process cannot exit and may still write its
-   * replicas.
+   * `killed` applies only to mirrored guests. Such a guest can never run again, but its process cannot exit
+   * and may still write to its replicas.
    */
   readonly state: 'running' | 'paused' | 'starting' | 'shutdown' | 'killed';
-  /** Its state is `shutdown`, but it has not powered off. */
+  /** Set if the guest has crashed. Its `state` is then `shutdown`, although it has not powered off. */
   readonly crash?: GuestCrash;
   /**
-   * With `signal` and `no-answer`, `state` is the last known one, because fencing takes `paused` as proof.
+   * Why the guest is not running. For `signal` and `no-answer`, `state` stays the last known state, because
+   * fencing would take `paused` as proof that the guest cannot write.
    */
   readonly halt?: GuestHalt;
   /** The guest is `killed`, and its network interfaces are gone. */
   readonly is_isolated?: true;
-  /** A request to one of its mirrored replicas on this host makes no progress. */
+  /** Set if a request to one of the guest's mirrored replicas on this host makes no progress. */
   readonly storage_hang?: StorageHang;
   /**
-   * Its process may have stopped in the middle of a request to the secondary, so a stall proves nothing about
-   * that.
+   * True if the guest's process is blocked. It may have stopped in the middle of a request to the secondary,
+   * so a stalled request does not prove that the secondary is at fault.
    */
   readonly is_blocked?: true;
   /**
@@ -239,7 +270,7 @@ export interface GuestInfo {
   readonly vcpus: number;
   readonly pid: number;
   readonly accel?: Accelerator['accel'];
-  /** Where VNC or SPICE listens. */
+  /** The TCP port on which VNC or SPICE listens. */
   readonly screen_port?: number;
   /** Undefined if the guest shares its CPUs. */
   readonly assignment?: Assignment;
@@ -275,15 +306,18 @@ export interface ConsoleInfo {
   readonly message: string;
 }
 
-/** Where the incoming copy of a guest listens for its state. */
+/** The address at which the target of a migration listens for the guest's state. */
 export interface MigrationEndpoint {
   readonly host: string;
   readonly port: number;
-  /** Where it receives the disks; null if both hosts can reach them. */
+  /** The port that receives the disks, or null if both hosts can access the disks. */
   readonly disks_port: number | null;
-  /** The uuids of thin volumes that read as zeros. Only the first answer of a copy has them. */
+  /**
+   * The UUIDs of the target's thin volumes that are known to read as zeros. Only the target's first answer
+   * includes them.
+   */
   readonly blank_disks?: readonly string[];
-  /** It expects memory over several connections. */
+  /** True if the target expects the memory over several connections. */
   readonly multifd?: boolean;
   /** Authenticates and encrypts the connection. It is never logged or stored in the configuration. */
   readonly key: string;
@@ -313,7 +347,8 @@ export interface MigrationResult {
   readonly stood_ms: number;
   readonly sent_bytes: number;
   /**
-   * Some memory is still only here, and there is no way back once the copy has resumed: see {@link Postcopy}.
+   * True if the migration has switched to post-copy. Some memory is then still only on this host, and the
+   * migration cannot be undone once the target has resumed. See {@link Postcopy}.
    */
   readonly postcopy?: true;
 }
@@ -332,13 +367,14 @@ export interface PlugChange {
 /** Moves running guests between hosts. */
 export interface Migration {
   /**
-   * Starts a paused copy of another host's guest, which waits for its state.
-   * @param with_disks the disk contents are sent too; the disks exist and are empty
-   * @param port the first of 64 ports to try (and 64 more for disks); 0 means any
-   * @param postcopy the copy may have to resume before all memory has arrived
-   * @param blank_disks the uuids of thin volumes that were just created, so that no zeros need to be written
-   * to them
-   * @returns why post-copy is impossible; null if it is possible or was not requested
+   * Starts a paused process as the target of a migration. It waits for the state of the guest on another
+   * host.
+   * @param with_disks Whether the disk contents are sent too. The disks must exist and be empty.
+   * @param port The first of 64 ports to try, followed by 64 more for the disks. 0 means any port.
+   * @param postcopy Whether the guest may have to resume here before all memory has arrived.
+   * @param blank_disks The UUIDs of thin volumes that were just created, so that no zeros need to be written
+   * to them.
+   * @returns why post-copy is impossible, or null if it is possible or was not requested
    */
   receive(
     guest: GuestSpec,
@@ -348,7 +384,7 @@ export interface Migration {
     postcopy?: boolean,
     blank_disks?: readonly string[],
   ): Promise<string | null>;
-  /** Where a waiting copy listens. */
+  /** Returns where the target process that {@link receive} started is listening. */
   endpoint(name: string): Promise<MigrationEndpoint>;
   /**
    * Sends a guest's state, or continues an attempt to the same endpoint. When it resolves, the guest is
@@ -369,13 +405,13 @@ export interface Migration {
    */
   abort(name: string): Promise<'running' | 'paused' | 'lost'>;
   /**
-   * Waits until a copy has loaded the state that was sent, and resolves with the reason if it has ended
-   * instead. The result is null if it has loaded the state, or is still busy with it after `timeout_ms`.
+   * Waits until the target process has loaded the state that was sent, and resolves with the reason if it has
+   * exited instead. The result is null if it has loaded the state, or is still loading it after `timeout_ms`.
    */
   loadProblem?(name: string, timeout_ms: number): Promise<string | null>;
   /**
-   * Resolves when a copy has all of its state. It is still paused then.
-   * @param mirrors by disk uuid, where replicas are written to. Their disk gate must answer
+   * Resolves when the target process has all of the guest's state. The guest is still paused then.
+   * @param mirrors The mirror of each mirrored disk, by disk UUID. Their disk gate must be answering.
    */
   arrive(name: string, timeout_ms: number, mirrors: ReadonlyMap<string, GuestMirror>): Promise<void>;
 }
@@ -384,7 +420,7 @@ export interface Migration {
 export interface Postcopy {
   /**
    * Sends the remaining memory, requested pages first. Rejects when it gives up or `signal` is aborted.
-   * @param listen makes the copy listen again after a lost connection, and resolves with the port
+   * @param listen Makes the target listen again after a lost connection, and resolves with the port.
    */
   sendRest(
     name: string,
@@ -392,7 +428,7 @@ export interface Postcopy {
     onProgress: (progress: MigrationProgress) => void,
     signal: AbortSignal,
   ): Promise<void>;
-  /** Makes a copy that has lost its connection listen again, and resolves with the port. */
+  /** Makes a target that has lost its connection listen again, and resolves with the port. */
   listenAgain(name: string): Promise<number>;
   /**
    * Whether a guest has all of its memory after sending has ended; false if that is still uncertain after
@@ -422,11 +458,14 @@ export interface Hotplug {
 /** The vCPUs or MiB that a guest has after a change. */
 export interface Resized {
   readonly now: number;
-  /** Why that is not what was asked for. */
+  /** Why the result differs from the request, if it does. */
   readonly problem?: string;
 }
 
-/** Resolves with why a guest must not get so many more vCPUs or MiB; null if it may. */
+/**
+ * Checks whether a guest may get `more` additional vCPUs or MiB. Resolves with the reason if it may not, and
+ * with null if it may.
+ */
 export type MayAdd = (more: number) => Promise<string | null>;
 
 /** Sets the total vCPUs and memory of running guests, up to the maximum that they were started with. */
@@ -436,8 +475,8 @@ export interface Resize {
 }
 
 /**
- * Runs when the hypervisor has opened disks, before the guest can write them. If it rejects, the guest never
- * gets them.
+ * A callback that runs when the hypervisor has opened the disks, before the guest can write to them. If it
+ * rejects, the guest never gets the disks.
  */
 export type DisksOpened = ((disk_uuid?: string) => Promise<void>) | undefined;
 
@@ -454,13 +493,16 @@ export interface BalloonReading {
   /** The host memory that the guest occupies now. The host measures it, so the guest cannot falsify it. */
   readonly resident_mib: number;
   /**
-   * The last sign of life of the guest's balloon driver, and what the guest says it could spare. Undefined if
-   * unknown.
+   * The age of the last report from the guest's balloon driver, and the memory that the guest says is
+   * available. Undefined if there is no report.
    */
   readonly report?: { readonly age_ms: number; readonly available_mib?: number };
 }
 
-/** The setting must outlive the agent, and be part of what {@link HypervisorDriver.describe} returns. */
+/**
+ * The calls for automatic ballooning. A balloon setting must survive a restart of the agent, and must be part
+ * of what {@link HypervisorDriver.describe} returns.
+ */
 export interface AutomaticBalloon {
   /**
    * Called every few seconds for every guest, also for one without a balloon. It must not wait for a busy
@@ -473,8 +515,8 @@ export interface AutomaticBalloon {
 
 export interface Balloon {
   /**
-   * Without it, guests always count with their maximum. With it, {@link resize} below the maximum sets a
-   * manual target.
+   * If it is missing, guests are always accounted with their maximum memory. If it is present, a
+   * {@link resize} below the maximum sets a manual target.
    */
   readonly automatic?: AutomaticBalloon;
   /**
@@ -487,9 +529,9 @@ export interface Balloon {
 /** Copies a guest's writes to the secondary replicas of its disks. */
 export interface GuestMirroring {
   /**
-   * One for each mirrored disk, in order; empty if the guest is not running.
-   * @param drain holds back the guest's new requests until those in flight are complete, and reports that
-   * moment
+   * Returns one job for each mirrored disk, in order. The list is empty if the guest is not running.
+   * @param drain If true, the guest's new requests are held back until those in flight are complete, and the
+   * jobs are reported as of that moment.
    */
   jobs(name: string, drain?: boolean): Promise<readonly MirrorJob[]>;
   /**
@@ -499,7 +541,7 @@ export interface GuestMirroring {
   resume(name: string, disk: string, bytes_per_s: number): Promise<void>;
   /** Changes only the rate, and leaves a stopped job stopped. */
   limit?(name: string, disk: string, bytes_per_s: number): Promise<void>;
-  /** Finds out ahead of a start what the hypervisor with these parameters supports. */
+  /** Probes, ahead of a start, which mirror features the hypervisor supports with these parameters. */
   probe?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**
    * Prepares a full resync, because the replica was replaced or the disk has grown. The guest learns the new
@@ -544,7 +586,7 @@ export interface DiskMoves {
   join(name: string): Promise<void>;
   /**
    * Leaves the guest on its old or its new volumes, and closes the others.
-   * @param volumes the uuids of the new disks
+   * @param volumes The UUIDs of the new disks.
    * @returns false, with nothing changed, unless the guest is running and is moving to these volumes
    */
   settle(name: string, volumes: readonly string[], keep: 'old' | 'new'): Promise<boolean>;
@@ -577,16 +619,22 @@ export interface FileSystemFreeze {
   ): Promise<FreezeResult<T>>;
 }
 
-/** What queries ask a node about a running guest, beyond {@link GuestInfo}. */
+/** Details of a running guest that queries request from its node, in addition to {@link GuestInfo}. */
 export interface GuestDetails {
   readonly uuid: string;
   /** The CPU model that it was started with. */
   readonly cpu_type: string;
-  /** Valid IP addresses, but only the guest's own claim. Null if no guest agent answers. */
+  /**
+   * The IP addresses that the guest agent reports. They are well-formed, but not verified. Null if no guest
+   * agent answers.
+   */
   readonly addresses: readonly string[] | null;
 }
 
-/** Callers reach these through features.ts, which gives the error for one that is missing. */
+/**
+ * The optional features of a driver. Callers access them through features.ts, which throws the error for a
+ * missing feature.
+ */
 export interface HypervisorFeatures {
   readonly migration: Migration;
   readonly postcopy: Postcopy;
@@ -599,12 +647,14 @@ export interface HypervisorFeatures {
   readonly capture: DiskCapture;
 }
 
-/** Every call is idempotent. Guests are identified by the name of their instance. */
 /** A guest whose process is gone, and which may still hold something on this host. */
 export type GuestRemains = Pick<GuestSpec, 'name' | 'uuid'>;
 
 export interface Remains {
-  /** They are listed until {@link HypervisorDriver.cleanup}, whether they were stopped or killed. */
+  /**
+   * Lists the guests that have ended, by a stop or a kill, and for which {@link HypervisorDriver.cleanup} has
+   * not been called yet.
+   */
   list(): Promise<readonly GuestRemains[]>;
   /**
    * Takes the NICs down and removes the sockets, but keeps the logs. Does nothing if the guest runs again.
@@ -620,22 +670,23 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   /** @throws DriverError `invalid`, naming the parameter, the value and what was expected */
   validate(hvparams: GuestSpec['hvparams']): void;
   /**
-   * Refuses if the guest is running with another uuid or epoch.
-   * @param options `paused`: create the guest without starting its CPUs. `here`: refuse unless it exists
-   * already
+   * Starts a guest. It refuses if a guest of that name is running with another UUID or epoch.
+   * @param options With `paused`, the guest is created without starting its CPUs. With `here`, the call fails
+   * unless the guest's process already exists.
    */
   start(
     guest: GuestSpec,
     options: { readonly paused: boolean; readonly here?: boolean; readonly opened?: DisksOpened },
   ): Promise<void>;
   /**
-   * Asks the guest to power off, and kills it after `timeout_ms` (0: at once). Resolves when it is proven
-   * gone and its NICs are down.
-   * @param pause_first whether a guest with mirrored disks is paused before it is killed, which may take
-   * seconds; by default it is, unless the timeout is 0
-   * @param stop_token the next capture may use the guest's dirty bitmaps on any storage, if it has this token
-   * @returns the final state of its mirrored disks if it could be paused first; otherwise only those known to
-   * have failed
+   * Asks the guest to power off, and kills it after `timeout_ms`, or at once if that is 0. Resolves when its
+   * process has provably ended and its NICs are down.
+   * @param pause_first Whether a guest with mirrored disks is paused before it is killed, which may take
+   * seconds. The default is true unless the timeout is 0.
+   * @param stop_token A capture that presents this token may use the guest's dirty bitmaps afterwards, on any
+   * kind of storage.
+   * @returns the final state of its mirrored disks if it could be paused first, and otherwise only the disks
+   * known to have failed
    */
   stop(
     name: string,
@@ -647,8 +698,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   reset(name: string, key: string): Promise<void>;
   /**
    * Stops the CPUs and drains I/O, and resolves only when the hypervisor has confirmed that.
-   * @returns false if the guest may still write: QEMU resumes it when a migration fails at its end, and a TPM
-   * finishes its command
+   * @returns false if the guest may still write. That is so at the end of a migration, where QEMU resumes the
+   * guest after a failure, and with a TPM, which finishes its current command.
    */
   pause(name: string, timeout_ms: number): Promise<boolean>;
   /**
@@ -657,7 +708,10 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * resumes the guest under a lease.
    */
   whilePaused?(name: string, limit_ms: number, act: () => Promise<void>): Promise<void>;
-  /** @param onWarning receives, instead of the agent's log, what could not be set up for a migrated guest */
+  /**
+   * @param onWarning Receives a warning for anything that could not be set up for a migrated guest. By
+   * default, warnings go to the agent's log.
+   */
   resume(name: string, onWarning?: (text: string) => void): Promise<void>;
   /** Every guest of this driver that really exists on this host. */
   list(): Promise<readonly GuestInfo[]>;
@@ -670,7 +724,7 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   /** Removes the sockets, logs and taps of a guest that is gone. */
   cleanup(name: string): Promise<void>;
 
-  // A driver leaves out each of the following if it has nothing to do for it.
+  // This member and all that follow are optional. A driver omits those that do not apply to it.
 
   readonly remains?: Remains;
   /** The contents of a new UEFI variable store. */
@@ -687,11 +741,14 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    */
   checkPlatform?(hvparams: GuestSpec['hvparams'], running?: GuestPlatform): Promise<void>;
   platformOf?(name: string): Promise<GuestPlatform>;
-  /** What new guests get, as last found by {@link capabilities} or a start; undefined before that. */
+  /**
+   * Returns the accelerator for new guests, as last determined by {@link capabilities} or by a start. It is
+   * undefined before that.
+   */
   accelerator?(): HostAccelerator | undefined;
   /**
-   * One for each accelerator that works, the one of new guests first; undefined until {@link accelerator} is
-   * known.
+   * Returns the supported CPU models for each accelerator that works, starting with the accelerator for new
+   * guests. It is undefined until {@link accelerator} is known.
    */
   readonly cpuSupport?: () => Promise<readonly CpuSupport[] | undefined>;
   /**
@@ -707,9 +764,10 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    */
   retryWrites?(name: string): Promise<void>;
   /**
-   * Resumes a guest that neither fencing nor a migration nor a disk has halted, and resolves with whether it
-   * did.
-   * @param isAllowed is asked immediately before
+   * Resumes a halted guest, unless fencing, a migration or a disk has halted it. Resolves with whether it was
+   * resumed.
+   * @param isAllowed Called immediately before the guest is resumed. If it returns false, the guest stays
+   * halted.
    */
   endHalt?(name: string, isAllowed: () => boolean): Promise<boolean>;
   /** Tells a running guest that a disk has grown. Not for mirrored disks. */
@@ -718,7 +776,9 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   limitDisks?(name: string, limits: ReadonlyMap<string, DiskLimits | undefined>): Promise<void>;
   /** Replaces the rate limits of a running guest's NICs, by uuid. Other NICs keep theirs. */
   limitNics?(name: string, rates: ReadonlyMap<string, NicSpec['rates']>): Promise<void>;
-  /** The NICs of all its guests. Absent if they cannot be filtered. */
+  /**
+   * Returns the NICs of all guests of this driver. A driver whose NICs cannot be filtered omits this method.
+   */
   attachedNics?(): Promise<readonly AttachedNic[]>;
   /** Empties the first CD-ROM drive of a running guest. */
   eject?(name: string): Promise<void>;
@@ -730,7 +790,7 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
   /** The end of the serial console output of the guest's last process on this host that has ended. */
   lastWords?(name: string): Promise<Uint8Array>;
-  /** It does not wait for any guest. */
+  /** Returns the details of all guests, without waiting for any guest to answer. */
   details?(): Promise<readonly GuestDetails[]>;
   /** The counters of all guests. It must never delay another call, such as a pause. */
   readonly usage?: () => Promise<readonly GuestCounters[]>;
@@ -740,6 +800,6 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   isStartedPaused?(name: string): Promise<boolean>;
   /** Whether an administrator has paused the guest through its monitor, or has started it paused. */
   isPausedByAdministrator?(name: string): Promise<boolean>;
-  /** Stops the guest if it is this helper, which has `timeout_ms` to power off. */
+  /** Stops the guest if it is running the helper with this ID. The helper gets `timeout_ms` to power off. */
   endHelper?(name: string, id: string, timeout_ms: number): Promise<void>;
 }

@@ -1,4 +1,7 @@
-/** What a guest has used since its process started. Directions are the guest's. */
+/**
+ * The usage counters of a guest since its process started. Directions, such as receive and transmit, are from
+ * the guest's point of view.
+ */
 
 export interface DiskCounters {
   /** The disk's index in the instance, or `all` if only the sum of the guest's disks is known. */

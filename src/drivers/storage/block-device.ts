@@ -1,6 +1,6 @@
 /**
- * What all drivers share whose volumes are block devices. Unlike a new file, a new device may contain earlier
- * data, and it may be larger than its disk, because storage allocates whole extents.
+ * Helpers for all storage drivers whose volumes are block devices. Unlike a new file, a new device may
+ * contain earlier data. It may also be larger than its disk, because storage is allocated in whole extents.
  */
 
 import { constants } from 'node:fs';
@@ -12,7 +12,9 @@ import type { DiskAccess, DiskCopyOptions, DiskSpec, WriteFence } from './types.
 import type { WithVolume } from './volume-io.ts';
 
 const chunk_bytes = 4 << 20;
-/** More in the page cache would hold up other writers. */
+/**
+ * A copy syncs after this many bytes, because more dirty data in the page cache would stall other writers.
+ */
 const unsynced_bytes = 256 << 20;
 /** Each command zeroes this much, so that one time limit fits every size of disk. */
 const zeroing_bytes = 1 << 30;
@@ -35,7 +37,8 @@ export async function deviceNode(path: string): Promise<string> {
 }
 
 /**
- * For `createVolumeIo` and `withFencedWrites`. It runs for every read and write, so `pathOf` must be cheap.
+ * Returns the function with which `createVolumeIo` and `withFencedWrites` open a disk's device. It runs for
+ * every read and write, so `pathOf` must be cheap.
  */
 export function withBlockDevice(pathOf: (disk: DiskSpec) => string | Promise<string>): WithVolume {
   return async (disk, flags, use) => {

@@ -11,17 +11,24 @@ import { openUri } from './uri/open-uri.ts';
 
 export interface Reader extends Pick<OpenFile, 'read'> {
   /**
-   * The parts of a range that may hold data. Only a capture has this, because no other program can map it.
+   * Yields the parts of a range that may hold data. Only the reader of a capture has this method, because no
+   * other program can query a capture's holes.
    */
   dataIn?(range: Extent): AsyncIterable<Extent>;
 }
 
 const zeros = Buffer.alloc(8 << 20);
-/** Reading so little takes less time than looking for its holes. */
+/**
+ * Holes are not skipped within the first bytes of a source, because reading this little is faster than
+ * looking for holes.
+ */
 const always_read_bytes = 16 << 20;
 const capture_timeout_ms = 120_000;
 
-/** The holes of the source are not read. The caller must not change the buffers that it gets. */
+/**
+ * Opens the source and runs `use` with a reader. The reader returns zeros for holes without reading them. The
+ * caller must not modify the buffers that it gets.
+ */
 export function withSource<T>(
   source: DiskAccess,
   signal: AbortSignal,
@@ -40,7 +47,10 @@ export function withSource<T>(
   );
 }
 
-/** Each range is released when it has been read. */
+/**
+ * Runs `use` with a reader of a capture. Each range is released once it has been read, and cannot be read
+ * again.
+ */
 async function withCapturedSource<T>(
   source: DiskExport,
   signal: AbortSignal,
@@ -72,7 +82,7 @@ async function withOpenSource<T>(
   use: (from: Reader) => Promise<T>,
 ): Promise<T> {
   if (source.kind !== 'uri') {
-    // The path of a block device is usually a link.
+    // Symbolic links are refused only for files, because the path of a block device is usually a link.
     const flags = constants.O_RDONLY | (source.kind === 'file' ? constants.O_NOFOLLOW : 0);
     return filesFor(source.path).withFile(source.path, flags, use);
   }

@@ -1,24 +1,28 @@
 /**
- * Writes images through a process of its own, which the keeper can end whatever the agent does
- * (docs/internals/fencing.md, "Programs that write to disks"). Each piece is synced before the next, so that
- * no more than one is in the page cache when it is killed.
+ * Writes disk images through a separate process, which the keeper can kill even if the agent hangs
+ * (docs/internals/fencing.md, "Programs that write to disks"). Each chunk is synced before the next is
+ * written, so that at most one chunk is in the page cache when the process is killed.
  */
 import { PassThrough } from 'node:stream';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 import type { WriteFence } from './types.ts';
 
-/** Says a line whenever it is ready; reads one, and the bytes that it announces. */
+/**
+ * The writer's shell script. It prints an empty line whenever it is ready. It then reads a header line
+ * (offset, length and path) and writes that many bytes of its input.
+ */
 const script =
   'while echo && read -r at bytes path; do dd of="$path" seek="$at" bs="$bytes" count=1 status=none ' +
   'iflag=fullblock oflag=seek_bytes,nofollow conv=nocreat,notrunc,fdatasync || exit; done';
-/** Of a whole copy; its step ends it sooner. */
+/** The timeout for a whole copy. It is only a fallback, because the job's step ends the process sooner. */
 const timeout_ms = 24 * 86_400_000;
 
 type Write = (path: string, offset: number, bytes: Uint8Array) => Promise<void>;
 
 /**
- * Calls `use` once the process is admitted, and ends that after it. What waits is what `use` has not awaited.
+ * Starts the writer process, calls `use` once the fence has admitted the process, and ends the process
+ * afterwards. There is no backpressure, so writes that `use` does not await are queued in memory.
  */
 export async function withFencedWriter<T>(fence: WriteFence, use: (write: Write) => Promise<T>): Promise<T> {
   const input = new PassThrough();

@@ -11,8 +11,8 @@ import type { DiskSpec, StorageDriver } from './types.ts';
 import { createVolumeIo, type WithVolume, withFencedWrites } from './volume-io.ts';
 
 /**
- * The pools, the listing and the capabilities are those of the files. Another template reports on the volume
- * group.
+ * Creates the combined driver. Its pools, listing and capabilities are those of the file driver, because
+ * another template's driver reports on the volume group.
  */
 export function filesOrVolumes(
   template: TemplateName,

@@ -1,6 +1,7 @@
 /**
- * A guest's disk may hold a volume group, which the host's LVM activates when the device appears. The host
- * could then write to the disk, and could not detach it.
+ * Finds and deactivates the logical volumes inside guests' disks. A guest's disk may hold a volume group,
+ * which the host's LVM activates when the device appears. The host could then write to the disk, and could
+ * not detach it.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -14,7 +15,10 @@ const namesIn = (path: string): Promise<string[]> => readdir(`${sysfs}/${path}`)
 const textOf = async (path: string): Promise<string> =>
   (await readFile(`${sysfs}/${path}`, 'utf8').catch(() => '')).trim();
 
-/** The active logical volumes on a device or its partitions, each before those that it uses. */
+/**
+ * Returns the active logical volumes on a device or its partitions. Each volume is listed before the volumes
+ * that it is built on.
+ */
 export async function activeVolumesOn(device: string): Promise<readonly string[]> {
   const partitions = (await namesIn(device)).filter((name) => name.startsWith(device));
   const found: string[] = [];
@@ -30,8 +34,9 @@ export const hasActiveVolumes = async (node: string): Promise<boolean> =>
   node !== '' && (await activeVolumesOn(basename(node))).length > 0;
 
 /**
- * It uses `dmsetup`, because the guest's group may have the name of one of the host's. A volume that is
- * mounted stays, and never keeps a guest from starting.
+ * Deactivates the logical volumes on a guest's disk. It uses `dmsetup` instead of LVM, because the guest's
+ * volume group may have the same name as a group of the host. A volume that cannot be removed, such as a
+ * mounted one, is left active and never keeps a guest from starting.
  */
 export async function deactivateGuestVolumes(node: string): Promise<void> {
   for (const name of await activeVolumesOn(basename(node)))
@@ -40,7 +45,9 @@ export async function deactivateGuestVolumes(node: string): Promise<void> {
     });
 }
 
-/** Those on RBD and DRBD devices, which are nearly always the disks of guests. */
+/**
+ * Returns the active logical volumes on RBD and DRBD devices, which are nearly always the disks of guests.
+ */
 export async function activeVolumesOfGuests(): Promise<readonly string[]> {
   const devices = (await namesIn('')).filter((name) => /^d?rbd\d+$/.test(name));
   return (await Promise.all(devices.map(activeVolumesOn))).flat();

@@ -10,7 +10,7 @@ import type { DiskAccess } from './types.ts';
 
 const window_mib = 1024;
 const timeout_ms = 60_000;
-/** A window with more extents than fit in this counts as data. */
+/** If the output of `qemu-img map` for a window exceeds this size, the whole window counts as data. */
 const max_output_bytes = 8 << 20;
 
 /** Resolves to a byte for each MiB of the window with this number: 1 if that MiB is a hole. */
@@ -48,7 +48,10 @@ export function readHoles(access: DiskAccess, signal?: AbortSignal): WindowReade
   };
 }
 
-/** For a reader that goes from the start of a disk to its end. It keeps the last two windows. */
+/**
+ * Returns a hole test for a reader that goes from the start of a disk to its end. It caches the last two
+ * windows.
+ */
 export function holesBy(readWindow: WindowReader): IsHole {
   const windows = new Map<number, Promise<Uint8Array>>();
   return async (offset, length) => {

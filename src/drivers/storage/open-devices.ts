@@ -1,4 +1,4 @@
-/** Finds out who uses a block device of this host. */
+/** Checks whether any process of this host has a block device or a file open. */
 
 import { runCommand } from '../process/run-command.ts';
 
@@ -10,7 +10,7 @@ const timeout_ms = 30_000;
  * @param node the device's path without symbolic links
  */
 export function isOpenInProcess(node: string): Promise<boolean> {
-  // The link of a sandboxed QEMU begins with its root directory.
+  // Match any prefix, because the link of a sandboxed QEMU begins with the path of its root directory.
   return hasOpenLink(`*${literal(node)}`);
 }
 
@@ -25,7 +25,7 @@ async function hasOpenLink(pattern: string): Promise<boolean> {
   const processes = ['/proc', '-mindepth', '1', '-maxdepth', '3', '-regextype', 'posix-extended'];
   const descriptors = ['!', '-regex', '/proc/[0-9]+(/fd(/[0-9]+)?)?', '-prune', '-o'];
   const argv = ['find', ...processes, ...descriptors, '-lname', pattern, '-print', '-quit'];
-  // It reports a failure whenever a process exits during the search.
+  // The exit status is ignored, because `find` fails whenever a process exits during the search.
   const { stdout } = await runCommand(argv, { timeout_ms, allow_failure: true });
   return stdout !== '';
 }

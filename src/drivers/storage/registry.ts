@@ -49,7 +49,8 @@ function logicalVolumes(template: TemplateName, host: StorageHost): StorageDrive
     () => ({
       params: host.diskParams(template),
       exclusive: host.nodeParams?.()['exclusive_storage'] === true,
-      // The snapshots of a replicated disk must outlive a replica that is replaced.
+      // Only local templates get thick snapshots. Those are removed with their origin, but the snapshots of a
+      // replicated disk must survive the replacement of a replica.
       thick_snapshots: isLocal(template),
     }),
   );

@@ -1,13 +1,13 @@
 /**
- * Storage that replicates by itself, which is DRBD. The driver only carries out calls and reports what it
- * sees. The agent decides from the Raft log which replica may write and which one is overwritten. Every call
- * is idempotent and has a timeout.
+ * The driver interface for storage that replicates by itself, which is DRBD. The driver only carries out
+ * calls and reports the device's state. The agent decides from the Raft log which replica may write and which
+ * is overwritten. Every call is idempotent and has a timeout.
  */
 
 /** The part of a `DiskSpec` that is needed here. */
 export interface ReplicatedDisk {
   readonly uuid: string;
-  /** MiB */
+  /** The size in MiB. */
   readonly size: number;
   readonly logical_id: readonly (string | number)[];
   readonly params?: { readonly [name: string]: string | number | boolean | null };
@@ -19,13 +19,13 @@ export interface ReplicaLink {
   /** Whether both sides may be primary, for a live migration. This forces protocol C. */
   readonly two_primaries: boolean;
   /**
-   * This replica is out of sync in the Raft log, so it is overwritten if both have changed. Only for a
-   * secondary.
+   * True if the Raft log records this replica as out of sync, so that it is overwritten if both replicas have
+   * changed. It is valid only for a secondary.
    */
   readonly discard_local: boolean;
   /**
-   * The peer is out of sync in the Raft log. This replica then counts as changed, even if it has not been
-   * written. A side with this or `discard_local` does not connect to one that has neither.
+   * True if the Raft log records the peer as out of sync. This replica then counts as changed, even if it has
+   * not been written. A side with this flag or `discard_local` does not connect to a side that has neither.
    */
   readonly discard_peer?: boolean;
 }
@@ -33,17 +33,19 @@ export interface ReplicaLink {
 export type ReplicaRole = 'primary' | 'secondary';
 
 /**
- * `consistent`: the data is whole, but DRBD does not know whether the peer has newer data. `detached`: DRBD's
- * Diskless.
+ * The state of a replica's data. `consistent` means that the data is complete, but DRBD does not know whether
+ * the peer has newer data. `detached` is DRBD's Diskless.
  */
 export type ReplicaData = 'up-to-date' | 'consistent' | 'outdated' | 'inconsistent' | 'detached';
 
 export interface ReplicationStatus {
   readonly role: ReplicaRole;
   readonly data: ReplicaData;
-  /** `standalone`: it does not try to connect. `connecting` includes all transient states. */
+  /**
+   * `standalone` means that the device does not try to connect. `connecting` includes all transient states.
+   */
   readonly connection: 'standalone' | 'connecting' | 'connected' | 'sync-source' | 'sync-target';
-  /** null: unknown, because there is no connection. */
+  /** The peer's role. This and `peer_data` are null while there is no connection. */
   readonly peer_role: ReplicaRole | null;
   readonly peer_data: ReplicaData | null;
   /** Writes are frozen, because the peer was lost and has not been fenced. */
@@ -52,7 +54,7 @@ export interface ReplicationStatus {
 }
 
 export interface Replication {
-  /** null: the device is down on this host. */
+  /** Resolves with the device's status, or with null if the device is down on this host. */
   status(disk: ReplicatedDisk): Promise<ReplicationStatus | null>;
   /**
    * Brings the device up as a secondary without a connection, with fencing on. A device that is up gets its
@@ -71,14 +73,15 @@ export interface Replication {
    */
   disconnect(disk: ReplicatedDisk): Promise<void>;
   /**
-   * Never forced. Without a connection, DRBD asks the {@link onPeerLost} function, and this rejects unless
-   * that allows it.
+   * Makes this side primary, never with force. Without a connection, the {@link onPeerLost} function is
+   * asked, and the call rejects unless that function allows it.
    */
   promote(disk: ReplicatedDisk): Promise<void>;
   /** Rejects while a process has the device open. */
   demote(disk: ReplicatedDisk): Promise<void>;
   /**
-   * Lets frozen writes continue without the peer. Call it only after the entry that allows this is applied.
+   * Lets frozen writes continue without the peer. Call it only after the Raft log entry that allows this has
+   * been applied.
    */
   resume(disk: ReplicatedDisk): Promise<void>;
   /** Marks this secondary's data as worthless, so that all of it is copied from the peer. */

@@ -9,13 +9,13 @@ import { basename, dirname, isAbsolute, join } from 'node:path';
 
 const local_types = new Set(['btrfs', 'ext2', 'ext3', 'ext4', 'f2fs', 'overlay', 'tmpfs', 'xfs', 'zfs']);
 /**
- * What was found out serves a burst of calls. A share that was mounted within this time has only just
- * answered.
+ * How long the findings are cached, so that they serve a burst of calls. Missing a share that was mounted
+ * within this time is harmless, because its server has only just answered.
  */
 const max_age_ms = 100;
 /**
- * A long table of mounts is costly to read, and a host that lacks CPU time would read it again for every
- * call.
+ * With more than this many mounts, the findings are cached for longer. A long mount table is costly to read,
+ * and a host that is short of CPU time would otherwise read it again for every call.
  */
 const long_table = { mounts: 100, max_age_ms: 3_000 };
 const max_links = 8;
@@ -25,7 +25,7 @@ interface Survey {
   readonly mountinfo: string;
   /** The mount points of all other file systems. They include "/" if the root file system is not local. */
   readonly foreign: ReadonlySet<string>;
-  /** The answers of {@link resolve}. */
+  /** The cached results of {@link resolve}, by path. */
   readonly resolved: Map<string, string | null>;
 }
 
@@ -48,8 +48,8 @@ export function foreignMounts(mountinfo: string): ReadonlySet<string> {
 }
 
 /**
- * Follows the path one name at a time. null: it leaves the root file system, or it ends at a device or a
- * pipe.
+ * Resolves a path one component at a time. Returns null if the path leaves the root file system, or ends at a
+ * device or a pipe.
  */
 async function resolve(survey: Survey, path: string, links: number): Promise<string | null> {
   if (dirname(path) === path) return survey.foreign.has('/') ? null : '/';
@@ -74,7 +74,10 @@ async function enter(survey: Survey, parent: string, name: string, links: number
   return await resolve(survey, isAbsolute(target) ? target : `${parent}/${target}`, links + 1);
 }
 
-/** Never rejects. It answers false when in doubt. */
+/**
+ * Resolves with whether the path is on the local root file system, and with false when in doubt. It never
+ * rejects.
+ */
 export async function isOnRootFileSystem(path: string): Promise<boolean> {
   try {
     const now_ms = performance.now();

@@ -13,8 +13,8 @@ export function allocateShared(size_bytes: number): Buffer {
     const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages, shared: true });
     return Buffer.from(buffer, 0, size_bytes);
   } catch {
-    // WebAssembly reserves several GiB of address space, which a limit may forbid. Files then use the page
-    // cache.
+    // WebAssembly reserves several GiB of address space, which a resource limit may forbid. The fallback
+    // buffer is not aligned, so file I/O then goes through the page cache.
     return Buffer.from(new SharedArrayBuffer(size_bytes));
   }
 }

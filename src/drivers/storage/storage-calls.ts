@@ -1,12 +1,13 @@
 /**
- * Sends calls to the storage helper, and keeps a directory that hangs from holding up the others.
+ * Sends file system calls to the storage helper process (storage-helper.ts), and keeps a directory that hangs
+ * from blocking the calls on other directories.
  *
  * A call on a hard NFS mount neither fails nor can be canceled, so each directory may occupy only a few of
  * the helper's threads. A call that has timed out may still take effect later. Until it has returned, every
- * other call on its directory fails at once, so that nothing overtakes it.
+ * other call on its directory fails at once, so that no later call overtakes it.
  *
- * The helper costs 10 MiB, so it runs only while it is used. Lookups on the root file system are made without
- * it.
+ * The helper uses 10 MiB of memory, so it runs only while it is needed. Lookups on the root file system are
+ * made without it.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { createQueue } from '../../runtime/turns.ts';
@@ -15,18 +16,27 @@ import { isOnRootFileSystem } from './root-file-system.ts';
 import type { Answer, Calls, Request } from './storage-helper.ts';
 import { lookups } from './storage-lookups.ts';
 
-/** Beside this file: its source as source, its bundle as bundle (scripts/build.mjs). */
+/**
+ * The helper's program is beside this file. It is TypeScript when Skein runs from source, and a bundle in a
+ * build (scripts/build.mjs).
+ */
 const entry = new URL(
   import.meta.url.endsWith('.ts') ? './storage-helper.ts' : './storage-helper.mjs',
   import.meta.url,
 );
 
 const helper_threads = 128;
-const most_running = 8;
-const most_waiting = 4096;
-/** After this process or its host was frozen, the timer fires before the answer has been read. */
+const max_running = 8;
+const max_waiting = 4096;
+/**
+ * Extra time after a timeout has expired. If this process or its host was frozen, the timer fires before an
+ * answer that has already arrived is read.
+ */
 const grace_ms = 1_000;
-/** Longer than the interval at which shares are tested, so that a node with a share keeps its helper. */
+/**
+ * The helper exits after being idle this long. It is longer than the interval at which shares are tested, so
+ * that a node with a share keeps its helper.
+ */
 const helper_idle_ms = 20_000;
 /**
  * For this long after a call that needed the helper, lookups go to it too, which is faster than examining
@@ -37,7 +47,7 @@ const helper_busy_ms = 5_000;
 interface Call extends Request {
   readonly lane: Lane;
   readonly made_ms: number;
-  /** Only the first use has an effect. */
+  /** Resolves or rejects the caller's promise. Only the first call has an effect. */
   settle(error: Error | null, value?: unknown): void;
 }
 
@@ -46,7 +56,7 @@ interface Lane {
   readonly directory: string;
   readonly waiting: Set<Call>;
   readonly running: Set<Call>;
-  /** Those of the running calls that have timed out. */
+  /** The running calls that have timed out. */
   readonly overdue: Set<Call>;
 }
 
@@ -57,7 +67,7 @@ const open_files = new Set<unknown>();
 let helper: ChildProcess | null = null;
 let needed_at_ms = Number.NEGATIVE_INFINITY;
 let idle_timer: NodeJS.Timeout | undefined;
-/** Lookups in this process take turns, so that they occupy at most one of its threads. */
+/** Lookups in this process run one after the other, so that they occupy at most one thread of Node's pool. */
 const own_lookups = createQueue();
 let last_id = 0;
 
@@ -79,7 +89,7 @@ function startHelper(): ChildProcess {
   child.on('message', answered);
   child.on('exit', (code, signal) => ended(signal ?? `status ${code}`));
   child.on('error', (error) => ended(error.message));
-  // The timer of a call keeps this process alive; the helper does not.
+  // The helper must not keep this process alive. While a call is pending, its timer does that.
   child.unref();
   child.channel?.unref();
   return child;
@@ -113,7 +123,8 @@ function finish(call: Call, error: Error | null, value?: unknown): void {
 function sendToHelper(call: Call): void {
   try {
     helper ??= startHelper();
-    // If it cannot be sent, the helper has ended, and its exit fails the call.
+    // Ignore a failure to send. It means that the helper has ended, and the handler for its exit fails the
+    // call.
     helper.send({ id: call.id, name: call.name, args: call.args } satisfies Request, () => undefined);
     sent.set(call.id, call);
   } catch (error) {
@@ -140,7 +151,7 @@ async function lookUp(call: Call): Promise<void> {
 
 function advance(lane: Lane): void {
   for (const call of lane.waiting) {
-    if (lane.running.size >= most_running || lane.overdue.size > 0) break;
+    if (lane.running.size >= max_running || lane.overdue.size > 0) break;
     lane.waiting.delete(call);
     lane.running.add(call);
     if (!(call.name in lookups)) needHelper(call);
@@ -159,7 +170,10 @@ function hangs({ lane, made_ms }: Call): DriverError {
   );
 }
 
-/** Fails a call that has not been sent. A file is still closed, once its directory answers again. */
+/**
+ * Fails a call that has not been sent yet. A `close` stays queued, so that the file is still closed once its
+ * directory answers again.
+ */
 function refuse(call: Call, error: Error): void {
   if (call.name !== 'close') call.lane.waiting.delete(call);
   call.settle(error);
@@ -210,10 +224,10 @@ export function callStorage<N extends keyof Calls>(
     lane.waiting.add(call);
     const [overdue] = lane.overdue;
     if (overdue !== undefined) refuse(call, hangs(overdue));
-    else if (lane.waiting.size > most_waiting)
+    else if (lane.waiting.size > max_waiting)
       refuse(
         call,
-        new DriverError('failed', `more than ${most_waiting} requests are waiting for "${directory}"`),
+        new DriverError('failed', `more than ${max_waiting} requests are waiting for "${directory}"`),
       );
     else advance(lane);
   });

@@ -1,7 +1,7 @@
 /**
- * Files on the operator's storage: disks, images, backups and OS definitions. Use this and not `node:fs` for
- * any path that may be on a share. The four threads of `node:fs` also write the Raft log, and four calls that
- * hang would stop the node.
+ * Access to files on the administrator's storage: disks, images, backups and OS definitions. Use this module
+ * instead of `node:fs` for any path that may be on a network share. `node:fs` has only four threads, which
+ * also write the Raft log, so four hanging calls would stop the node.
  */
 import { dirname, join } from 'node:path';
 import { DriverError } from '../types.ts';
@@ -9,17 +9,17 @@ import { callStorage } from './storage-calls.ts';
 import type { Calls } from './storage-helper.ts';
 
 export interface Timeouts {
-  /** For looking something up. */
+  /** The timeout for lookups, such as `stat` or `readdir`. */
   readonly lookup_ms: number;
-  /** For reading data and for changes, which a busy disk can take long over. */
+  /** The timeout for reading data and for changes, which can take long on a busy disk. */
   readonly work_ms: number;
 }
 
 export interface OpenFile {
-  /** Fewer bytes at the end of the file. */
+  /** Returns fewer than `length` bytes at the end of the file. */
   read(length: number, offset: number): Promise<Buffer>;
   write(bytes: Uint8Array, offset: number): Promise<void>;
-  /** Never makes it smaller. */
+  /** Extends the file to this size. It never shrinks the file. */
   grow(size: number): Promise<void>;
   sync(): Promise<void>;
 }
@@ -28,7 +28,10 @@ export type StorageFiles = ReturnType<typeof createFiles>;
 export type FileStats = Awaited<ReturnType<Calls['stat']>>;
 
 const default_timeouts: Timeouts = { lookup_ms: 15_000, work_ms: 300_000 };
-/** Directories that were named to {@link filesIn}. They come from the configuration, so they are few. */
+/**
+ * The directories that have been passed to {@link filesIn}. They come from the configuration, so the set
+ * stays small.
+ */
 const roots = new Set<string>();
 let last_handle = 0;
 
@@ -39,12 +42,12 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
       callStorage(directory, timeout_ms, name, ...args);
   const readdir = bound('readdir', lookup_ms);
 
-  /** The caller closes it. A new file has mode 0600. */
+  /** Opens a file, which the caller must close. A new file gets mode 0600. */
   async function open(path: string, flags: number | string): Promise<OpenFile & { close(): Promise<void> }> {
     const id = ++last_handle;
     const close = () => bound('close', work_ms)(id);
     await bound('open', work_ms)(id, path, flags).catch((error: unknown) => {
-      // It may still be opened.
+      // An open that has timed out may still succeed later, so queue a close.
       if (isHanging(error)) close().catch(() => undefined);
       throw error;
     });
@@ -76,13 +79,17 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
     }
   }
 
-  /** One call for each directory, so that a large tree is not taken for a hanging one. */
+  /**
+   * Lists all files below a path. It makes one call for each directory, so that a large tree is not mistaken
+   * for storage that hangs.
+   */
   async function filesUnder(path: string): Promise<readonly string[]> {
     const found: string[] = [];
     const directories = [path];
     for (const at of directories) {
       const entries = await readdir(at).catch((error: NodeJS.ErrnoException) => {
-        // A share that squashes root does not let it into lost+found.
+        // Skip a subdirectory that cannot be read. An NFS share that squashes root denies access to
+        // lost+found.
         if (error.code === 'ENOENT' || (error.code === 'EACCES' && at !== path)) return [];
         throw error;
       });
@@ -116,16 +123,19 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
   };
 }
 
-/** For paths in a configured directory. They hang together, and apart from all others. */
+/**
+ * Returns the file operations for paths in a configured directory. These paths share one queue, so a hang of
+ * one of them blocks the others, but no path outside the directory.
+ */
 export function filesIn(root: string, timeouts = default_timeouts): StorageFiles {
-  // Every path is below "/", on whatever file system it is.
+  // Do not register "/", because it contains every path, on whatever file system.
   if (root !== '/') roots.add(root);
   return createFiles(root, timeouts);
 }
 
 /**
- * For a single path, such as a CD-ROM image. It belongs to the configured directory that it is in, or else to
- * its own.
+ * Returns the file operations for a single path, such as a CD-ROM image. The path shares the queue of the
+ * configured directory that contains it, or else that of its parent directory.
  */
 export function filesFor(path: string): StorageFiles {
   const around = [...roots].filter((root) => path.startsWith(join(root, '/')));

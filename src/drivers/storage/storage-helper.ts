@@ -1,7 +1,8 @@
 /**
- * The process that makes the agent's calls on the operator's storage (storage-files.ts). It makes single
- * calls only, so that an operation which the agent has given up does not go on here. No call is synchronous:
- * the event loop must stay free to notice that the agent has ended.
+ * The helper process that makes the agent's file system calls on the administrator's storage
+ * (storage-files.ts). Each request is a single call, so that an operation which the agent has given up does
+ * not continue here. No call is synchronous, because the event loop must stay free to notice that the agent
+ * has ended.
  */
 import * as fs from 'node:fs/promises';
 import { createTurns } from '../../runtime/turns.ts';
@@ -48,7 +49,10 @@ const calls = {
     handles.delete(id);
     await handle?.close();
   },
-  /** A number stands for that many zeros, which is most of a sparse image. */
+  /**
+   * Returns the bytes, or only their count if all of them are zero. That saves sending most of a sparse
+   * image.
+   */
   async read(id: number, length: number, offset: number): Promise<Buffer | number> {
     const { buffer, bytesRead } = await handleOf(id).read(Buffer.allocUnsafe(length), 0, length, offset);
     const bytes = buffer.subarray(0, bytesRead);
@@ -57,7 +61,7 @@ const calls = {
   write: async (id: number, bytes: Uint8Array, offset: number) =>
     (await handleOf(id).write(bytes, 0, bytes.byteLength, offset)).bytesWritten,
   sync: (id: number) => handleOf(id).sync(),
-  /** Never shrinks the file: enlargements of one file take turns. */
+  /** Extends a file. The calls for one file are serialized, so that a concurrent call can never shrink it. */
   async grow(id: number, path: string, size: number): Promise<void> {
     const handle = handleOf(id);
     const enlarge = async () => {
@@ -76,7 +80,8 @@ async function answer({ id, name, args }: Request): Promise<Answer> {
   }
 }
 
-// An ordinary exit would wait for the calls that hang, and let them finish.
+// Exit by SIGKILL, because an ordinary exit would wait for the calls that hang, and would let them take
+// effect.
 const die = () => process.kill(process.pid, 'SIGKILL');
 process.on('disconnect', die);
 // A signal to the whole process group is meant for the agent, which may still need its storage while it

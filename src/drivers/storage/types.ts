@@ -1,6 +1,7 @@
 /**
- * The driver of one disk template on this host. Every call is idempotent, because a step is repeated after a
- * crash. testing/contract.ts checks these promises for every driver.
+ * The interface of a storage driver, which implements one disk template on this host. Every call is
+ * idempotent, because a job's step is repeated after a crash. testing/contract.ts checks these guarantees for
+ * every driver.
  */
 
 import type { PoolName } from '../../config/disk-templates.ts';
@@ -22,7 +23,10 @@ export interface StorageHost {
    * {@link DiskSpec.params} override them.
    */
   diskParams(template: string): Params;
-  /** The agent's data and run directories, and further ones with storage providers. Absent: the defaults. */
+  /**
+   * The agent's data and run directories, and additional directories with storage providers. If undefined,
+   * the defaults are used.
+   */
   readonly directories?: {
     readonly data: string;
     readonly run: string;
@@ -36,10 +40,13 @@ export interface DiskSpec {
   readonly uuid: string;
   readonly instance_name: string;
   readonly index: number;
-  /** MiB */
+  /** The size in MiB. */
   readonly size: number;
   readonly mode: 'rw' | 'ro';
-  /** As the template's row made it. Only the row and the driver know what it means. */
+  /**
+   * Identifies the volume. The disk template's definition creates it, and only that definition and the driver
+   * know what its elements mean.
+   */
   readonly logical_id: readonly (string | number)[];
   /** The disk's own parameters. */
   readonly params?: Params;
@@ -57,12 +64,15 @@ export type DiskAccess =
       readonly capture?: DiskExport;
     };
 
-/** `migration`: another host still has the volume open, and writes it until the migration is complete. */
+/**
+ * How a volume will be used. `migration` means that another host still has the volume open, and writes to it
+ * until the migration is complete.
+ */
 export type DiskUse = 'exclusive' | 'migration';
 
 export interface VolumeInfo {
   readonly exists: boolean;
-  /** MiB; 0 if it does not exist. */
+  /** The size in MiB, or 0 if the volume does not exist. */
   readonly size: number;
   /** Names the volume in messages and in {@link StorageDriver.list}. To open it, use `activate`. */
   readonly path: string;
@@ -76,10 +86,10 @@ export interface PoolUsage {
   readonly pool: PoolName;
   /** The directory, volume group or pool. */
   readonly location: string;
-  /** Both are 0 if the pool does not exist. */
+  /** The total and the free space. Both are 0 if the pool does not exist. */
   readonly total_mib: number;
   readonly free_mib: number;
-  /** The size of a volume must be a multiple of it. Absent: any size is possible. */
+  /** The size of a volume must be a multiple of this. If it is undefined, any size is possible. */
   readonly extent_mib?: number;
   /** Why the pool cannot be read; its sizes are 0 then. */
   readonly problem?: string;
@@ -87,7 +97,7 @@ export interface PoolUsage {
   readonly warnings?: readonly string[];
   /** For each warning about a thin pool that is filling up: the percentage that the pool has reached. */
   readonly fill_percents?: Readonly<Record<string, number>>;
-  /** With exclusive storage: the physical volumes, and the empty ones. */
+  /** With exclusive storage, the number of all physical volumes and of the empty ones. */
   readonly spindles?: { readonly total: number; readonly free: number };
   /** The logical sector size of a volume group. */
   readonly sector_bytes?: number;
@@ -112,7 +122,10 @@ export interface VolumeIo {
   /** The data is durable only after {@link sync}. */
   write(disk: DiskSpec, offset: number, bytes: Uint8Array): Promise<void>;
   sync(disk: DiskSpec): Promise<void>;
-  /** Compresses ranges for another host, off the event loop. Absent: they are sent uncompressed. */
+  /**
+   * Compresses ranges that are sent to another host, without blocking the event loop. If it is undefined,
+   * they are sent uncompressed.
+   */
   readonly packing?: {
     pack(bytes: Uint8Array): Promise<Uint8Array>;
     unpack(packed: Uint8Array, most_bytes: number): Promise<Uint8Array>;
@@ -140,7 +153,7 @@ export interface StorageDriver extends VolumeIo {
   copy(disk: DiskSpec, source: DiskAccess, options: DiskCopyOptions): Promise<void>;
   /**
    * Grows the volume to the size in `disk`, and never shrinks it. The new part reads as zeros.
-   * @param fence for programs that zero a volume which another host can take over
+   * @param fence Controls the programs that zero the new part, if another host can take the volume over.
    */
   grow(disk: DiskSpec, fence?: WriteFence): Promise<void>;
   /** Deactivates the volume first, if necessary. */
@@ -148,8 +161,8 @@ export interface StorageDriver extends VolumeIo {
   /** Makes an existing volume usable on this host. It must be cheap for a volume that is active already. */
   activate(disk: DiskSpec, use: DiskUse): Promise<DiskAccess>;
   /**
-   * Calls are not counted: one undoes every `activate`. A volume that is missing, or open in a process, is
-   * left alone.
+   * Undoes `activate`. Activations are not counted, so one call undoes all of them. A volume that is missing,
+   * or open in a process, is left alone.
    */
   deactivate(disk: DiskSpec): Promise<void>;
   /**
@@ -164,15 +177,16 @@ export interface StorageDriver extends VolumeIo {
    */
   fit?(disks: readonly DiskSpec[], round: boolean): Promise<readonly number[]>;
   /**
-   * Whether zeroing would allocate space, and whatever reads as zeros is certain to stay so until it is
-   * written.
+   * Whether the volume is thin: writing zeros to it would allocate space, and any part that reads as zeros is
+   * certain to stay zero until it is written.
    */
   isThin?(disk: DiskSpec): Promise<boolean>;
   /** Writes the instance's name into the volume's tag. */
   tag?(disk: DiskSpec): Promise<void>;
   readonly volume_manager?: VolumeManager;
   /**
-   * For storage that can cut off single clients, and that accepts the writes of a failed host until it does.
+   * Present for storage that keeps accepting the writes of a failed host until that host's clients are cut
+   * off one by one, as Ceph does.
    */
   readonly clients?: VolumeClients;
   readonly snapshots?: Snapshots;
@@ -182,8 +196,8 @@ export interface StorageDriver extends VolumeIo {
   /** Rejects if this host could not create the volume. It changes no volume. */
   checkNew?(disk: DiskSpec): Promise<void>;
   /**
-   * Rejects if this host could not use the volume. For storage on which {@link info} could take it from the
-   * host that has it.
+   * Rejects if this host could not use the volume. It is for storage on which calling {@link info} could take
+   * the volume away from the host that is using it.
    */
   checkUsable?(disk: DiskSpec): Promise<void>;
   /** The external storage providers on this host. */
@@ -192,7 +206,10 @@ export interface StorageDriver extends VolumeIo {
   readonly replication?: Replication;
 }
 
-/** The age of a mirrored replica (docs/internals/replica-generations.md). */
+/**
+ * The version stamp of a mirrored replica, which reveals an outdated copy
+ * (docs/internals/replica-generations.md).
+ */
 export interface Generation {
   /** Identifies the replica among those of all disks and nodes. */
   readonly id: string;
@@ -203,10 +220,10 @@ export interface Generations {
   /** Resolves to null if the volume exists without a generation. It does not wait for an {@link update}. */
   read(disk: DiskSpec): Promise<Generation | 'missing' | null>;
   /**
-   * Durably stores the result of `next`, which gets the present generation and may throw. After a crash,
-   * {@link read} returns the one or the other.
-   * @param keep_ctime the image's ctime must not change, because it may vouch for the saved bitmaps of a
-   * stopped guest
+   * Durably stores the result of `next`, which gets the current generation and may throw. After a crash,
+   * {@link read} returns either the old or the new generation.
+   * @param keep_ctime If true, the image's ctime must not change, because it may be the proof that the saved
+   * bitmaps of a stopped guest are still valid.
    */
   update(
     disk: DiskSpec,
@@ -215,7 +232,10 @@ export interface Generations {
   ): Promise<Generation>;
   /** A text that changes when the volume is written or replaced. It is cheap to get. */
   activity(disk: DiskSpec): Promise<string>;
-  /** Removes whatever an earlier release would report as an unknown file. */
+  /**
+   * Removes the generation's separate file, if there is one, because an earlier release would report it as an
+   * unknown file.
+   */
   hide(disk: DiskSpec): Promise<void>;
 }
 
@@ -226,7 +246,7 @@ export interface Adoption {
    * the template.
    */
   inspect(volume: LogicalId, others: readonly DiskSpec[]): Promise<number>;
-  /** Afterwards the volume is found by the disk's `logical_id`. */
+  /** Adopts the volume, so that it is found by the disk's `logical_id` afterwards. */
   take(disk: DiskSpec, volume: LogicalId): Promise<void>;
   /** Undoes {@link take}, as far as that was done. */
   giveBack(disk: DiskSpec, volume: LogicalId): Promise<void>;
@@ -239,9 +259,9 @@ export interface ProviderReport {
   /** Why it is not valid. */
   readonly reason: string;
   readonly parameters: readonly { readonly name: string; readonly description: string }[];
-  /** It promises that new space reads as zeros. */
+  /** True if the provider guarantees that new space reads as zeros. */
   readonly zeroed: boolean;
-  /** From its `space` script, if it has one. */
+  /** The total and free space that the provider's `space` script reports, if it has that script. */
   readonly space?: { readonly total_mib: number; readonly free_mib: number };
   readonly space_problem?: string;
 }
@@ -259,7 +279,7 @@ export interface VolumeClients {
   evict(disk: DiskSpec, confirm: () => Promise<void>): Promise<void>;
 }
 
-/** A disk, and the volume that is named for one of its snapshots. */
+/** A disk, and the specification of the volume for one of its snapshots. */
 export interface SnapshotPair {
   readonly disk: DiskSpec;
   readonly snapshot: DiskSpec;
@@ -282,7 +302,7 @@ export interface Snapshots {
   /** For storage whose snapshots are part of the disk's volume. */
   readonly in_disk?: {
     info(pair: SnapshotPair): Promise<VolumeInfo>;
-    /** For reading only. */
+    /** Returns how to open the snapshot, for reading only. */
     access(pair: SnapshotPair): DiskAccess;
     remove(pair: SnapshotPair): Promise<void>;
   };

@@ -16,8 +16,11 @@ export type WithVolume = <T>(
   use: (file: OpenFile, path: string) => Promise<T>,
 ) => Promise<T>;
 
-/** A flush has a time limit, so the page cache must never hold much of a volume. */
-const most_unsynced_bytes = 256 << 20;
+/**
+ * A volume is synced after this many written bytes. A flush has a timeout, so the page cache must never hold
+ * much of a volume.
+ */
+const max_unsynced_bytes = 256 << 20;
 
 export function createVolumeIo(withVolume: WithVolume): VolumeIo {
   const unsynced = new Map<string, number>();
@@ -31,7 +34,7 @@ export function createVolumeIo(withVolume: WithVolume): VolumeIo {
     await withVolume(disk, constants.O_WRONLY, (file) => file.write(bytes, offset));
     const unsynced_bytes = (unsynced.get(disk.uuid) ?? 0) + bytes.length;
     unsynced.set(disk.uuid, unsynced_bytes);
-    if (unsynced_bytes >= most_unsynced_bytes) await sync(disk);
+    if (unsynced_bytes >= max_unsynced_bytes) await sync(disk);
   }
 
   const read: VolumeIo['read'] = (disk, offset, length) =>

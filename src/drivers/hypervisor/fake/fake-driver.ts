@@ -1,7 +1,7 @@
 /**
- * A hypervisor without guests: each is a file that says it runs. For tests and for trying out a cluster where
- * there is no QEMU. Its guests survive the agent as real ones do, and, when told the host's boot id, end with
- * the host's boot.
+ * A fake hypervisor for tests, and for trying out a cluster without QEMU. A guest is only a file that records
+ * its state. Like real guests, fake guests survive a restart of the agent. If the host's boot ID is given,
+ * they end when the host reboots.
  */
 
 import { uptime } from 'node:os';
@@ -76,7 +76,7 @@ function fakeBalloon({ need, change }: FakeRecords): Balloon {
     },
     automatic: {
       ask: (name, memory_mib) => setTarget(name, memory_mib, false),
-      // A fake guest occupies and uses nothing, and follows at once.
+      // A fake guest occupies no host memory, uses none of its own, and reaches a new balloon target at once.
       async inspect(name) {
         const { memory_mib: most_mib, balloon_setting: setting } = (await need(name)).guest;
         const report = { age_ms: 0, available_mib: most_mib - (setting?.withheld_mib ?? 0) };
@@ -86,7 +86,7 @@ function fakeBalloon({ need, change }: FakeRecords): Balloon {
   };
 }
 
-/** Creates the fake driver; every act takes effect when its file is on disk. */
+/** Creates the fake driver. Each operation takes effect when the guest's file has been written. */
 export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
   const { dir } = options;
   const boot_id = options.boot_id ?? '';

@@ -9,7 +9,10 @@ import type { GuestSpec } from '../types.ts';
 
 export interface FakeRecord {
   readonly boot_id: string;
-  /** `sent`: it is paused, and its copy on another host may resume. */
+  /**
+   * The state `sent` means that a migration has sent the guest away: it is paused here, and its copy on the
+   * other host may resume.
+   */
   readonly state: 'running' | 'prelaunch' | 'paused' | 'sent';
   readonly resets: number;
   readonly reset_key?: string;
@@ -18,7 +21,7 @@ export interface FakeRecord {
 
 export interface FakeRecords {
   list(): Promise<readonly FakeRecord[]>;
-  /** Null if the guest does not run in this boot. */
+  /** Returns null if the guest is not running, or if its record is from another boot of the host. */
   read(name: string): Promise<FakeRecord | null>;
   /** @throws DriverError if the guest does not run */
   need(name: string): Promise<FakeRecord>;
@@ -27,7 +30,10 @@ export interface FakeRecords {
   remove(name: string): Promise<void>;
 }
 
-/** A change within one tick of the file system's clock leaves the directory's time as it is. */
+/**
+ * The resolution of the file system's clock. A second change within one tick does not alter the directory's
+ * ctime.
+ */
 const clock_tick_ms = 50;
 
 export function openFakeRecords(dir: string, boot_id: string): FakeRecords {
@@ -81,8 +87,8 @@ export function openFakeRecords(dir: string, boot_id: string): FakeRecords {
   }
 
   /**
-   * It is synchronous, so that two writes never share the temporary file. No guest outlives a boot, so
-   * nothing is flushed.
+   * Writes synchronously, so that two writes never share the temporary file. No guest outlives a reboot of
+   * the host, so the file is not flushed.
    */
   async function write(record: FakeRecord): Promise<void> {
     mkdirSync(dir, { recursive: true, mode: 0o700 });

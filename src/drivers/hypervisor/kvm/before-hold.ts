@@ -1,6 +1,6 @@
 /**
- * Prepares a guest for being held (frozen) while no agent can pause it. The keeper and the start guard use
- * it.
+ * Prepares a guest for a hold, in which its process is frozen because no agent is available to pause it. The
+ * keeper and the start guard use this module.
  */
 import { join } from 'node:path';
 import type { KeptProcess } from '../../process/types.ts';
@@ -11,9 +11,11 @@ import { command_timeout_ms, stopForFencing, withMonitor } from './guest-monitor
 import { guestName } from './guest-processes.ts';
 
 /**
- * Calls `hold` when freezing the guest leaves no write in flight that could reach its successor's disks. The
- * guest's record decides that, because its disks may have changed since it started.
- * @param started_with_drain the guest needed draining when it started; it counts if the record is missing
+ * Calls `hold` once it is safe to freeze the guest, that is, once no write is in flight that could land on
+ * the disks after another host has taken the guest over. The guest's record decides whether its I/O must be
+ * drained first, because its disks may have changed since it started.
+ * @param started_with_drain Whether the guest needed draining when it started. It is used only if the record
+ * is missing.
  * @throws if the guest's I/O must be drained and cannot be
  */
 export async function whenSafeToHold(

@@ -1,7 +1,8 @@
 /**
- * A QEMU that opens what it needs as root, and then gives up its view of the host's files (`use_chroot`), its
- * user (`security_model`), or both. What it must read later is put into its working directory, where it can
- * write nothing as that user. A QEMU in the sandbox (sandbox/sandbox.ts) uses only that directory.
+ * Confines a QEMU that opens its files as root and then drops its access to the host's files (`use_chroot`),
+ * its root user (`security_model`), or both. Files that QEMU must read later are copied into its working
+ * directory, the jail, which the unprivileged user cannot write to. For a QEMU in the sandbox
+ * (sandbox/sandbox.ts), only that directory is used.
  */
 
 import { existsSync } from 'node:fs';
@@ -15,12 +16,12 @@ import type { GuestFiles } from './guest-directory.ts';
 type Params = GuestSpec['hvparams'];
 
 const help_timeout_ms = 10_000;
-/** Users of the pool need no account, and so have no group of their own. */
+/** The group ID for UIDs from the UID pool. They need no account, and so have no group of their own. */
 const nogroup = 65_534;
 
 /**
- * Makes the directory that QEMU is to be started in, and answers its arguments.
- * @param uid from the pool; null: none
+ * Creates the directory in which QEMU is to be started, and returns the QEMU arguments that confine it.
+ * @param uid The UID from the UID pool, or null if the guest does not use the pool.
  */
 export async function confine(
   qemu: string,
@@ -31,10 +32,10 @@ export async function confine(
   await rm(jail, { recursive: true, force: true });
   if (!isConfined(params) && !isSandboxed(params)) return [];
   await mkdir(jail);
-  // Others are kept out by the directory above.
+  // The mode of the parent directory keeps other users out.
   await chmod(jail, 0o755);
   if (isSandboxed(params)) return [];
-  // Later versions of QEMU have `-run-with` for both.
+  // Later versions of QEMU replace both `-chroot` and `-runas` with `-run-with`.
   const { stdout } = await runCommand([qemu, '-help'], { timeout_ms: help_timeout_ms });
   const option = (old: string, key: string, value: string) =>
     stdout.includes(`\n${old} `) ? [old, value] : ['-run-with', `${key}=${value}`];
@@ -45,14 +46,18 @@ export async function confine(
   ];
 }
 
-/** Lets QEMU read these files of a directory; answers where it finds them. */
+/**
+ * Makes the named files of a directory readable for QEMU, by copying them into its jail if it has one.
+ * Returns the directory under which QEMU finds them.
+ */
 export async function handIn(
   { jail }: GuestFiles,
   directory: string,
   names: readonly string[],
 ): Promise<string> {
   if (!existsSync(jail)) return directory;
-  // Never through a link: a QEMU that is still root may have left one.
+  // Empty the jail first, so that no file is written through a symbolic link. A QEMU that is still root may
+  // have left such a link.
   await takeBack({ jail });
   for (const name of names) {
     const handle = await open(join(jail, name), 'wx');
@@ -66,7 +71,7 @@ export async function handIn(
   return '.';
 }
 
-/** Removes all that was handed in. */
+/** Removes all files that {@link handIn} copied into the jail. */
 export async function takeBack({ jail }: Pick<GuestFiles, 'jail'>): Promise<void> {
   if (!existsSync(jail)) return;
   for (const name of await readdir(jail)) await rm(join(jail, name), { force: true });

@@ -26,11 +26,11 @@ const timeout_ms = 20_000;
 const quit = '{"execute":"qmp_capabilities"}\n{"execute":"quit"}\n';
 
 const words = (text: string): readonly string[] => text.split(' ');
-/** Options that use something of the host, and that no device depends on. */
+/** Options that use a resource of the host, and that no device depends on. The dry start omits them. */
 const left_out = words(
   '-vnc -spice -display -monitor -mon -qmp-pretty -gdb -s -pidfile -D -trace -chroot -mem-path -mem-prealloc -overcommit -debugcon -add-fd -action -perfmap -jitdump -dump-vmstate',
 );
-/** Options that use something of the host, and for which there is no stand-in. */
+/** Options that use a resource of the host, and for which there is no harmless substitute. */
 const untestable = words(
   '-blockdev -net -nic -tpmdev -readconfig -set -plugin -audiodev -audio -usbdevice -pflash -mtdblock -sd -loadvm -nographic',
 );
@@ -38,7 +38,10 @@ const image_options = words('-hda -hdb -hdc -hdd -fda -fdb -cdrom');
 const host_device = /^(\{.*)?(vfio|vhost|usb-host|u2f-passthru)/;
 const harmless_object = /^(rng-random|rng-builtin|iothread|memory-backend-ram|secret|throttle-group),/;
 
-/** The option with a stand-in for what it uses of the host; null if there is none. */
+/**
+ * Returns the option with a harmless substitute for the host resource that it uses. Returns an empty list if
+ * the option can be omitted, and null if there is no substitute.
+ */
 function harmless(option: ExtraOption, image: string): readonly ExtraOption[] | null {
   const { name, value = '' } = option;
   if (left_out.includes(name)) return [];
@@ -69,8 +72,8 @@ function harmless(option: ExtraOption, image: string): readonly ExtraOption[] | 
 }
 
 /**
- * Resolves with what could not be checked, as sentences.
- * @throws DriverError with QEMU's own message if it refuses
+ * Runs the check, and resolves with sentences that describe what could not be checked.
+ * @throws DriverError with QEMU's own message if QEMU rejects the command line
  */
 export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<readonly string[]> {
   validateKvmParameters(given.hvparams);
@@ -90,7 +93,7 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
       ...given.hvparams,
       kvm_extra: extra.flatMap(wordsOf).map(shellWord).join(' '),
       mem_path: '',
-      // These need their state disks.
+      // These features are turned off, because they need the guest's state disks.
       uefi: null,
       secure_boot: null,
       tpm: null,
@@ -104,16 +107,16 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
         .map(async ({ uuid, mode }, at) => ({ uuid, mode, path: await image(`disk${at}`) })),
     );
     const nics = given.nics.map((nic) => ({ ...nic, mode: 'user' }));
-    // The stand-ins may be on a file system without direct I/O.
+    // The substitute disks may be on a file system without direct I/O.
     const buffered = { ...hvparams, disk_cache: 'default', disk_aio: 'threads' };
-    // Exclusive memory would be allocated in full.
+    // Drop `exclusive_memory`, because QEMU would allocate all of that memory.
     const { exclusive_memory: _allocated, ...shared } = given;
     const guest = withSlots(withHardware({ ...shared, hvparams: buffered, disks, nics }));
     const qemu = await choice.qemu(guest.hvparams);
     const { accel } = await choice.accelerator(qemu, guest.hvparams);
     const files = guestFiles(dir, 'guest');
     await mkdir(files.directory);
-    // SPICE's devices need the server, which listens nowhere without a port.
+    // SPICE's devices need a SPICE server. With port 0 the server does not listen.
     const spice = guest.hvparams['spice_bind'] ? ['-spice', 'port=0,disable-ticketing=on'] : [];
     const argv = kvmArguments({ qemu, accel, guest, files, taps: nics.map(() => null) });
     const { code, stderr } = await runCommand([...argv, ...spice, '-qmp', 'stdio'], {

@@ -1,6 +1,6 @@
 /**
- * What the console needs from a guest besides its socket: the output so far, and whether the guest waits to
- * be started.
+ * Provides what the serial console needs from a guest besides its socket: the output so far, and whether the
+ * guest was started paused and is waiting to run.
  */
 import { open, writeFile } from 'node:fs/promises';
 import { type GuestFiles, readGuestRecord } from './guest-directory.ts';
@@ -10,12 +10,12 @@ import type { QmpClient } from './qmp.ts';
 const status_timeout_ms = 2_000;
 const last_words_bytes = 16 * 1024;
 
-async function tail(path: string, most_bytes: number): Promise<Buffer> {
+async function tail(path: string, max_bytes: number): Promise<Buffer> {
   try {
     const file = await open(path);
     try {
       const { size } = await file.stat();
-      const length = Math.min(size, most_bytes);
+      const length = Math.min(size, max_bytes);
       const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, size - length);
       return buffer.subarray(0, bytesRead);
     } finally {
@@ -30,15 +30,18 @@ async function tail(path: string, most_bytes: number): Promise<Buffer> {
 /** The end of what a guest has written to its serial port on this host, across one rotation of the log. */
 export async function readConsoleLog(
   { console_log }: Pick<GuestFiles, 'console_log'>,
-  most_bytes: number,
+  max_bytes: number,
 ): Promise<Uint8Array> {
-  const recent = await tail(console_log, most_bytes);
-  return Buffer.concat([await tail(`${console_log}.1`, most_bytes - recent.length), recent]);
+  const recent = await tail(console_log, max_bytes);
+  return Buffer.concat([await tail(`${console_log}.1`, max_bytes - recent.length), recent]);
 }
 
 const lastWordsFile = ({ console_log }: GuestFiles): string => `${console_log}.last`;
 
-/** Call it before a new process starts, whose output would bury that of a crash. */
+/**
+ * Saves the end of the console log to a separate file. Call it before a new process starts, whose output
+ * would otherwise bury the messages of a crash.
+ */
 export async function keepLastWords(files: GuestFiles): Promise<void> {
   const words = await readConsoleLog(files, last_words_bytes);
   // A full runtime directory must not fail a guest's start.
@@ -50,8 +53,8 @@ export function readLastWords(files: GuestFiles, has_process: boolean): Promise<
 }
 
 /**
- * Whether a guest was started paused and has never run. One that fencing or a migration has paused does not
- * count.
+ * Returns whether a guest was started paused and has never run. A guest that was paused by fencing or by a
+ * migration does not count.
  */
 export async function isStartedPaused(client: QmpClient, files: GuestFiles): Promise<boolean> {
   const record = await readGuestRecord(files);

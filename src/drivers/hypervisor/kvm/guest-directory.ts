@@ -1,7 +1,8 @@
 /**
- * Where the files of one guest are: its sockets, console log and the record of what was started. A socket's
- * path may have at most 107 bytes on Linux, so that a long name is replaced by its hash; a run directory too
- * long for even that is refused. The record is replaced atomically and synced before the guest starts.
+ * The files in a guest's runtime directory: its sockets, its console log, and the record of what was started.
+ * A socket path may have at most 107 bytes on Linux, so a long guest name is replaced by its hash. A run
+ * directory that is too long even for the hash is refused. The record is replaced atomically, and is synced
+ * before the guest starts.
  */
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, open, readFile, rename, rm, stat, truncate } from 'node:fs/promises';
@@ -16,7 +17,10 @@ import { followRecord, removeSandbox } from './sandbox/sandbox.ts';
 export interface GuestFiles {
   readonly directory: string;
   readonly qmp: string;
-  /** A second monitor, and what this process has answered on it (reset.ts). */
+  /**
+   * The socket of a second monitor, which is used for resets. `reset_log` is the log of this QEMU process's
+   * answers on it (reset.ts).
+   */
   readonly reset_qmp: string;
   readonly reset_log: string;
   /** A third monitor, only for statistics. Guests that an older release has started lack it. */
@@ -28,23 +32,23 @@ export interface GuestFiles {
    */
   readonly screen: string;
   readonly guest_agent: string;
-  /** Of VNC or SPICE, as QEMU takes it. */
+  /** The file with the password for VNC or SPICE, in the format that QEMU reads. */
   readonly password: string;
-  /** Working directory of a QEMU that is confined or sandboxed; there for no other. */
+  /** The working directory of a confined or sandboxed QEMU. It does not exist for other guests. */
   readonly jail: string;
   readonly console_log: string;
   readonly qemu_log: string;
   readonly record: string;
-  /** Directory of the key of a migration, there while one is under way. */
+  /** The directory with the key of a migration. It exists only while a migration is under way. */
   readonly migration_key: string;
 }
 
 export interface GuestRecord {
   readonly version: 1;
   readonly guest: GuestSpec;
-  /** Started with its CPUs stopped on purpose. */
+  /** True if the guest was deliberately started with its CPUs stopped. */
   readonly paused: boolean;
-  /** Started to be sent its state by another host. */
+  /** True if this QEMU was started as the target of a migration from another host. */
   readonly incoming?: true;
   readonly accel: 'kvm' | 'tcg';
   /**
@@ -52,20 +56,28 @@ export interface GuestRecord {
    * that.
    */
   readonly emulates_fua?: boolean;
-  /** Its user, if that is from the pool. */
+  /** The UID under which QEMU runs, if it is from the UID pool. */
   readonly uid?: number;
-  /** uuids of disks and NICs that the guest was told to let go of, and has not. */
+  /**
+   * The UUIDs of the disks and NICs that the guest was asked to release for an unplug, and has not released
+   * yet.
+   */
   readonly asked?: readonly string[];
   /**
-   * QEMU may have other vCPUs or memory than `guest` says. `releasing`: the index of a vCPU that the guest
-   * was asked for.
+   * Present during a resize, when QEMU's vCPUs or memory may differ from what `guest` says. `releasing` is
+   * the index of a vCPU that the guest was asked to release.
    */
   readonly resizing?: { readonly releasing?: number };
   /** The volumes that its disks are moving to, by the uuid of each old disk. */
   readonly moves?: Readonly<Record<string, GuestDisk>>;
-  /** QEMU may have parts of a capture of its disks, with these scratch files. */
+  /**
+   * Present if QEMU may hold parts of a capture of the guest's disks. It lists the capture's scratch files.
+   */
   readonly capture?: { readonly scratch: readonly string[] };
-  /** The guest uses only its secondary replicas on this node, or is being moved to them. */
+  /**
+   * The node that holds the guest's secondary replicas, if the guest now uses only those replicas or is being
+   * switched to them.
+   */
   readonly switched_to?: string;
 }
 
@@ -83,7 +95,10 @@ export function checkGuestName(name: string): void {
   }
 }
 
-/** The files of guest `name` under `run_dir`. Throws `invalid` when no path short enough exists. */
+/**
+ * Returns the paths of the files of guest `name` under `run_dir`. Throws `invalid` if the socket paths would
+ * be too long.
+ */
 export function guestFiles(run_dir: string, name: string): GuestFiles {
   checkGuestName(name);
   const hashed = `h-${createHash('sha256').update(name).digest('hex').slice(0, 16)}`;
@@ -115,8 +130,8 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
 }
 
 /**
- * Makes the directory and records what is about to be started there, on disk. A sandboxed guest that is
- * running first gets access to the paths in this record, and loses access to those that are no longer in it.
+ * Creates the guest's directory and durably writes its record. If the guest is running in a sandbox, it is
+ * first given access to the paths in this record, and loses access to the paths that are no longer in it.
  */
 export async function writeGuestRecord(files: GuestFiles, record: GuestRecord): Promise<void> {
   await mkdir(files.directory, { recursive: true, mode: 0o700 });
@@ -133,7 +148,10 @@ export async function writeGuestRecord(files: GuestFiles, record: GuestRecord): 
   await syncDirectory(files.directory);
 }
 
-/** null when there is none, or when it cannot be understood (the process itself is what counts). */
+/**
+ * Returns the guest's record, or null if it is missing or cannot be parsed. Null does not mean that the guest
+ * is stopped, because only its process decides that.
+ */
 export async function readGuestRecord(files: Pick<GuestFiles, 'record'>): Promise<GuestRecord | null> {
   let text: string;
   try {
@@ -146,16 +164,19 @@ export async function readGuestRecord(files: Pick<GuestFiles, 'record'>): Promis
     const record = JSON.parse(text) as GuestRecord;
     return record.version === 1 && typeof record.guest?.name === 'string' ? record : null;
   } catch {
-    // Not JSON: written by nobody we know. Whoever asks treats it as missing.
+    // The file is not JSON, so Skein did not write it. Treat it as missing.
     return null;
   }
 }
 
-/** Sockets of a process that is gone would make the next one fail to listen. Its sandbox goes with them. */
+/**
+ * Removes the sockets and the sandbox of a process that has ended. Stale sockets would make the next process
+ * fail to listen.
+ */
 export async function removeSockets(files: GuestFiles): Promise<void> {
   await removeSandbox(files);
   forgetLeftRunning(files.qmp);
-  // It also has a working copy of the TPM's keys.
+  // Besides sockets, the TPM's directory holds a working copy of the TPM's keys.
   await rm(tpmFiles(files.directory).directory, { recursive: true, force: true });
   await Promise.all(
     [files.qmp, files.reset_qmp, files.stats_qmp, files.serial, files.screen, files.guest_agent].map((path) =>
@@ -165,9 +186,9 @@ export async function removeSockets(files: GuestFiles): Promise<void> {
 }
 
 /**
- * Keeps the console history bounded while the guest writes on: beyond 4 MiB it is moved to `console.log.1`.
- * QEMU appends (O_APPEND), so that cutting the file beneath it is safe; what it writes during the copy may be
- * lost.
+ * Limits the size of the console log while the guest keeps writing. Above 4 MiB, the contents are moved to
+ * `console.log.1`. QEMU appends (O_APPEND), so it is safe to truncate the open file. Output that is written
+ * during the copy may be lost.
  */
 export async function boundConsoleLog(files: GuestFiles): Promise<void> {
   try {

@@ -1,6 +1,6 @@
 /**
- * The few words that we exchange with a guest's QEMU, each on a connection of its own: it serves one at a
- * time.
+ * Helpers for short exchanges with a guest's QEMU monitor (QMP). Each exchange uses its own connection,
+ * because the monitor serves one client at a time.
  */
 
 import { existsSync } from 'node:fs';
@@ -16,7 +16,7 @@ const retry_ms = 20;
 export const pause = (delay_ms: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, delay_ms));
 
-/** Connects, lets `act` talk, and hangs up. */
+/** Connects to the guest's monitor, runs `act`, and disconnects. */
 export async function withMonitor<T>(
   files: GuestFiles,
   timeout_ms: number,
@@ -30,7 +30,7 @@ export async function withMonitor<T>(
   }
 }
 
-/** QEMU's own name of its run state. */
+/** Returns the guest's run state, as QEMU names it. */
 export async function queryStatus(client: QmpClient, timeout_ms: number): Promise<string> {
   const answer = (await client.execute('query-status', undefined, timeout_ms)) as
     | { status?: unknown }
@@ -49,7 +49,8 @@ export async function isPausedByOthers(
 }
 
 /**
- * Stops the CPUs and drains the I/O. An administrator's pause has done both already, and must remain theirs.
+ * Stops the guest's CPUs and drains its I/O. If an administrator has paused the guest, both are done already.
+ * No `stop` is sent then, so that Skein does not take the pause for its own and resume the guest later.
  */
 export async function stopForFencing(
   client: QmpClient,
@@ -65,7 +66,10 @@ export async function qemuSaid(files: GuestFiles): Promise<string> {
   return said === '' ? '' : `: ${said}`;
 }
 
-/** Waits for the monitor of a QEMU just started; gives up when the process ended or the time is over. */
+/**
+ * Connects to the monitor of a QEMU that has just been started. Throws if the process exits or the timeout
+ * expires first.
+ */
 export async function firstContact(
   files: GuestFiles,
   timeout_ms: number,
@@ -77,7 +81,7 @@ export async function firstContact(
       try {
         return await connectQmp(files.qmp, { timeout_ms: Math.max(1, deadline_ms - steadyMs()) });
       } catch (error) {
-        // The socket's file is there a moment before anybody listens.
+        // The socket file exists a moment before QEMU listens on it.
         if (steadyMs() >= deadline_ms) throw error;
       }
     }
@@ -90,7 +94,10 @@ export async function firstContact(
   }
 }
 
-/** Has a guest's NICs tell the switches where their addresses are now. */
+/**
+ * Makes a guest's NICs announce their MAC addresses, so that the network switches learn the guest's new
+ * location.
+ */
 export async function announce(client: QmpClient, timeout_ms: number): Promise<void> {
   await client.execute('announce-self', { initial: 50, max: 550, rounds: 5, step: 100 }, timeout_ms);
 }
@@ -98,7 +105,8 @@ export async function announce(client: QmpClient, timeout_ms: number): Promise<v
 export const command_timeout_ms = 5_000;
 
 /**
- * Uses a guest's monitor once, in its turn. Each use is short, so that a pause never waits for a migration.
+ * Runs `act` on a guest's monitor, after all earlier uses have finished. Each use must be short, so that a
+ * pause never has to wait for a whole migration.
  */
 export type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
 

@@ -1,7 +1,7 @@
 /**
- * The QEMU processes of this host. The keeper's list decides which guests exist; the record beside a process
- * only tells what it was started with. Operations on one guest take turns, because its monitor serves one
- * client at a time.
+ * The QEMU processes of this host. The keeper's process list decides which guests exist. A guest's record
+ * only says what its process was started with. Operations on one guest are queued (they take "turns"),
+ * because its monitor serves one client at a time.
  */
 import { hasReason } from '../../../errors/error-info.ts';
 
@@ -17,7 +17,7 @@ import type { QmpClient } from './qmp.ts';
 const name_prefix = 'guest/';
 const kill_timeout_ms = 10_000;
 /** A killed process ends only when its memory is freed, which can take minutes for hundreds of GiB. */
-const most_kill_waits = 27;
+const max_kill_waits = 27;
 
 export const guestName = (process: Pick<KeptProcess, 'name'>): string =>
   process.name.slice(name_prefix.length);
@@ -43,7 +43,7 @@ export class GuestProcesses {
     return guestFiles(this.#run_dir, name);
   }
 
-  /** The record outlives the process. */
+  /** Returns the guest's record, which may still exist after its process has ended. */
   record(name: string): Promise<GuestRecord | null> {
     return readGuestRecord(this.files(name));
   }
@@ -71,7 +71,10 @@ export class GuestProcesses {
     await this.#keeper.spawn({ name: `${name_prefix}${name}`, ...spec });
   }
 
-  /** Resolves when the keeper has proven the process gone. It does not wait for the guest's turn. */
+  /**
+   * Kills the guest's process, and resolves when the keeper has confirmed that it is gone. It does not wait
+   * for the queued operations on the guest.
+   */
   async kill(name: string): Promise<void> {
     const guest = this.hangs && (await this.record(name))?.guest;
     const kept = guest?.disks.some(({ mirror }) => mirror) && (await this.find(name));
@@ -81,7 +84,7 @@ export class GuestProcesses {
       try {
         return await this.#keeper.kill(`${name_prefix}${name}`, kill_timeout_ms);
       } catch (error) {
-        if (waits >= most_kill_waits || !hasReason(error, 'killed-but-blocked')) throw error;
+        if (waits >= max_kill_waits || !hasReason(error, 'killed-but-blocked')) throw error;
         pid ??= (await this.find(name))?.pid;
         if (pid === undefined) return;
         if (await isBlocked(pid)) throw error;
@@ -91,7 +94,10 @@ export class GuestProcesses {
     }
   }
 
-  /** Runs `act` on the monitor of a guest, in its turn. @throws DriverError `not-found` */
+  /**
+   * Runs `act` on the monitor of a guest, after all earlier operations on that guest have finished.
+   * @throws DriverError `not-found`
+   */
   monitor<T>(
     name: string,
     act: (client: QmpClient, files: GuestFiles) => Promise<T>,

@@ -72,28 +72,28 @@ export interface KvmDriverOptions {
   readonly scratch_dir?: string;
   readonly keeper: ProcessKeeper;
   readonly network: Networks;
-  /** `auto` (the default) finds out by trying. */
+  /** The accelerator. With `auto`, the default, the driver tests whether KVM works. */
   readonly accel?: 'auto' | 'kvm' | 'tcg';
   /** Guests may be emulated without a warning where KVM does not work, as in a lab. */
   readonly emulation_allowed?: boolean;
-  /** From the start of the process until the CPUs run. */
+  /** How long a start may take, from spawning the process until the CPUs run. */
   readonly start_timeout_ms?: number;
-  /** For each guest when they are listed. */
+  /** How long to wait for each guest's monitor when the guests are listed. */
   readonly query_timeout_ms?: number;
-  /** For a guest to release a disk or NIC that is unplugged. */
+  /** How long to wait for a guest to release a disk, NIC or vCPU that is being unplugged. */
   readonly unplug_timeout_ms?: number;
-  /** Emulated guests migrate live too. For tests. */
+  /** For tests: also migrate emulated guests live, instead of pausing them for the migration. */
   readonly live_emulated?: boolean;
   /** Receives background errors, which are retried. */
   readonly onWarning?: (text: string) => void;
 }
 
-/** KVM has every optional part. */
+/** The KVM driver implements every optional part of the interface. */
 export type KvmDriver = Required<HypervisorDriver>;
 
 const default_start_timeout_ms = 30_000;
 const default_query_timeout_ms = 1_000;
-/** Linux takes a third of a second. */
+/** For comparison, a Linux guest releases a device in about a third of a second. */
 const default_unplug_timeout_ms = 20_000;
 
 type HostChecks = Pick<
@@ -116,7 +116,8 @@ async function capabilities(choice: QemuChoice, networks: Networks): Promise<Cap
     if (!(error instanceof DriverError)) throw error;
     return { available: false, reason: `${error.message}; ${error.hint}`, details: {} };
   }
-  // A host that is busy, but could still start a guest in time, must not refuse a failover.
+  // Use the long start timeout, so that a busy host that could still start a guest in time does not refuse a
+  // failover.
   const { stdout } = await runCommand([qemu, '--version'], { timeout_ms: default_start_timeout_ms });
   const { accel, reason } = await choice.accelerator(qemu, {});
   const version = stdout.split('\n')[0] ?? '';
@@ -124,7 +125,7 @@ async function capabilities(choice: QemuChoice, networks: Networks): Promise<Cap
   return { available: true, reason: '', details };
 }
 
-/** The calls that ask what this host could run. They touch no guest. */
+/** Builds the driver's methods that check what this host could run. None of them affects a guest. */
 function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuModels): HostChecks {
   const checkPlatform = createPlatformCheck(options.run_dir);
   return {
@@ -176,7 +177,7 @@ function consoleOf(guests: GuestProcesses, starter: GuestStarter, name: string):
   return { kind: 'none', path: '', message };
 }
 
-/** The running guests, with what they have claimed of the host's CPUs and users. */
+/** Returns the running guests, with the host CPUs and the pool UID that each has claimed. */
 async function claims(guests: GuestProcesses) {
   return await Promise.all(
     (await guests.all()).map(async (process) => {
@@ -249,7 +250,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     remains: createKvmRemains(run_dir, guests, networks),
     reset: (name, key) =>
       guests.monitor(name, (client, files) => {
-        // Both use the second monitor, which serves one client at a time.
+        // The rescue connection and the reset both use the second monitor, which serves one client at a time.
         rescue.release(files);
         return resetOnce(client, files, key, command_timeout_ms);
       }),

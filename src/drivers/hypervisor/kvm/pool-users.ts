@@ -1,4 +1,6 @@
-/** `security_model=pool`: each guest of a host runs as a user that no other process there has. */
+/**
+ * Assigns UIDs for `security_model=pool`. Each guest runs with a UID that no other process on its host has.
+ */
 import { readdir, readFile } from 'node:fs/promises';
 import { createTurns } from '../../../runtime/turns.ts';
 import { DriverError } from '../../types.ts';
@@ -16,16 +18,23 @@ async function usersOfProcesses(): Promise<readonly number[]> {
   return uids;
 }
 
-/** @param recorded users of the guests that exist: one that a former agent began may still be root */
+/**
+ * @param recorded Returns the UIDs in the records of the existing guests. /proc is not enough, because a QEMU
+ * that an earlier agent started may not have dropped root yet.
+ */
 export function createPoolUsers(recorded: () => Promise<readonly (number | undefined)[]>) {
   const turns = createTurns();
-  /** By guest, while it is started. */
+  /** The UIDs of the guests that are being started, by guest name. */
   const claimed = new Map<string, number>();
   return {
-    /** @throws DriverError when all are taken */
+    /**
+     * Reserves a free UID of the guest's pool.
+     * @throws DriverError if all of them are in use
+     */
     claim: ({ name, uid_pool = [] }: GuestSpec): Promise<number> =>
       turns.take('pool', async () => {
-        // Claims first: one that ends meanwhile has its process by then.
+        // Read the claims first. If a claim ends during the later lookups, its guest already has a process,
+        // which they find.
         const taken = new Set([...claimed.values(), ...(await recorded()), ...(await usersOfProcesses())]);
         for (const [first, last] of uid_pool)
           for (let uid = first; uid <= last; uid++) {

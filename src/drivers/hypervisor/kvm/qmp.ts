@@ -1,7 +1,8 @@
 /**
- * A client of QEMU's machine protocol: JSON lines over a unix socket. Guarantees that every command is
- * answered, refused or timed out, and that a peer that talks nonsense is hung up on. QEMU serves one client
- * at a time, so connections are short. It never sends `quit`: on a stalled disk that hangs the whole of QEMU.
+ * A client for the QEMU Machine Protocol (QMP), which is JSON lines over a Unix socket. Every command is
+ * answered, refused or timed out, and the connection is closed if the peer sends invalid data. QEMU serves
+ * one client at a time, so connections must be short. The client never sends `quit` by itself, because that
+ * command hangs all of QEMU if a disk has stalled.
  */
 
 import { connect } from 'node:net';
@@ -15,15 +16,18 @@ export interface QmpEvent {
 }
 
 export interface QmpClient {
-  /** What QEMU said of itself first. */
+  /** The contents of QEMU's greeting message. */
   readonly greeting: Readonly<Record<string, unknown>>;
   /**
    * Rejects with `failed` (QEMU refused, or the connection broke) or `timeout` (it may still be carried out).
    */
   execute(command: string, args?: Readonly<Record<string, unknown>>, timeout_ms?: number): Promise<unknown>;
-  /** The same under an id of the caller's, which QEMU repeats in its answer. */
+  /** Like {@link execute}, but with an ID that the caller chooses. QEMU repeats the ID in its answer. */
   executeAs(id: string, command: string, timeout_ms: number): Promise<unknown>;
-  /** Past everything that waits for QEMU's main loop; only a few commands may be sent so. */
+  /**
+   * Executes a command out of band, ahead of all commands that wait for QEMU's main loop. QEMU allows this
+   * for only a few commands.
+   */
   executeNow(
     command: string,
     args?: Readonly<Record<string, unknown>>,
@@ -93,7 +97,7 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
       return;
     }
     const waiter = waiters.get(message.id);
-    if (waiter === undefined) return; // The answer to a command that we gave up waiting for.
+    if (waiter === undefined) return; // This answers a command that has already timed out.
     waiters.delete(message.id);
     clearTimeout(waiter.timer);
     if (isObject(message.error)) {
@@ -119,7 +123,10 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
   socket.on('error', (error) => end(error.message));
   socket.on('close', () => end('connection closed'));
 
-  /** Every pause and resume by Skein passes through here, so none can be mistaken for an administrator's. */
+  /**
+   * Every `stop` and `cont` from Skein is tracked here, so that a pause by Skein is never mistaken for a
+   * pause by an administrator.
+   */
   async function execute(command: string, args?: Message, timeout_ms?: number): Promise<unknown> {
     if (command === 'stop') forgetLeftRunning(path);
     const answer = await send('execute', command, args, timeout_ms);

@@ -9,7 +9,10 @@ import { command_timeout_ms } from './guest-monitor.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
 
 export interface RescueMonitors {
-  /** The open connection, or a new one, as after a restart of the agent. */
+  /**
+   * Returns the open connection. If there is none, as after a restart of the agent, it opens a new
+   * connection.
+   */
   hold(files: GuestFiles): Promise<QmpClient>;
   release(files: GuestFiles): void;
 }

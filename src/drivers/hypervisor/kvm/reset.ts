@@ -1,14 +1,18 @@
 /**
- * A reset that is done once, though the agent dies before it has noted it. Nothing in a guest's state tells
- * of one, so QEMU is asked on a monitor for resets alone, whose answers it also writes to a file: they name
- * the key that it was asked with.
+ * Resets a guest exactly once, even if the agent dies before it has recorded the reset. A guest's state does
+ * not show whether it was reset. The command is therefore sent on a dedicated monitor, whose answers QEMU
+ * also writes to a log file. Each answer contains the key of its request, so a repeated request is
+ * recognized.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { GuestFiles } from './guest-directory.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
 
-/** @param usual the guest's other monitor: all that one has which an earlier version started */
+/**
+ * @param usual The guest's main monitor. It is used for a guest that an earlier version started without the
+ * reset monitor.
+ */
 export async function resetOnce(
   usual: QmpClient,
   files: GuestFiles,
@@ -19,8 +23,8 @@ export async function resetOnce(
     await usual.execute('system_reset', undefined, timeout_ms);
     return;
   }
-  // Commands are carried out in order: once this one has negotiated, what the last client asked is done or
-  // dropped.
+  // QEMU handles commands in order. Once this connection has been negotiated, the previous client's reset has
+  // either been carried out or dropped.
   const client = await connectQmp(files.reset_qmp, { timeout_ms });
   try {
     const answers = await readFile(files.reset_log, 'utf8');

@@ -1,11 +1,11 @@
 /**
- * A file beside a guest's monitor which says that Skein last left the guest running. QEMU does not tell who
- * has paused a guest, and an agent's memory of that ends with the agent. If the file exists and the guest is
- * paused, somebody else has paused it. Without the file the pause counts as Skein's own, which includes the
- * pauses of older releases.
+ * A marker file beside a guest's monitor socket, which says that Skein last left the guest running. QEMU does
+ * not report who paused a guest, and the agent's own memory of that is lost when it restarts. If the file
+ * exists and the guest is paused, somebody else has paused it. Without the file, a pause counts as Skein's
+ * own, which also covers the pauses of older releases.
  *
- * The calls are synchronous, so that they keep their order with the commands to the monitor. The runtime
- * directory is in memory.
+ * The file operations are synchronous, so that they stay in order with the commands to the monitor. That is
+ * cheap, because the runtime directory is in memory.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

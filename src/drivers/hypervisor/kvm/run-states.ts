@@ -4,15 +4,18 @@ import type { GuestInfo } from '../types.ts';
 export type Meaning = Pick<GuestInfo, 'state' | 'crash' | 'halt'>;
 
 interface RunState extends Meaning {
-  /** The CPUs can go on without a command, and `stop` changes nothing about that (QEMU 7.2, `do_vm_stop`). */
+  /**
+   * True if the CPUs can resume without a command in this state. `stop` does not prevent that (QEMU 7.2,
+   * `do_vm_stop`).
+   */
   readonly goes_on?: true;
 }
 
 const run_states: Readonly<Record<string, RunState>> = {
   running: { state: 'running' },
-  // Repair completes a start that no job is working on.
+  // If no job is working on the start, automatic repair completes it.
   prelaunch: { state: 'starting' },
-  // The lease guard ends a process that no migration is waiting for.
+  // If no migration is waiting for such a process, the lease guard kills it.
   inmigrate: { state: 'paused', halt: 'migration' },
   'finish-migrate': { state: 'paused', halt: 'migration', goes_on: true },
   postmigrate: { state: 'paused', halt: 'migration' },
@@ -30,7 +33,7 @@ const run_states: Readonly<Record<string, RunState>> = {
   'internal-error': { state: 'shutdown', crash: 'internal-error' },
 };
 
-/** What QEMU does not tell about a guest. */
+/** Facts about a guest that QEMU's run state does not show. */
 export interface Circumstances {
   /** It was started with its CPUs stopped on purpose. */
   readonly started_paused?: boolean;
@@ -40,7 +43,10 @@ export interface Circumstances {
   readonly was_frozen?: boolean;
 }
 
-/** A state of a later QEMU counts as a pause, which is reported and left alone. */
+/**
+ * Returns what a run state means for Skein. An unknown state, as from a later QEMU, counts as a pause, which
+ * is reported and left alone.
+ */
 export function meaningOf(status: string, known: Circumstances = {}): Meaning {
   if (status === 'prelaunch' && known.started_paused) return { state: 'paused', halt: 'start' };
   if (status === 'paused' && known.left_running) return { state: 'paused', halt: 'monitor' };

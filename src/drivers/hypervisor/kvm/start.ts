@@ -68,7 +68,7 @@ export interface StarterDeps {
   readonly cpus: CpuBinding;
   readonly users: ReturnType<typeof createPoolUsers>;
   readonly spice_dir: string;
-  /** From the start of the process until its monitor answers. */
+  /** How long to wait from the start of the process until its monitor answers. */
   readonly timeout_ms: number;
 }
 
@@ -85,12 +85,14 @@ export class GuestStarter {
     this.#deps = deps;
   }
 
-  /** Such a guest may be listed before it has created its sockets. */
+  /**
+   * Returns whether the guest is being started. Such a guest may be listed before it has created its sockets.
+   */
   isStarting(name: string): boolean {
     return this.#starting.has(name);
   }
 
-  /** @param here refuse unless the process exists already */
+  /** @param here If true, only finish an earlier start, and fail if the guest's process no longer exists. */
   boot(given: GuestSpec, paused: boolean, here: boolean, opened?: DisksOpened): Promise<void> {
     const { guests } = this.#deps;
     return guests.turns.take(given.name, async () => {
@@ -103,7 +105,10 @@ export class GuestStarter {
     });
   }
 
-  /** Starts a paused copy of another host's guest. @param listen makes it wait for its state */
+  /**
+   * Starts a paused QEMU as the target of a migration from another host.
+   * @param listen Makes that QEMU listen for the guest's state.
+   */
   incoming<T>(guest: GuestSpec, listen: Finish<T>): Promise<T> {
     return this.#deps.guests.turns.take(guest.name, () =>
       this.#start({ guest, paused: true, incoming: true }, listen),
@@ -115,7 +120,8 @@ export class GuestStarter {
       return await this.#startOnce({ ...wanted, emulates_fua: true }, finish);
     } catch (error) {
       if (!lacksQuorum(error)) throw error;
-      // The health checks name this guest if it is then at risk.
+      // This QEMU lacks the quorum driver, so start without FUA emulation. The health checks report the guest
+      // if that puts its data at risk.
       return await this.#startOnce(wanted, finish);
     }
   }
@@ -220,7 +226,8 @@ export class GuestStarter {
     try {
       await lockDirectory(files);
       await cpus.bind(guest);
-      // If the start is repeated, only the record has the disks and slots of the process.
+      // Use the disks and slots from the record. If this start is a repetition, they may differ from those in
+      // `guest`.
       const started = (await readGuestRecord(files))?.guest;
       await moveToVolumes(client, started ?? guest);
       await limitNewDisks(client, started?.disks ?? []);
@@ -243,10 +250,12 @@ export class GuestStarter {
     await exportTpmDisk(client, files);
     if ((await state()) === 'prelaunch') await sendTarget(client, guest, command_timeout_ms);
     if (paused) return;
-    // The mirror loop decides on which replicas such a guest continues.
+    // A disk error has paused this guest, so do not resume it here. The agent's mirror loop decides on which
+    // replicas it continues.
     if ((await pausingDisks(client, disks)).length > 0) return this.#deps.status.noteRunning(guest.name);
     if (await this.#deps.status.endHaltInTurn(guest.name, client, () => true)) return;
-    // A guest whose disk was full is paused at its write. Whoever starts it has freed space.
+    // A guest in `io-error` was paused by a full disk. A new start request is taken to mean that space has
+    // been freed.
     if (['prelaunch', 'io-error'].includes(await state())) {
       await client.execute('cont', undefined, command_timeout_ms);
       this.#deps.status.noteRunning(guest.name);
@@ -255,7 +264,7 @@ export class GuestStarter {
       throw new DriverError('failed', 'QEMU accepted "cont", but the guest did not start running');
   }
 
-  /** QEMU's log stays, because it may hold the reason. */
+  /** Undoes a failed start. QEMU's log is kept, because it may hold the reason. */
   async #rollBack(guest: GuestSpec, files: GuestFiles, cause: unknown): Promise<void> {
     try {
       await this.#deps.guests.kill(guest.name);
@@ -287,7 +296,10 @@ async function checkSameGuest(
   }
 }
 
-/** The address of a proxy may have a password, so QEMU gets it only if it reads a CD-ROM from a URL. */
+/**
+ * Returns the environment variables that QEMU needs to read a CD-ROM from a URL. Other guests do not get
+ * them, because a proxy's address may contain a password.
+ */
 function cdromVariables({ hvparams }: GuestSpec): Record<string, string> {
   return hasRemoteCdrom(hvparams) ? siteVariables() : {};
 }

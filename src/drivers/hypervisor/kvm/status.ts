@@ -1,6 +1,6 @@
 /**
- * Lists, pauses and resumes guests. It remembers what each monitor said last, for when the monitor is busy or
- * hangs.
+ * Lists, pauses and resumes guests. The last answer of each guest's monitor is cached, and is used while the
+ * monitor is busy or hangs.
  */
 import { steadyMs } from '../../process/steady-clock.ts';
 import { continueProcess, isStoppedBySignal } from '../../process/stopped-process.ts';
@@ -24,10 +24,15 @@ import { goesOnByItself, type Meaning, meaningOf } from './run-states.ts';
 import { wasLastRunning } from './watchdog-log.ts';
 
 const console_check_interval_ms = 60_000;
-/** A busy host or a slow flush can delay the monitor for some seconds. */
+/**
+ * A guest is reported as `no-answer` only after this long. A busy host or a slow flush can delay the monitor
+ * for some seconds.
+ */
 const no_answer_ms = 30_000;
 
-/** The halts that nothing in Skein relies on, and the monitor commands that end them. */
+/**
+ * The monitor command that ends each kind of halt. Only the halts that nothing in Skein relies on are listed.
+ */
 const ending_commands: Readonly<Record<string, string>> = {
   monitor: 'cont',
   debugger: 'cont',
@@ -42,8 +47,8 @@ interface Observed {
   /** Since when the monitor has failed to answer. */
   silent_since_ms?: number | undefined;
   /**
-   * The process was frozen or stopped before its watchdog fired, and the monitor has told of no other state
-   * since.
+   * True if the process was frozen or stopped before its watchdog fired, and the monitor has since reported
+   * no state other than `watchdog`.
    */
   was_frozen?: boolean;
   /** This agent has started the guest or read its state, and the process has not been frozen since. */
@@ -52,7 +57,7 @@ interface Observed {
   full_disks?: readonly number[] | undefined;
   failed_disks?: readonly string[] | undefined;
   paused_by_disks?: readonly string[] | undefined;
-  /** The guest was told to run, or seen running, since it was last told to pause. */
+  /** True if the guest was resumed, or was seen running, after the last call of `pause`. */
   may_run?: boolean;
   /** {@link GuestStatus.whilePaused} has paused the guest and has not resumed it. */
   own_pause?: boolean;
@@ -60,9 +65,12 @@ interface Observed {
   resumed?: boolean;
   /** {@link GuestStatus.whilePausedBetweenTurns} is in progress. */
   brief_pause?: boolean;
-  /** Its own pause is over, but the monitor did not answer then. */
+  /**
+   * True if a pause by {@link GuestStatus.whilePaused} should have ended, but the monitor did not answer. The
+   * guest must still be resumed.
+   */
   resume_owed?: boolean;
-  /** QEMU was told to stay when its guest powers off. */
+  /** True once QEMU has been configured to keep running when its guest powers off. */
   outlives_guest?: boolean;
   console_checked_ms?: number;
 }
@@ -71,7 +79,7 @@ export class GuestStatus {
   readonly #guests: GuestProcesses;
   readonly #query_timeout_ms: number;
   readonly #observed = new Map<string, Observed>();
-  /** The guests whose processes this agent has started, until their CPUs run. */
+  /** The names of the guests that this agent has started and whose CPUs have not run yet. */
   readonly #started_here = new Set<string>();
 
   constructor(guests: GuestProcesses, query_timeout_ms: number) {
@@ -83,7 +91,7 @@ export class GuestStatus {
     this.#observed.set(name, { ...this.#observed.get(name), ...news });
   }
 
-  /** A new process is about to be started under this name. */
+  /** Clears the cached state of a guest, because a new process is about to be started under its name. */
   noteNewProcess(name: string): void {
     this.#started_here.add(name);
     this.#note(name, { state: undefined, outlives_guest: false, paused_by_disks: undefined });
@@ -119,7 +127,8 @@ export class GuestStatus {
     if (this.#observed.get(name)?.resume_owed) await this.endOwnPause(name, client);
     const status = await queryStatus(client, timeout_ms);
     if (status === 'running') this.noteRunning(name);
-    // An older release may have resumed it, or QEMU itself after a failed migration.
+    // Create the marker if it is missing. The guest may have been resumed by an older release, or by QEMU
+    // itself after a failed migration.
     const { qmp } = this.#guests.files(name);
     if (status === 'running' && !wasLeftRunning(qmp)) noteLeftRunning(qmp);
     const pausing = await pausingDisks(client, disks, status);
@@ -136,16 +145,16 @@ export class GuestStatus {
       const screen_port = await screenPort(client, guest.hvparams, timeout_ms);
       this.#note(name, { details: { memory_mib, ...(screen_port && { screen_port }) } });
     }
-    // The leader would keep showing a pause for a snapshot until the next report, after the guest has
-    // resumed.
+    // Report a brief pause for a snapshot as `running`. Otherwise the leader would keep showing the pause
+    // until the next report, although the guest has resumed.
     const { own_pause, brief_pause } = this.#observed.get(name) ?? {};
     return status === 'paused' && own_pause && brief_pause ? 'running' : status;
   }
 
   /**
-   * Only a QEMU that is still there after a power-off can confirm that the replicas are identical. It is told
-   * here, and not at its start, to include the guests that have migrated here or that an earlier release has
-   * started.
+   * Configures the QEMU of a mirrored guest to keep running after a power-off, because only then can it
+   * confirm that the replicas are identical. This is done here and not at the start, so that it also covers
+   * guests that migrated here or that an earlier release started.
    */
   async #outliveGuest(client: QmpClient, { name, disks, helper }: GuestSpec): Promise<void> {
     if (helper || this.#observed.get(name)?.outlives_guest || !disks.some(({ mirror }) => mirror)) return;
@@ -153,10 +162,11 @@ export class GuestStatus {
     this.#note(name, { outlives_guest: true });
   }
 
-  /** Asks the monitor if it is free; otherwise answers the last known state. */
+  /** Queries the guest's monitor if it is free. Otherwise returns the last known state. */
   async currentState(name: string, record: GuestRecord | null): Promise<GuestInfo['state']> {
     const { turns } = this.#guests;
-    // Repair acts on `starting`, so it must not be the guess for a guest that may be running.
+    // Automatic repair acts on guests that are `starting`, so never guess that state for a guest that may be
+    // running.
     const guess = this.#started_here.has(name) ? 'starting' : 'running';
     if (turns.busy(name)) return this.#observed.get(name)?.state ?? guess;
     try {
@@ -176,7 +186,7 @@ export class GuestStatus {
     }
   }
 
-  /** Why a guest in this state does not run. */
+  /** Returns why a guest in this state is not running: its crash or its halt. */
   #cause(process: KeptProcess, state: GuestInfo['state']): Pick<GuestInfo, 'crash' | 'halt'> {
     const { meaning, silent_since_ms, paused_by_disks } = this.#observed.get(guestName(process)) ?? {};
     if (process.frozen) return { halt: 'skein' };
@@ -204,7 +214,7 @@ export class GuestStatus {
     const state = process.frozen ? 'paused' : (known ?? (await this.currentState(name, record)));
     // The start guard may have stopped a frozen guest without this driver's knowledge.
     this.#note(name, process.frozen ? { is_state_known: false, silent_since_ms: undefined } : { state });
-    // A hang of the storage is reported by itself.
+    // A storage hang is reported in its own field, so it is not also reported as a halt.
     const cause = known && state !== 'shutdown' ? {} : this.#cause(process, state);
     if (process.frozen || cause.halt === 'signal') await this.#noteFreeze(name, record?.guest);
     const is_state_assumed = !process.frozen && !this.#observed.get(name)?.is_state_known;
@@ -249,8 +259,8 @@ export class GuestStatus {
   }
 
   /**
-   * Call it in the guest's turn. It resumes only a guest that it has paused itself, so it never undoes a
-   * {@link pause}.
+   * Runs `act` while the guest is paused. The caller must hold the guest's lock (its "turn"). The guest is
+   * resumed only if this call paused it, so a {@link pause} is never undone.
    */
   async whilePaused(
     name: string,
@@ -275,12 +285,12 @@ export class GuestStatus {
   }
 
   /**
-   * Like {@link whilePaused}, but it leaves the monitor free during `act`, so that fencing never waits for
-   * the storage.
+   * Like {@link whilePaused}, but it releases the monitor during `act`, so that fencing never has to wait for
+   * a slow storage operation.
    */
   async whilePausedBetweenTurns(name: string, limit_ms: number, act: () => Promise<void>): Promise<void> {
     let ended: Promise<boolean> | undefined;
-    /** Resolves to whether the guest was still paused. */
+    /** Ends the pause, and resolves with whether the guest had stayed paused until then. */
     const end = (): Promise<boolean> => {
       ended ??= this.#guests.monitor(name, async (client) => {
         const lasted =
@@ -313,8 +323,8 @@ export class GuestStatus {
   }
 
   /**
-   * Call it in the guest's turn. It also resumes a guest whose monitor did not answer at the end of
-   * {@link whilePaused}.
+   * Resumes a guest that {@link whilePaused} paused, also later if the monitor did not answer at the time.
+   * The caller must hold the guest's lock.
    */
   async endOwnPause(name: string, client: QmpClient): Promise<void> {
     if (this.#observed.get(name)?.own_pause !== true) return;
@@ -326,11 +336,11 @@ export class GuestStatus {
     this.#note(name, { own_pause: false, resume_owed: false });
   }
 
-  /** @param onRunning runs in the same turn, once the guest is running */
+  /** @param onRunning Called once the guest is running, while the guest's lock is still held. */
   resume(name: string, onRunning: (client: QmpClient, files: GuestFiles) => Promise<void>): Promise<void> {
     return this.#guests.monitor(name, async (client, files) => {
       if (await this.#hasFailed(name, client)) return this.noteRunning(name);
-      // QEMU would let a crashed guest go on, and the crash would be forgotten.
+      // Do not resume a crashed guest. QEMU would let it continue, and the crash would be forgotten.
       if (!this.#meaningOf(name, await queryStatus(client, command_timeout_ms)).crash)
         await client.execute('cont', undefined, command_timeout_ms);
       const status = await queryStatus(client, command_timeout_ms);
@@ -339,7 +349,7 @@ export class GuestStatus {
       if (meaning.crash || meaning.halt === 'sleep') return;
       if (status === 'running' || status === io_error) this.noteRunning(name);
       if (status === 'running') return await onRunning(client, files);
-      // Its disk is still full, which `retryWrites` deals with.
+      // The guest's disk is still full. `retryWrites` handles that.
       if (status === io_error) return;
       const message = `cannot resume ${name}: QEMU accepted "cont", but its state is "${status}"`;
       throw new DriverError('failed', message, `read ${files.qemu_log}`);
@@ -358,7 +368,8 @@ export class GuestStatus {
     const { halt = '' } = this.#meaningOf(name, await queryStatus(client, command_timeout_ms));
     const command = ending_commands[halt];
     if (command === undefined || (await this.#hasFailed(name, client))) return false;
-    // A snapshot relies on a pause that it has found, too.
+    // Do not resume during a snapshot, which relies on the pause even if the guest was already paused when
+    // the snapshot began.
     if (this.#observed.get(name)?.brief_pause || !isAllowed()) return false;
     await client.execute(command, undefined, command_timeout_ms);
     this.#note(name, { state: 'running', was_frozen: false });
@@ -367,8 +378,8 @@ export class GuestStatus {
   }
 
   /**
-   * Only {@link retryFailed} may resume such a guest, because the Raft log may have given up its local
-   * replicas.
+   * Returns whether a disk error has paused the guest. Only {@link retryFailed} may resume such a guest,
+   * because its local replicas may have been marked as failed in the Raft log.
    */
   async #hasFailed(name: string, client: QmpClient): Promise<boolean> {
     const disks = (await this.#guests.record(name))?.guest.disks ?? [];
@@ -381,14 +392,16 @@ export class GuestStatus {
       if (may_run !== true || brief_pause || !(await this.#hasFailed(name, client))) return;
       await client.execute('cont', undefined, command_timeout_ms);
       this.#note(name, { state: 'running', paused_by_disks: undefined });
-      // A migration that failed on the same error has ended the export.
+      // Export the TPM's disk again, in case a migration removed the export and then failed on the same disk
+      // error.
       await exportTpmDisk(client, files);
     });
   }
 
   retryWrites(name: string): Promise<void> {
     return this.#guests.monitor(name, async (client) => {
-      // Whoever paused the guest in the meantime relies on it staying paused.
+      // Do not resume a guest that {@link pause} has paused in the meantime, because its caller relies on the
+      // pause.
       if (this.#observed.get(name)?.may_run !== true) return;
       if (
         (await queryStatus(client, command_timeout_ms)) === io_error &&

@@ -1,7 +1,7 @@
 /**
  * Stops guests. A kill never waits for a guest that is slow to shut down, and a guest counts as gone only
- * when the keeper has proven it. QEMU is never asked to `quit`: on a stalled disk that hangs, while SIGKILL
- * works.
+ * when the keeper has confirmed that its process ended. QEMU is never asked to `quit`, because that hangs on
+ * a stalled disk, whereas SIGKILL works.
  */
 
 import { rm } from 'node:fs/promises';
@@ -20,13 +20,22 @@ import { type Networks, nicsDown } from './hardware/guest-nics.ts';
 import type { QmpClient } from './qmp.ts';
 import type { GuestStatus } from './status.ts';
 
-/** Ganeti also asks again every five seconds, because a guest that is still booting misses the request. */
+/**
+ * The shutdown request is repeated at this interval, as in Ganeti, because a guest that is still booting
+ * misses it.
+ */
 const powerdown_interval_ms = 5_000;
 const powerdown_poll_ms = 100;
 const state_poll_ms = 300;
-/** For a guest agent that was answering to accept the shutdown. After that the power button is pressed. */
-const agent_patience_ms = 2_000;
-/** For a guest to pause and report its replicas. After that it is killed without a report. */
+/**
+ * How long a responsive guest agent gets to accept the shutdown. After that, the ACPI power button is
+ * pressed.
+ */
+const agent_timeout_ms = 2_000;
+/**
+ * How long a guest gets to pause and report the state of its replicas. After that, it is killed without a
+ * report.
+ */
 const report_timeout_ms = 5_000;
 
 export interface StopDeps {
@@ -49,7 +58,8 @@ function tellRunningGuest(
       return await withMonitor(guests.files(name), timeout_ms, async (client) => {
         const state = await queryStatus(client, timeout_ms);
         if (state === 'running') await tell(client);
-        // A guest at the end of a migration continues here or on its target, and a kill could end it on both.
+        // A guest at the end of a migration also counts as able to react. It will continue here or on the
+        // target, and killing it now could end it on both hosts.
         return ['running', 'shutdown', 'finish-migrate', 'postmigrate'].includes(state);
       });
     } catch (error) {
@@ -64,7 +74,10 @@ interface PowerOffRequest {
   readonly name: string;
   readonly pid: number;
   readonly left_ms: number;
-  /** QEMU stays after the guest has powered off, so that it can report on the replicas and the bitmaps. */
+  /**
+   * If true, QEMU keeps running after the guest has powered off, so that its replicas' state and its bitmaps
+   * can be read.
+   */
   readonly keep_qemu: boolean;
   readonly is_first: boolean;
   /** Aborted when nobody waits for the guest any more. */
@@ -72,9 +85,10 @@ interface PowerOffRequest {
 }
 
 /**
- * Asks through the guest agent and the ACPI power button. The button is left out only in the first request,
- * and only if an agent that was answering accepts it. Any other agent is asked in the background, so that it
- * delays nothing. Resolves with false if the guest is paused and cannot react.
+ * Asks the guest to power off, through the guest agent and the ACPI power button. The button is skipped only
+ * in the first request, and only if a responsive guest agent accepts the shutdown. Otherwise the guest agent
+ * is asked in the background, so that it delays nothing. Resolves with false if the guest is paused and
+ * cannot react.
  */
 async function askToPowerOff({ guests, agents }: StopDeps, request: PowerOffRequest): Promise<boolean> {
   const { name, pid, left_ms, keep_qemu, is_first, signal } = request;
@@ -90,7 +104,7 @@ async function askToPowerOff({ guests, agents }: StopDeps, request: PowerOffRequ
   if (!reacts) return false;
   const accepted = agent?.shutDown(signal);
   if (!agent_first) return true;
-  if (await Promise.race([accepted, pause(Math.min(agent_patience_ms, left_ms / 2))])) return true;
+  if (await Promise.race([accepted, pause(Math.min(agent_timeout_ms, left_ms / 2))])) return true;
   // The guest may have powered off and been started again in the meantime.
   if ((await guests.find(name))?.pid === pid) await tellRunningGuest(guests, name, timeout_ms, pressButton);
   return true;
@@ -141,8 +155,8 @@ async function powerDown(
 const isMirrored = ({ disks }: GuestSpec): boolean => disks.some(({ mirror }) => mirror !== undefined);
 
 /**
- * Pauses a guest, reads its replicas' state and its bitmaps, and kills it in the same turn, so that nothing
- * can resume it.
+ * Pauses a guest, reads the state of its replicas and its bitmaps, and kills it. The guest's lock is held
+ * throughout, so that nothing can resume it.
  */
 function reportAndKill(
   { guests, changes }: StopDeps,
@@ -152,7 +166,8 @@ function reportAndKill(
 ): Promise<readonly MirrorJob[]> {
   const { name } = guest;
   return guests.turns.take(name, async () => {
-    // The turn may have come after the caller stopped waiting.
+    // The lock may have been granted only after the caller stopped waiting, so check that this is still the
+    // same process.
     if ((await guests.find(name))?.pid !== pid) return [];
     const asked = withMonitor(guests.files(name), command_timeout_ms, (client) =>
       pauseAndReport(client, guest),
@@ -161,7 +176,8 @@ function reportAndKill(
       if (!(error instanceof DriverError)) throw error;
       return [];
     });
-    // A mirrored guest is paused by now, unless that would wait for a replica.
+    // Do not pause a mirrored guest here. It is already paused, unless pausing would have blocked on a
+    // stalled replica.
     await changes.saveAndKill(name, !isMirrored(guest), stop_token);
     return jobs;
   });
@@ -179,17 +195,17 @@ export async function stopGuest(
   const guest = (await guests.record(name))?.guest;
   const tracked = deps.changes.isTracked(name);
   const reports = tracked || (guest !== undefined && isMirrored(guest));
-  const patience_ms = report_timeout_ms + (tracked ? save_timeout_ms : 0);
+  const report_limit_ms = report_timeout_ms + (tracked ? save_timeout_ms : 0);
   if (before !== undefined && timeout_ms > 0) await powerDown(deps, name, timeout_ms, reports);
   const left = pause_first && reports ? await guests.find(name) : undefined;
   const jobs =
     guest !== undefined && left !== undefined && left.pid === before?.pid && !left.frozen
       ? await Promise.race([
           reportAndKill(deps, guest, left.pid, stop_token),
-          pause(patience_ms).then(() => []),
+          pause(report_limit_ms).then(() => []),
         ])
       : [];
-  // This kill is out of turn, because whoever holds the turn may be waiting for a guest that does not answer.
+  // Kill without taking the guest's lock, because its holder may be waiting for a guest that does not answer.
   const now = await guests.find(name);
   if (now !== undefined && (timeout_ms === 0 || now.pid === before?.pid)) await guests.kill(name);
   await guests.turns.take(name, async () => {
@@ -214,8 +230,8 @@ export async function stopHelper(
 ): Promise<void> {
   const { guests, networks } = deps;
   if ((await guests.record(name))?.guest.helper?.id === id) await powerDown(deps, name, timeout_ms, false);
-  // Check and kill in one turn, because the instance's own guest may be started at any time after the
-  // helper's job.
+  // Check and kill under the same lock, because the instance's regular guest may be started at any time after
+  // the helper's job.
   await guests.turns.take(name, async () => {
     const guest = (await guests.record(name))?.guest;
     if (guest?.helper?.id !== id) return;

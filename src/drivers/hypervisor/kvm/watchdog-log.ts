@@ -1,7 +1,7 @@
 /**
- * QEMU's clock keeps running while its process is frozen, so a watchdog can fire at the thaw although the
- * guest is healthy. The monitor of a frozen process does not answer, but its log has every change of the run
- * state up to the freeze.
+ * Reads from QEMU's log whether a guest was running when its process was frozen. QEMU's clock keeps running
+ * during a freeze, so a watchdog can fire at the thaw although the guest is healthy. The monitor of a frozen
+ * process does not answer, but the log has every change of the run state up to the freeze.
  */
 import { logTail } from '../../process/log-tail.ts';
 import type { GuestFiles } from './guest-directory.ts';

@@ -41,7 +41,10 @@ export async function checkPaths(hvparams: Hvparams): Promise<void> {
   }
 }
 
-/** The configuration refuses most of this already, but a default may have changed since. */
+/**
+ * Rejects a guest that Xen cannot run. The configuration has already checked most of this, but a default may
+ * have changed since.
+ */
 export async function checkGuest(hypervisor: XenName, guest: GuestSpec): Promise<void> {
   validate(hypervisor, guest.hvparams);
   const problem = hypervisors[hypervisor].deviceProblem?.(guest.hvparams, {
@@ -69,7 +72,7 @@ export async function checkLiveMigration(hypervisor: XenName, { name, hvparams }
   );
 }
 
-/** Has `xl` read the guest's configuration. */
+/** Checks the guest's configuration with `xl create -n`, which creates nothing. */
 export async function dryStart(hypervisor: XenName, guest: GuestSpec, run_dir: string): Promise<void> {
   const disks = guest.disks.map((disk) => ({ ...disk, path: '/dev/null' }));
   await checkGuest(hypervisor, { ...guest, disks });

@@ -1,6 +1,7 @@
 /**
- * How the agent talks to a guest's monitor: one request on each connection, as a line of JSON. A monitor
- * outlives upgrades of the agent, so requests may be added but not changed.
+ * The protocol between the agent and a Xen guest's monitor process. Each connection carries one request, as a
+ * line of JSON. A monitor keeps running across upgrades of the agent, so requests may be added but never
+ * changed.
  */
 import { connect, createServer, type Server } from 'node:net';
 import { createInterface } from 'node:readline';
@@ -10,7 +11,7 @@ import type { MigrationEndpoint, MigrationResult } from '../types.ts';
 export interface Requests {
   /** Resolves when the domain exists, or when an incoming migration can connect. */
   ready(): Promise<void>;
-  /** Resolves with warnings. */
+  /** Resumes the guest, and resolves with any warnings. */
   resume(): Promise<readonly string[]>;
   reset(key: string): Promise<void>;
   endpoint(): Promise<MigrationEndpoint>;

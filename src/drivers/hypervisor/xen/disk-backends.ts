@@ -1,11 +1,14 @@
-/** Whether dom0 has finished the disk requests of a paused domain. Pausing stops only its CPUs. */
+/**
+ * Checks whether dom0 has finished the disk requests of a paused Xen domain. Pausing a domain stops only its
+ * CPUs, not its pending I/O.
+ */
 import { readdir, readFile, realpath } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runTool } from './xl.ts';
 
 const backends = '/sys/bus/xen-backend/devices';
-/** Longer than Xen delays a notification to a backend. */
+/** How long to wait for late requests. It is longer than Xen can delay a notification to a disk backend. */
 const settle_ms = 20;
 
 const read = async (path: string): Promise<string> => (await readFile(path, 'latin1')).trim();
@@ -17,8 +20,8 @@ async function deviceOf(backend: string): Promise<string> {
 }
 
 /**
- * A backend has a kernel thread for each queue, named like `7.xvda-0`. It sleeps interruptibly when it has no
- * work.
+ * Returns whether all backend threads of domain `id` are idle. A backend has a kernel thread for each queue,
+ * named like `7.xvda-0`, which is in interruptible sleep (state S) when it has no work.
  */
 async function threadsSleep(id: number): Promise<boolean> {
   const busy = new RegExp(`^\\d+ \\(${id}\\..*\\) [^S] `);
@@ -35,8 +38,8 @@ async function isIdle(device: string): Promise<boolean> {
 }
 
 /**
- * A device that is suspended or has lost its paths queues requests without counting them. It would not answer
- * this read.
+ * Reads one block, to check that the device responds. A device that is suspended or has lost its paths queues
+ * requests without counting them, and would block this read.
  */
 async function probe(device: string): Promise<void> {
   if (basename(device).startsWith('loop')) return;
@@ -58,6 +61,7 @@ export async function isDrained(id: number): Promise<boolean> {
   await Promise.all([sleep(settle_ms), ...devices.map(probe)]);
   if (!(await threadsSleep(id))) return false;
   if ((await Promise.all(devices.map(isIdle))).includes(false)) return false;
-  // A thread that slept because its queue was full has been woken by now, or has taken more requests.
+  // Check again. A thread that was asleep only because its queue was full is awake by now, or has taken more
+  // requests.
   return (await threadsSleep(id)) && (await taken()) === before;
 }

@@ -1,6 +1,6 @@
 /**
- * The files through which the agent and a guest's monitor share what they know. None outlives the host's
- * boot.
+ * The files that the agent shares with a Xen guest's monitor process. None of them survives a reboot of the
+ * host.
  */
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,20 +18,22 @@ export interface XenFiles extends Pick<GuestFiles, 'directory' | 'serial' | 'con
   readonly stream: string;
 }
 
-/** Written by the agent. The monitor reads it again for each boot. */
+/**
+ * The description of a guest. The agent writes it, and the monitor reads it again each time the guest boots.
+ */
 export interface XenRecord {
   readonly hypervisor: XenName;
   readonly guest: GuestSpec;
   /** It was started paused on purpose. */
   readonly paused: boolean;
-  /** Where it waits for a migration, instead of booting. */
+  /** The address at which the guest waits for a migration, instead of booting. */
   readonly incoming?: { readonly host: string; readonly port: number };
 }
 
-/** Written by the monitor. */
+/** The current state of a guest. The monitor writes it, and the agent reads it. */
 export interface XenStatus {
   readonly state: GuestInfo['state'];
-  /** Of its current domain. */
+  /** The ID of the guest's current Xen domain. */
   readonly id?: number;
   readonly screen_port?: number;
   readonly has_run?: boolean;

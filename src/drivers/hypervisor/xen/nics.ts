@@ -10,7 +10,7 @@ import type { NetworkDriver, NicSpec } from '../../network/types.ts';
 import type { GuestSpec } from '../types.ts';
 import { runTool } from './xl.ts';
 
-/** By NIC mode. */
+/** The network drivers by NIC mode. */
 export type Networks = ReadonlyMap<string, NetworkDriver>;
 
 /**
@@ -23,8 +23,8 @@ function suffixes({ hvparams }: GuestSpec): readonly string[] {
 }
 
 /**
- * They are renamed like taps, because Xen's names change with each reboot, and rules that name them would be
- * left behind.
+ * Returns the names of a NIC's interfaces. They are renamed like taps, because Xen's own names change with
+ * each reboot, which would leave stale rules that refer to the old names.
  */
 export function interfacesOf(guest: GuestSpec, nic: NicSpec): readonly string[] {
   return suffixes(guest).map((suffix) => tapName(`${nic.uuid}${suffix}`));
@@ -47,7 +47,7 @@ export async function connectNic(
       `vif${id}.${at}${suffix}`,
       'name',
       name,
-      // A bridge takes the lowest address of its ports.
+      // Use the highest MAC address, because a bridge adopts the lowest address among its ports.
       'address',
       'fe:ff:ff:ff:ff:ff',
       'alias',
@@ -56,7 +56,7 @@ export async function connectNic(
       ...(nic.mode === 'routed' ? [] : noLinkLocal()),
     ]);
     await networks.get(nic.mode)?.connect?.(name, guest.name, nic, guest.tags);
-    // The backend gives the guest no link before this.
+    // The guest's NIC has no link until this value is written for the backend.
     if (suffix === '')
       await runTool(['xenstore-write', `backend/vif/${id}/${at}/hotplug-status`, 'connected']);
   }

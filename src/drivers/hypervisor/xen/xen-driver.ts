@@ -19,7 +19,7 @@ import { xenCapabilities } from './xen-host.ts';
 import { command_timeout_ms, runTool, xl } from './xl.ts';
 import type { XenName } from './xl-config.ts';
 
-/** The monitor gives up sooner. */
+/** This timeout is only a fallback, because the monitor's own timeout is shorter. */
 const send_timeout_ms = 24 * 3_600_000;
 const progress_ms = 1_000;
 const balloon_wait_ms = 5_000;
@@ -44,7 +44,8 @@ function createMigration(guests: XenGuests): Migration {
           sent_bytes,
           left_bytes: Math.max(0, guest.memory_mib * 2 ** 20 - sent_bytes),
         });
-      // Errors of these two show in the result of the migration.
+      // Errors of the abort and of the progress query are ignored, because they also show in the result of
+      // the migration.
       const cancel = (): void => void abort(name).catch(() => undefined);
       const timer = setInterval(
         () => ask(files.control, progress_ms, 'sentBytes').then(report, () => undefined),
@@ -66,8 +67,8 @@ function createMigration(guests: XenGuests): Migration {
 
 function createBalloon(guests: XenGuests): Balloon {
   /**
-   * Resolves with the domain's ID. The setting is stored, or a reboot or migration would give it all of its
-   * memory.
+   * Sets the balloon's target, and resolves with the domain's ID. The target is also recorded, because
+   * otherwise a reboot or a migration would give the guest all of its memory back.
    */
   async function setTarget(name: string, memory_mib: number, manual: boolean): Promise<number> {
     const { id } = await readStatus((await guests.running(name)).files);
@@ -112,7 +113,10 @@ function consoleOf(guests: XenGuests, name: string): ConsoleInfo {
   return { kind: existsSync(record) ? 'starting' : 'none', path: '', message };
 }
 
-/** The backend tells the guest of the new size with its next request. */
+/**
+ * Updates the size of the disk's loop devices. The backend tells the guest the new size when it handles the
+ * guest's next request.
+ */
 async function growDisk(guests: XenGuests, name: string, uuid: string): Promise<void> {
   const disk = (await guests.running(name)).guest.disks.find((each) => each.uuid === uuid);
   if (disk === undefined) return;
@@ -158,7 +162,8 @@ export function createXenDriver(hypervisor: XenName, options: XenOptions): Hyper
     start: (guest, { paused, here = false, opened }) =>
       guests.start({ guest, paused }, here, async () => {
         await opened?.();
-        // One that has run and is paused now may have been sent to another host.
+        // Do not resume a guest that has run before. If it is paused now, it may have been migrated to
+        // another host.
         if (!paused && !(await hasRun(guest.name))) await resume(guest.name);
       }),
     stop: (name, timeout_ms) => guests.stop(name, timeout_ms).then(() => []),
@@ -166,8 +171,9 @@ export function createXenDriver(hypervisor: XenName, options: XenOptions): Hyper
     remains: { list: () => guests.remains(), disconnect: (name) => guests.disconnect(name) },
     reset: async (name, key) =>
       ask((await guests.running(name)).files.control, start_timeout_ms, 'reset', key),
-    // Only the keeper can keep a guest from running again by a reboot, so it does all of the pausing when it
-    // holds it.
+    // This does not pause the guest, and reports that it may still write. A paused guest could run again
+    // through a reboot, which only the keeper can prevent. The keeper therefore does the pausing when it
+    // freezes the guest.
     pause: () => Promise.resolve(false),
     resume,
     list: () => guests.list(),

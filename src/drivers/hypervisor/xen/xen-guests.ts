@@ -64,7 +64,7 @@ export class XenGuests {
   }
 
   async #all(): Promise<readonly KeptProcess[]> {
-    // Hosts without Xen list guests just as often.
+    // Return early on a host without Xen, where this is called just as often.
     if (!existsSync('/proc/xen')) return [];
     return (await this.#options.keeper.list()).filter(
       ({ domain }) => domain?.hypervisor === this.#hypervisor,
@@ -83,7 +83,7 @@ export class XenGuests {
     return { ...record, files };
   }
 
-  /** Changes what the guest gets at its next reboot or migration. */
+  /** Changes the guest's record, which takes effect at its next reboot or migration. */
   change(name: string, changed: (guest: GuestSpec) => GuestSpec): Promise<void> {
     return this.#turns.take(name, async () => {
       const { files, ...record } = await this.running(name);
@@ -115,8 +115,9 @@ export class XenGuests {
   }
 
   /**
-   * Leaves no domain behind if it fails, and finishes a start that an earlier agent began.
-   * @param finish runs when the domain exists and is paused, or when its monitor waits for a migration
+   * Starts a guest, or finishes a start that an earlier agent began. If a new start fails, it leaves no
+   * domain behind.
+   * @param finish Runs when the domain exists and is paused, or when its monitor is waiting for a migration.
    */
   start(wanted: Omit<XenRecord, 'hypervisor'>, here: boolean, finish?: () => Promise<void>): Promise<void> {
     const { name } = wanted.guest;
@@ -129,7 +130,8 @@ export class XenGuests {
         await this.#ready(name);
         await finish?.();
       } catch (error) {
-        // An earlier start may have succeeded, and its guest may be in use.
+        // Kill only a process that this call started. An earlier start may have succeeded, and its guest may
+        // be in use.
         if (process === undefined) await this.#kill(name);
         throw new DriverError(
           'failed',
@@ -210,7 +212,10 @@ export class XenGuests {
     while (performance.now() < until_ms && (await this.#find(name))) await sleep(poll_ms);
   }
 
-  /** The kill does not wait for the guest's turn, because fencing must not wait for a start that hangs. */
+  /**
+   * Stops a guest. The first kill does not wait for the guest's lock, because fencing must not wait for a
+   * start that hangs.
+   */
   async stop(name: string, timeout_ms: number): Promise<void> {
     const { onWarning } = this.#options;
     if (timeout_ms > 0)
@@ -219,7 +224,7 @@ export class XenGuests {
       );
     await this.#kill(name);
     await this.#turns.take(name, async () => {
-      // A start may have been under way.
+      // Kill again, in case a start was under way and has created a process since.
       await this.#kill(name);
       await this.#clear(this.files(name));
     });
@@ -235,7 +240,9 @@ export class XenGuests {
     return found;
   }
 
-  /** The record stays, so that the guest is still listed among the remains. */
+  /**
+   * Disconnects the NICs of a guest that has ended. Its record stays, so that {@link remains} still lists it.
+   */
   disconnect(name: string): Promise<void> {
     return this.#turns.take(name, async () => {
       const record = await readRecord(this.files(name));

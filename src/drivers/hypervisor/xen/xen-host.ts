@@ -1,6 +1,6 @@
 /**
- * What Xen says about this host. `xl` is too slow for every lease renewal, so its answers are kept and
- * renewed in the background.
+ * Xen's information about this host and its domains. `xl` is too slow to run for every lease renewal, so its
+ * answers are cached and refreshed in the background.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -41,7 +41,7 @@ export class XenHost {
     this.#onWarning = onWarning;
   }
 
-  /** Call it after a change. It never rejects. */
+  /** Refreshes the cache. Call it after a domain has changed. It never rejects. */
   async refresh(): Promise<void> {
     const asked_ms = performance.now();
     this.#asked_ms = asked_ms;
@@ -64,10 +64,10 @@ export class XenHost {
       void this.refresh();
   }
 
-  /** Until Xen has answered, or without Xen, no memory is free for guests. */
+  /** Returns the host's resources. The free memory is 0 until Xen has answered, and on a host without Xen. */
   async resources(): Promise<HostResources> {
-    // An agent that has just started should not report a full host, but its lease must not wait for an xl
-    // that hangs.
+    // Wait briefly for the first answer. An agent that has just started should not report a full host, but
+    // its lease must not wait for an xl that hangs.
     this.#first_answer ??= isDom0()
       ? Promise.race([this.refresh(), sleep(first_wait_ms)])
       : Promise.resolve();

@@ -10,14 +10,14 @@ import type { GuestSpec } from '../types.ts';
 
 export type XenName = 'xen-pvm' | 'xen-hvm';
 
-/** What only the host knows. */
+/** The values of the configuration that only the guest's host knows. */
 export interface HostValues {
   /** The block device of each disk. */
   readonly devices: readonly string[];
   readonly vnc_password: string;
 }
 
-/** Empty text and empty lists are left out. */
+/** The settings of xl.cfg by name. Empty strings and empty lists are omitted from the file. */
 type Settings = Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
 function quote(text: string): string {
@@ -48,7 +48,8 @@ function nicSetting(guest: GuestSpec, nic: NicSpec): string {
     ...nicField('mac', nic.mac),
     ...nicField('type', emulated ? 'ioemu' : 'vif'),
     ...nicField('model', emulated ? textOf(guest, 'nic_type') : ''),
-    // Without a script of the administrator's, the monitor connects the interface.
+    // If the administrator has configured no script, xl runs one that does nothing, and the monitor connects
+    // the interface.
     ...nicField('script', script || '/bin/true'),
     ...(script ? [...nicField('bridge', bridge), ...nicField('ip', nic.ip ?? '')] : []),
   ].join(',');
@@ -76,7 +77,8 @@ function cpuSettings(guest: GuestSpec): Settings {
   const cpuid = textOf(guest, 'cpuid');
   return {
     vcpus: guest.vcpus,
-    // With any mask, even `all`, Xen no longer places the guest on a NUMA node.
+    // Omit `cpus` if it would allow all CPUs. With any mask, even `all`, Xen no longer places the guest on a
+    // NUMA node.
     cpus: masks.every((mask) => mask === 'all') ? '' : masks.length === 1 ? String(masks[0]) : masks,
     cpu_weight: Number(guest.hvparams['cpu_weight']),
     cap: Number(guest.hvparams['cpu_cap']),
@@ -124,14 +126,16 @@ function hvmSettings(guest: GuestSpec, { vnc_password }: HostValues): Settings {
 }
 
 /**
- * It has no `on_reboot` or the like, because no `xl` stays behind to act on them: the guest's monitor does.
+ * Returns the text of xl.cfg. It has no `on_reboot` or similar settings, because no `xl` process stays
+ * running to act on them. The guest's monitor handles those events.
  */
 export function xlConfig(hypervisor: XenName, guest: GuestSpec, host: HostValues): string {
   const setting = guest.balloon_setting;
   const settings: Settings = {
     name: guest.name,
     uuid: guest.uuid,
-    // Xen allocates this at once, and automatic ballooning has freed no more than the target.
+    // Start at the target of automatic ballooning. Xen allocates this amount at once, and no more than that
+    // has been freed on the host.
     memory: guest.memory_mib - (setting && !setting.manual ? setting.withheld_mib : 0),
     maxmem: guest.memory_mib,
     ...cpuSettings(guest),

@@ -5,7 +5,7 @@ import { DriverError } from '../../types.ts';
 import type { HostResources } from '../types.ts';
 
 export interface Domain {
-  /** It changes with each reboot and migration. */
+  /** The domain's ID, which changes with each reboot and migration. */
   readonly id: number;
   readonly uuid: string;
   readonly memory_mib: number;
@@ -37,7 +37,10 @@ export const xl: Xl = (args, timeout_ms) => runTool(['xl', ...args], timeout_ms)
  */
 const domain_line = /(\d+) +(\d+) +\d+ +([r-][b-][p-][s-]\S[d-]) +[\d.]+ ([0-9a-f-]{36}) +(\S+) +\S+ *$/;
 
-/** Reads `xl list -v`. A domain that is missing counts as gone, so a line that cannot be read is an error. */
+/**
+ * Parses `xl list -v`. A line that cannot be parsed is an error, because callers take a missing domain for a
+ * destroyed one.
+ */
 export function parseDomains(text: string): readonly Domain[] {
   const lines = text.trimEnd().split('\n').slice(1);
   if (lines.length === 0) throw new DriverError('failed', '"xl list" did not even list dom0');
@@ -65,7 +68,9 @@ export function parseDomainTimes(
   );
 }
 
-/** The UUID is the only thing that a domain has from its first moment to its last. */
+/**
+ * Returns the domains with this UUID. The UUID is the only identifier that a domain keeps for its whole life.
+ */
 export async function domainsOf(uuid: string, run: Xl = xl): Promise<readonly Domain[]> {
   return parseDomains(await run(['list', '-v'])).filter((domain) => domain.uuid === uuid);
 }

@@ -68,7 +68,7 @@ export function createAdoptedDeviceDriver(directory = '/dev/disk'): StorageDrive
     create: () => refuse('create'),
     copy: () => refuse('create'),
     async grow(disk) {
-      // The administrator may have enlarged it already.
+      // The device cannot be grown here, but the administrator may have enlarged it already.
       if ((await driver.info(disk)).size < disk.size) await refuse('grow');
     },
     remove: () => Promise.resolve(),
@@ -83,7 +83,7 @@ export function createAdoptedDeviceDriver(directory = '/dev/disk'): StorageDrive
       async inspect(volume, others) {
         const name = pathOf({ logical_id: volume });
         const node = await deviceNode(name);
-        // A device has several names.
+        // Compare the resolved device nodes, because one device can have several names.
         for (const other of others)
           if ((await deviceNode(pathOf(other)).catch(unlessMissing)) === node)
             throw new DriverError(

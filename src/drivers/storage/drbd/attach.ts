@@ -1,4 +1,4 @@
-/** Attaches a replica's two volumes to its minor. */
+/** Attaches the data and metadata volumes of a replica to its DRBD device (its minor). */
 
 import { filesFor } from '../storage-files.ts';
 import { drbdmeta, drbdsetup } from './drbd-command.ts';
@@ -19,7 +19,7 @@ function readMetadata(path: string): Promise<Metadata> {
     const sectors = Number(header.readBigUInt64BE(0));
     const written_alone = header.readBigUInt64BE(16) > 1n;
     if (sectors === 0 || !written_alone) return { sectors, end_changed: false };
-    // Each bit stands for 8 sectors, so each word of 8 bytes for 512.
+    // Each bit of the bitmap covers 8 sectors, so each 8-byte word covers 512 sectors.
     const last_word = await file.read(8, header.readInt32BE(76) * 512 + (Math.ceil(sectors / 512) - 1) * 8);
     return { sectors, end_changed: last_word.some((byte) => byte !== 0) };
   });
@@ -31,8 +31,9 @@ export async function attach({ minor, size, params }: Replica, data: string, met
   // DRBD 8.4.11 clears the last word of the bitmap when it reads it (bm_count_bits), so the peer would never
   // get those writes. The ninth field is the flag for a full resync, the only way to mark them again.
   if (end_changed) await drbdmeta(minor, meta, 'set-gi', '::::::::1');
-  // With a fixed size, DRBD does not grow by itself into a part of the volume that has not been zeroed yet.
-  // The device is larger than the disk after an interrupted grow.
+  // Attach with a fixed size, so that DRBD does not grow by itself into a part of the volume that has not
+  // been zeroed yet. The device's last size is used if it is larger than the disk, as after an interrupted
+  // grow.
   const fixed_size = `--size=${Math.max(size * 2048, sectors)}s`;
   await drbdsetup('attach', minor, data, meta, 'flexible', fixed_size, ...diskOptions(params));
 }

@@ -10,13 +10,13 @@ import { endpoint, netOptions, parseEndpoints } from './options.ts';
 import { hasPeer, readIfPresent } from './proc-status.ts';
 import type { Replica } from './replica.ts';
 
-/** DRBD's current generation identifier in new metadata. */
+/** The value that DRBD's current generation identifier has in newly created metadata. */
 const just_created = 4n;
 
 /** `bitmap` is 0 unless this replica has changed since it last was in sync with its peer. */
 async function generationsOf({ minor }: Replica): Promise<{ current: bigint; bitmap: bigint }> {
   const [current, bitmap] = (await drbdsetup('get-gi', minor)).split(':');
-  // The lowest bit is the role.
+  // Clear the lowest bit of each identifier, which only encodes the role.
   return { current: BigInt(`0x${current}`) & ~1n, bitmap: BigInt(`0x${bitmap}`) & ~1n };
 }
 
@@ -25,8 +25,8 @@ async function endpointsOf({ resource }: Replica): Promise<readonly string[]> {
 }
 
 /**
- * Always forced. In an orderly disconnect the secondary outdates itself, and the primary writes alone without
- * asking.
+ * Disconnects the device from its peer, always with `--force`. In an orderly disconnect the secondary would
+ * mark itself as outdated, and the primary would go on writing alone without calling the fence-peer handler.
  */
 export async function disconnect(replica: Replica, status: ReplicationStatus): Promise<void> {
   if (status.connection === 'standalone') return;
@@ -34,7 +34,7 @@ export async function disconnect(replica: Replica, status: ReplicationStatus): P
   if (endpoints.length > 0) await drbdsetup('disconnect', ...endpoints, '--force=yes');
 }
 
-/** @param is_repeated the last call for this device had the same link */
+/** @param is_repeated True if the previous call for this device had the same link. */
 export async function connect(
   replica: Replica,
   status: ReplicationStatus,
@@ -45,7 +45,9 @@ export async function connect(
     throw new DriverError('invalid', `cannot discard the data of ${replica.device} while it is primary`);
   const endpoints = [link.local_ip, link.peer_ip].map((ip) => endpoint(ip, replica.port));
   const options = netOptions(replica.params, replica.secret, link);
-  // Which side is discarded can only be set before a connection attempt, and no longer matters after it.
+  // The side whose data is discarded can be set only before a connection attempt. So keep the connection only
+  // if it is established, when that choice no longer matters, or if the pending attempt was made with the
+  // same link.
   const can_stay = hasPeer(status) || (status.connection === 'connecting' && is_repeated);
   if (can_stay && String(await endpointsOf(replica)) === String(endpoints)) {
     await drbdsetup('net-options', ...endpoints, '--set-defaults', ...options);
@@ -61,7 +63,9 @@ function discardOption({ discard_local }: ReplicaLink): readonly string[] {
 }
 
 /**
- * Otherwise DRBD would copy from a former primary to a replica that has not been written since they parted.
+ * Starts a new data generation, so that this replica is the source of the resync. Otherwise DRBD would copy
+ * from a former primary to this replica, if this replica has not been written since the two were
+ * disconnected.
  */
 async function markChanged(replica: Replica, { role, data }: ReplicationStatus): Promise<void> {
   if (role === 'primary' || data === 'inconsistent' || data === 'detached') return;
@@ -83,7 +87,7 @@ export async function initialize(replica: Replica, status: ReplicationStatus): P
 export async function invalidate(replica: Replica, status: ReplicationStatus): Promise<void> {
   if (status.role === 'primary')
     throw new DriverError('invalid', `cannot invalidate ${replica.device} while it is primary`);
-  // DRBD refuses it while it waits for a connection or resyncs.
+  // DRBD refuses `invalidate` while it is waiting for a connection or resyncing.
   if (status.connection !== 'connected') await disconnect(replica, status);
   await drbdsetup('invalidate', replica.minor);
 }

@@ -12,7 +12,7 @@ export async function drbdsetup(...args: readonly (string | number)[]): Promise<
     return (await runCommand(['drbdsetup', ...args.map(String)], { timeout_ms })).stdout;
   } catch (error) {
     if (!(error instanceof DriverError)) throw error;
-    // The message quotes the command, and ends up in logs and jobs.
+    // Hide the shared secret, because the message quotes the command and ends up in logs and jobs.
     const message = error.message.replace(/--shared-secret=[^\s"]+/g, '--shared-secret=...');
     throw new DriverError(error.code, message.replace(/\s*\n\s*/g, ' '), error.hint);
   }
@@ -24,7 +24,7 @@ export async function drbdmeta(minor: number, volume: string, ...args: readonly 
   return (await runCommand(argv, { timeout_ms })).stdout;
 }
 
-/** Resolves to the module's version. */
+/** Loads the DRBD kernel module if necessary, and resolves with its version. */
 export async function loadModule(): Promise<string> {
   if ((await readIfPresent('/proc/drbd')) === '') await runCommand(['modprobe', 'drbd'], { timeout_ms });
   const [, version = 'unknown'] = /^version: (\S+)/.exec(await readIfPresent('/proc/drbd')) ?? [];

@@ -21,8 +21,8 @@ import { paramsOf, replicaOf, type VolumePart, volumeOf, volumePathOf } from './
 import { createReplication } from './replication.ts';
 
 /**
- * Ganeti's 128 MiB are enough for almost 4 TiB: the bitmap has a bit for every 4 KiB, and 1 MiB is left for
- * the rest.
+ * Returns the size of the metadata volume in MiB, as a multiple of Ganeti's 128 MiB, which is enough for
+ * almost 4 TiB. The bitmap has a bit for every 4 KiB, and 1 MiB is left for the other metadata.
  */
 export function metadataSize(size_mib: number): number {
   return 128 * Math.ceil((size_mib / 32_768 + 1) / 128);
@@ -49,8 +49,8 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
   }
 
   /**
-   * A disk from Ganeti can end within an extent. Its device has the size of the disk, so the guest never sees
-   * the rest.
+   * Returns the data volume with its size rounded up to whole LVM extents. A disk from Ganeti can end within
+   * an extent. Its DRBD device has the size of the disk, so the guest never sees the rest.
    */
   async function inWholeExtents(data: DiskSpec): Promise<DiskSpec> {
     const [group] = await lvm_commands.report('vgs', String(data.logical_id[0]), ['vg_extent_size']);
@@ -68,9 +68,9 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
   }
 
   /**
-   * The data volume is created last and removed first. So if it exists, the metadata is complete and is never
-   * written again.
-   * @param has_data the replica will be the source of the first sync
+   * Creates both volumes of a replica. The data volume is created last and removed first. So if it exists,
+   * the metadata is complete and is never written again.
+   * @param has_data True if this replica will be the source of the first sync.
    */
   function create(
     disk: DiskSpec,
@@ -90,7 +90,8 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
       try {
         await lvm.create(meta);
         await drbdmeta(minor, meta_path, 'create-md');
-        // A generation identifier, no history, and the flags "consistent" and "was up to date".
+        // Set a random generation identifier, an empty history, and the flags "consistent" and "was up to
+        // date".
         if (has_data)
           await drbdmeta(minor, meta_path, 'set-gi', `${randomBytes(7).toString('hex')}10:0:0:0:1:1`);
         await createData(data);
@@ -126,7 +127,7 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
   const withReadable = withBlockDevice(async (disk) => {
     if ((await replication.status(disk))?.role === 'primary') return replicaOf(host, disk).device;
     const path = volumePathOf(disk, 'data');
-    // DRBD writes past the volume's page cache.
+    // Drop the volume's page cache, which may be stale because DRBD's writes bypass it.
     await runCommand(['blockdev', '--flushbufs', path], { timeout_ms: 60_000 });
     return path;
   });

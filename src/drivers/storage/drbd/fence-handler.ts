@@ -1,7 +1,7 @@
 /**
- * The agent's side of DRBD's fence-peer handler, skein-drbd-helper. The kernel has one helper for all devices
- * and passes it no settings, so a file in a fixed directory says which minors are Skein's. Like the devices,
- * it lasts until a reboot.
+ * The agent's side of DRBD's fence-peer handler, skein-drbd-helper. The kernel has one helper program for all
+ * devices and passes it no settings. Files in a fixed directory therefore record which minors belong to
+ * Skein. Like the devices, these files last until a reboot.
  */
 
 import { once } from 'node:events';
@@ -22,9 +22,11 @@ export interface FenceHandler extends Pick<Replication, 'onPeerLost'> {
   /** Directs the minor's events to this agent. */
   claim(minor: number, disk_uuid: string): Promise<void>;
   release(minor: number): Promise<void>;
-  /** Starts to answer the handler. It can be called often. */
+  /** Starts the server that answers the handler's requests. Repeated calls do nothing. */
   listen(): Promise<void>;
-  /** The answer that the handler would get. */
+  /**
+   * Resolves with whether the disk may be written without its peer. The handler would get the same answer.
+   */
   mayWriteAlone(disk_uuid: string): Promise<boolean>;
 }
 
@@ -40,7 +42,7 @@ const ownerOf = async (minor: number): Promise<string> =>
 
 let files_written = 0;
 
-/** The handler may read the file at any moment. */
+/** Replaces a file atomically, because the handler may read it at any moment. */
 async function writeLines(path: string, lines: readonly string[]): Promise<void> {
   const temporary = `${path}.${++files_written}.tmp`;
   await writeFile(temporary, `${lines.join('\n')}\n`);
@@ -77,7 +79,7 @@ export function createFenceHandler(run_dir: string): FenceHandler {
   }
 
   function answer(handler: Socket): void {
-    // A handler that has gone away has not allowed anything.
+    // Ignore socket errors. A handler that has disconnected gets no answer, and so allows nothing.
     handler.on('error', () => undefined);
     handler.setEncoding('utf8').once('data', async (line: string) => {
       handler.end((await mayWriteAlone(line.trim())) ? 'allowed\n' : 'refused\n');

@@ -8,8 +8,9 @@ type Options = Record<string, unknown>;
 type CustomParam = 'disk-custom' | 'net-custom';
 
 /**
- * The options that only tune. All others decide who may write or whose data survives. This lists what is
- * allowed, because `drbdsetup` also accepts abbreviations.
+ * The custom options that an administrator may set, because they only tune performance. All other options
+ * affect which side may write or whose data survives. This is an allowlist and not a denylist, because
+ * `drbdsetup` also accepts abbreviations.
  */
 const tunable: Readonly<Record<CustomParam, readonly string[]>> = {
   'disk-custom': [
@@ -59,7 +60,8 @@ function parseCustom(params: Params, param: CustomParam): readonly (readonly [st
 }
 
 /**
- * Forbidden options are left out here, so that a wrong parameter never keeps an existing disk from coming up.
+ * Returns the allowed custom options. Forbidden options are silently dropped here, so that a wrong parameter
+ * never keeps an existing disk from coming up.
  */
 function customOptions(params: Params, param: CustomParam): Options {
   return Object.fromEntries(parseCustom(params, param).filter(([name]) => tunable[param].includes(name)));
@@ -83,7 +85,7 @@ function toArguments(options: Options): readonly string[] {
 }
 
 export function diskOptions(params: Params): readonly string[] {
-  // Both parameters name what is turned off.
+  // Ganeti's `disk-barriers` and `meta-barriers` both name what is turned off, not what is turned on.
   const disabled = String(params['disk-barriers'] ?? 'n');
   const controller = params['dynamic-resync']
     ? Object.fromEntries(controller_params.map((name) => [name, params[name]]))
@@ -102,9 +104,10 @@ export function diskOptions(params: Params): readonly string[] {
 }
 
 /**
- * A side that overwrites or is overwritten connects only to a peer that knows of it. A peer that still waits
- * with its earlier options would otherwise accept a resync from a crashed primary that the log has out of
- * sync.
+ * Returns the connection's secret. A side that expects a forced resync, in either direction, uses a different
+ * secret, so that it connects only to a peer that expects the resync too. Otherwise a peer that is still
+ * waiting with its earlier options could accept a resync from a crashed primary that the Raft log records as
+ * out of sync.
  */
 export function sharedSecret(secret: string, { discard_local, discard_peer }: ReplicaLink): string {
   return discard_local || discard_peer ? `${secret}-resync` : secret;
@@ -112,8 +115,8 @@ export function sharedSecret(secret: string, { discard_local, discard_peer }: Re
 
 export function netOptions(params: Params, secret: string, link: ReplicaLink): readonly string[] {
   return toArguments({
-    // DRBD then notices a dead peer within about 6 s, before a failover can begin. The timeouts are in tenths
-    // of a second.
+    // With these values DRBD notices a dead peer within about 6 s, before a failover can begin. The timeouts
+    // are in tenths of a second.
     'ping-int': 3,
     'ping-timeout': 30,
     'connect-int': 3,

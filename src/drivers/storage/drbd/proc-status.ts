@@ -1,4 +1,7 @@
-/** Reads /proc/drbd, which starts no process and answers even while a device is frozen. */
+/**
+ * Reads the status of DRBD devices from /proc/drbd. That needs no subprocess, and works even while a device's
+ * I/O is frozen.
+ */
 
 import { readFile } from 'node:fs/promises';
 import type { ReplicaData, ReplicaRole, ReplicationStatus } from '../replication.ts';
@@ -16,7 +19,10 @@ const data_states: Readonly<Record<string, ReplicaData>> = {
   Diskless: 'detached',
 };
 
-/** Every other state is on the way to or from a connection. */
+/**
+ * Maps DRBD's connection states to Skein's. Any state that is not listed is a transition to or from a
+ * connection, and counts as `connecting`.
+ */
 const connections: Readonly<Record<string, ReplicationStatus['connection']>> = {
   StandAlone: 'standalone',
   Connected: 'connected',
@@ -50,7 +56,7 @@ export function hasPeer({ connection }: Pick<ReplicationStatus, 'connection'>): 
   return connection !== 'standalone' && connection !== 'connecting';
 }
 
-/** null: the minor does not exist. */
+/** Parses the status of one minor from the text of /proc/drbd. Returns null if the minor does not exist. */
 export function parseStatus(text: string, minor: number): ReplicationStatus | null {
   const [, state, rest = ''] = new RegExp(`^ *${minor}: cs:(\\w+)(.*\\n?.*)`, 'm').exec(text) ?? [];
   if (state === undefined) return null;

@@ -1,4 +1,7 @@
-/** What a disk's `logical_id` and parameters mean on this host. */
+/**
+ * Derives this host's DRBD replica of a disk (its minor, device, port and volumes) from the disk's
+ * `logical_id` and parameters.
+ */
 
 import type { Params } from '../../../config/model.ts';
 import { DriverError } from '../../types.ts';
@@ -7,7 +10,7 @@ import type { StorageHost } from '../types.ts';
 
 export interface Replica {
   readonly uuid: string;
-  /** MiB */
+  /** The size in MiB. */
   readonly size: number;
   readonly minor: number;
   /** The name of the DRBD resource. The peer does not have to use the same one. */
@@ -35,7 +38,7 @@ export function paramsOf(host: StorageHost, disk: ReplicatedDisk): Params {
   return { ...host.diskParams('drbd'), ...disk.params };
 }
 
-/** null: this host is neither of the disk's two nodes. */
+/** Returns this host's replica of the disk, or null if this host is neither of the disk's two nodes. */
 export function findReplica(host: StorageHost, disk: ReplicatedDisk): Replica | null {
   const [node_a, node_b, port, minor_a, minor_b, secret] = disk.logical_id;
   const side = [node_a, node_b].indexOf(host.nodeUuid() ?? '');

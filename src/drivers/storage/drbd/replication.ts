@@ -25,17 +25,20 @@ export function createReplication(
 ): Replication {
   const handler = createFenceHandler(run_dir);
   const turns = createTurns();
-  /** By minor, as JSON. */
+  /** The link with which each minor was last connected, as JSON. */
   const last_links = new Map<number, string>();
 
   async function statusOf(replica: Replica | null): Promise<ReplicationStatus | null> {
     if (replica === null || (await handler.ownerOf(replica.minor)) !== replica.uuid) return null;
-    // The device may have been brought up by an earlier agent.
+    // Make sure that the handler is being answered, because an earlier agent may have brought the device up.
     await handler.listen();
     return readStatus(replica.minor);
   }
 
-  /** Changes of one minor take turns. Resolves to false if the device is down. */
+  /**
+   * Runs `act` if the device is up, and resolves with whether it was. The changes of one minor are
+   * serialized.
+   */
   async function ifUp(disk: ReplicatedDisk, act: Action): Promise<boolean> {
     const replica = findReplica(host, disk);
     if (replica === null) return false;
@@ -92,7 +95,8 @@ export function createReplication(
 
   async function promote(replica: Replica, status: ReplicationStatus): Promise<void> {
     if (status.role === 'primary') return;
-    // DRBD would not ask if its metadata says that the peer is outdated, however long ago that was allowed.
+    // Check the permission here. DRBD would not call the fence-peer handler if its metadata says that the
+    // peer is outdated, even if writing alone was allowed long ago.
     if (!hasPeer(status) && !(await handler.mayWriteAlone(replica.uuid)))
       throw new DriverError(
         'failed',
@@ -128,14 +132,14 @@ export function createReplication(
     promote: (disk) => whileUp(disk, promote),
     demote: async (disk) => void (await ifUp(disk, demote)),
     async resume(disk) {
-      // It does not wait for its turn, because a command that has the turn may be waiting for the frozen
-      // writes.
+      // Bypass the minor's queue, because the command at its head may be waiting for the frozen writes.
       const replica = findReplica(host, disk);
       if (replica !== null && (await statusOf(replica))?.frozen) await drbdsetup('resume-io', replica.minor);
     },
     invalidate: (disk) => whileUp(disk, invalidate),
     async down(disk) {
-      // A replaced replica of a disk from Ganeti has a minor that the logical_id no longer names.
+      // Look the minor up if necessary. If the disk came from Ganeti and this replica has been replaced, its
+      // minor is no longer in the logical_id.
       const is_named = (await statusOf(findReplica(host, disk))) !== null;
       const minor = is_named ? null : await handler.minorOf(disk.uuid);
       const logical_id = minor === null ? disk.logical_id : disk.logical_id.with(3, minor).with(4, minor);

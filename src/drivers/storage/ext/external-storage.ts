@@ -36,8 +36,8 @@ interface Opened {
 }
 
 /**
- * A copy activates its source for every block. After this time the scripts run again, because the device may
- * have changed.
+ * How long an opened volume is reused without running the scripts again. The cache is needed because a copy
+ * activates its source for every block. It expires because the device may have changed.
  */
 const opened_max_age_ms = 10_000;
 /**
@@ -45,7 +45,7 @@ const opened_max_age_ms = 10_000;
  * after the other.
  */
 const hanging_ms = 10_000;
-/** A query waits for the `space` scripts. */
+/** The timeout for a provider's `space` script. It is short, because a user's query waits for it. */
 const report_timeout_s = 3;
 const no_fence: WriteFence = { admit: () => Promise.resolve(), signal: new AbortController().signal };
 
@@ -59,7 +59,7 @@ function accessOf({ provider, params }: Volume, { node, uri }: Attachment): Disk
   );
 }
 
-const most_announced = 1_000;
+const max_announced = 1_000;
 
 export function createExternalStorageDriver(host: StorageHost): StorageDriver {
   const paths = [...(host.directories?.providers ?? []), ...default_provider_paths];
@@ -67,15 +67,18 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
   const turns = createTurns();
   const opened = new Map<string, Opened>();
   /**
-   * Volumes that were announced by `checkNew` and not touched since. Ganeti never attaches a volume before it
-   * creates it.
+   * The volumes that `checkNew` has announced and that nothing has touched since. They are created without
+   * being looked up first, because Ganeti never runs `attach` on a volume before `create`.
    */
   const announced = new Set<string>();
   const hanging = new Map<string, { readonly error: unknown; readonly until_ms: number }>();
 
   const keyOf = ({ logical_id }: DiskSpec): string => logical_id.join('/');
 
-  /** The scripts of one volume take turns; those of different volumes do not wait for each other. */
+  /**
+   * Runs `act` on a disk's volume. Calls for one volume are serialized, and calls for different volumes run
+   * in parallel.
+   */
   function withVolume<T>(disk: DiskSpec, act: (volume: Volume, is_new: boolean) => Promise<T>): Promise<T> {
     return turns.take(keyOf(disk), async () => {
       const is_new = announced.delete(keyOf(disk));
@@ -90,8 +93,8 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
   async function open(volume: Volume, disk: DiskSpec, use: DiskUse): Promise<Attachment> {
     const known = opened.get(keyOf(disk));
     if (known?.use === use && performance.now() - known.at_ms < opened_max_age_ms) return known.device;
-    // Ganeti closes the volume on the target of a migration first. A guest that uses a URI does not have the
-    // device open.
+    // On the target of a migration, Ganeti runs `close` before `open`. The target is recognized by the device
+    // not being open here. That test fails for a guest that uses a URI, which never has the device open.
     const is_target =
       use === 'migration' &&
       known === undefined &&
@@ -154,14 +157,14 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
   const driver: StorageDriver = {
     ...createVolumeIo(withDevice),
     capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),
-    // The interface has no script that lists volumes.
+    // These lists are empty, because Ganeti's ExtStorage interface has no script that lists volumes.
     pools: () => Promise.resolve([]),
     list: () => Promise.resolve([]),
     providers: async () => await Promise.all((await listProviders(paths)).map(report)),
     checkNew: (disk) =>
       withVolume(disk, async (volume) => {
         await checkNewVolume(volume, disk.size);
-        if (announced.size >= most_announced) announced.clear();
+        if (announced.size >= max_announced) announced.clear();
         announced.add(keyOf(disk));
       }),
     checkUsable: (disk) => withVolume(disk, () => Promise.resolve()),
@@ -170,8 +173,8 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
     info: (disk) =>
       withVolume(disk, async (volume) => {
         const known = opened.get(keyOf(disk));
-        // A start looks its disks up first, and must then run `open` again: another node may have had them
-        // meanwhile.
+        // Expire the cached entry. A start calls `info` first, and must then run `open` again, because
+        // another node may have used the volume meanwhile.
         if (known !== undefined) opened.set(keyOf(disk), { ...known, at_ms: Number.NEGATIVE_INFINITY });
         const found = await lookUp(volume);
         if (typeof found === 'string')

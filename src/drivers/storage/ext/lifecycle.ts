@@ -17,7 +17,7 @@ async function checkSpace({ provider, params }: Volume, more_mib: number): Promi
     );
 }
 
-/** Finds what would make the creation fail, without changing anything. */
+/** Throws if creating the volume would fail, without changing anything. */
 export async function checkNewVolume(volume: Volume, size_mib: number): Promise<void> {
   const { provider, params } = volume;
   const known = ['provider', 'access', ...provider.parameters.map(({ name }) => name)];
@@ -39,8 +39,9 @@ function needSize({ provider, name }: Volume, { size_bytes }: Attachment, size_m
 }
 
 /**
- * @param is_new its name has never been used, so it need not be looked up
- * @param fill writes the volume's first contents
+ * Creates and fills a volume, or finishes an interrupted creation.
+ * @param is_new True if the volume's name has never been used, so that it need not be looked up.
+ * @param fill Writes the volume's initial contents.
  */
 export async function createVolume(
   volume: Volume,
@@ -75,7 +76,10 @@ export async function createVolume(
   }
 }
 
-/** Also completes the zeroing of an earlier call that was interrupted. */
+/**
+ * Grows a volume and zeroes its new space. It also completes the zeroing of an earlier call that was
+ * interrupted.
+ */
 export async function growVolume(volume: Volume, size_mib: number, fence: WriteFence): Promise<void> {
   const before = await volume.attach();
   const from = await unzeroedFrom(before, volume.name);

@@ -1,7 +1,7 @@
 /**
  * Zeroes the space that a volume gains when it grows. Another node may have to complete that after a
- * failover, so the unfinished work is marked in the volume itself: its last block, which the guest has not
- * seen yet, says where to begin.
+ * failover, so unfinished work is marked in the volume itself. Its last block, which the guest has not seen
+ * yet, holds the offset at which the zeroing must begin.
  */
 
 import { constants } from 'node:fs';
@@ -11,7 +11,7 @@ import { filesFor } from '../storage-files.ts';
 import type { WriteFence } from '../types.ts';
 
 export interface Device {
-  /** Without symbolic links. */
+  /** The path of the device, with all symbolic links resolved. */
   readonly node: string;
   readonly size_bytes: number;
 }

@@ -91,7 +91,7 @@ async function findProvider(paths: readonly string[], name: string): Promise<Pro
   return null;
 }
 
-/** Includes the invalid ones, with the reason. */
+/** Lists all providers, including the invalid ones with the reason why they are invalid. */
 export async function listProviders(paths: readonly string[]): Promise<readonly Provider[]> {
   const names = await Promise.all(paths.map((path) => filesIn(path).readdir(path).catch(ifMissing([]))));
   const found = await Promise.all([...new Set(names.flat())].sort().map((name) => findProvider(paths, name)));

@@ -1,12 +1,15 @@
 /**
- * What this host must remember about a provider's volumes across restarts, because a provider cannot be
- * asked.
+ * Durable records of the state of external storage volumes on this host. They are needed across restarts,
+ * because a provider has no script to query that state.
  */
 
 import { mkdir, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** `attached` holds the device, if it is known. `new` means that the creation is not complete. */
+/**
+ * The kinds of record. An `attached` record means that the volume is attached here, and holds its device path
+ * once that is known. A `new` record means that the volume's creation is not complete.
+ */
 type Kind = 'attached' | 'new';
 
 export interface Records {

@@ -16,7 +16,7 @@ export type Environment = Readonly<Record<string, string>>;
 
 export const timeout_param = 'script-timeout';
 const default_timeout_s = 120;
-/** A timer cannot be much longer. */
+/** The upper limit for `script-timeout`, because Node's timers cannot be arbitrarily long. */
 const longest_timeout_s = 86_400;
 
 /** Parameters that only Skein reads. */
@@ -30,7 +30,10 @@ export function parameterEnvironment(params: Params): Environment {
   return Object.fromEntries(given.map(([key, value]) => [`EXTP_${key.toUpperCase()}`, text(value)]));
 }
 
-/** Resolves to the script's standard output; to '' if it is optional and the provider does not have it. */
+/**
+ * Runs a script and resolves with its standard output. The result is '' if the script is optional and the
+ * provider does not have it.
+ */
 export async function runScript(
   provider: Provider,
   script: Script,

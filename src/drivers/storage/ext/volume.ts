@@ -13,9 +13,9 @@ import type { Records } from './records.ts';
 import { type Environment, runScript } from './scripts.ts';
 
 export interface Attachment extends Device {
-  /** As the script printed it. */
+  /** The device's path as the `attach` script printed it. */
   readonly path: string;
-  /** What QEMU opens with `access=userspace`. */
+  /** The URI that QEMU opens with `access=userspace`, if the script printed one. */
   readonly uri: string | undefined;
 }
 
@@ -90,7 +90,8 @@ export class Volume {
   async detach(): Promise<void> {
     const node = await this.#records.get(this.name, 'attached');
     if (node === null) return;
-    // After a reboot, the recorded name may belong to another device. The script knows the present one.
+    // Ask the `attach` script for the current device, because after a reboot the recorded name may belong to
+    // another device.
     const found = (await hasActiveVolumes(node)) ? await this.find() : '';
     if (typeof found !== 'string') await deactivateGuestVolumes(found.node);
     await this.run('close');

@@ -1,7 +1,7 @@
 /**
- * Stores the generation of an image file in two places (docs/internals/replica-generations.md). A small file
- * beside the image survives any copy of the directory. An extended attribute of the image also reveals that
- * it was replaced alone.
+ * Stores the generation of an image file in two places (docs/internals/replica-generations.md). The first is
+ * a small file beside the image, which survives any kind of copy of the directory. The second is an extended
+ * attribute of the image, which also reveals if only the image was replaced.
  */
 
 import { constants } from 'node:fs';
@@ -23,7 +23,10 @@ const command_options = { timeout_ms: 60_000, allow_failure: true };
 
 export const isGenerationFile = (path: string): boolean => basename(path).startsWith(prefix);
 
-/** The name has no hyphens from the UUID, so that a search for the disk's UUID still finds only its image. */
+/**
+ * Returns the path of the generation file. Its name has the UUID without hyphens, so that a search for the
+ * disk's UUID still finds only the image.
+ */
 const fileOf = ({ directory }: ImagePath, { uuid }: DiskSpec): string =>
   join(directory, prefix + uuid.replaceAll('-', ''));
 
@@ -33,7 +36,8 @@ interface Stored {
   readonly expected: number;
   readonly on_image: Generation | null;
   /**
-   * The file has an attribute of its own, so the directory was not copied by a program that drops attributes.
+   * True if the generation file still has its own marker attribute. That shows that the directory was not
+   * copied by a program that drops attributes.
    */
   readonly keeps_attributes: boolean;
 }
@@ -53,7 +57,10 @@ async function readStored({ path, files }: ImagePath, file: string): Promise<Sto
   };
 }
 
-/** It is empty without the package attr, or on a file system without attributes. */
+/**
+ * Returns the values of the generation attribute of these files. The list is empty if the package attr is not
+ * installed, or if the file system has no extended attributes.
+ */
 async function readAttributes(paths: readonly string[]): Promise<readonly string[]> {
   if ((await findProgram('getfattr')) === null) return [];
   const argv = ['getfattr', '--no-dereference', '--encoding=text', '--name', attribute_name, '--', ...paths];
@@ -86,8 +93,8 @@ function generationOf({ in_file, expected, on_image, keeps_attributes }: Stored)
 }
 
 /**
- * The attribute is durable before the file demands it, so a crash between the two leaves the previous
- * generation.
+ * Stores a generation in both places. The image's attribute is made durable before the file that expects it
+ * is written, so a crash between the two leaves the previous generation valid.
  */
 async function store(
   where: ImagePath,
@@ -147,7 +154,8 @@ export function createGenerationFiles(pathOf: (disk: DiskSpec) => ImagePath): Ge
           !(await where.files.readdir(where.directory)).includes(basename(file))
         )
           return;
-        // A recovery from an earlier Raft log can bring the recorded generation back.
+        // Keep the generation in the image's attribute, because after a recovery from an earlier Raft log the
+        // cluster may expect this generation again.
         const generation = generationOf(await readStored(where, file));
         if (generation !== null) await setAttribute(where, where.path, generationText(generation));
         await where.files.rm(file, { force: true });

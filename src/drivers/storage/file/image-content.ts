@@ -1,6 +1,7 @@
 /**
- * What is in a new image file before it gets its name: nothing, another image's bytes, or that very file.
- * Complete and on stable storage when these resolve.
+ * Fills a new image file before it gets its final name. The file is created empty, as a copy of another
+ * image, or as a hard link to an existing file. It is complete and on stable storage when these functions
+ * resolve.
  */
 import { constants } from 'node:fs';
 import { withSource } from '../copy-source.ts';
@@ -9,7 +10,9 @@ import { filesFor } from '../storage-files.ts';
 import type { DiskAccess, DiskCopyOptions } from '../types.ts';
 
 const chunk_bytes = 4 << 20;
-/** Bytes that may wait in the page cache: more would hold up whoever else writes there. */
+/**
+ * A copy syncs after this many bytes, because more dirty data in the page cache would stall other writers.
+ */
 const unsynced_bytes = 256 << 20;
 const zeros = Buffer.alloc(chunk_bytes);
 const new_file = constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY | constants.O_NOFOLLOW;
@@ -21,17 +24,17 @@ function growAndSync(path: string, flags: number, size_bytes: number): Promise<v
   });
 }
 
-/** Zeros that take no room. */
+/** Creates a sparse file that reads as zeros. */
 export function makeEmpty(path: string, size_bytes: number): Promise<void> {
   return growAndSync(path, new_file, size_bytes);
 }
 
 /**
- * `path` becomes another name of the file `source`, made larger if it has less than `size_bytes`. false: they
- * are on different file systems, or this one knows no second names.
+ * Creates `path` as a hard link to `source`, and extends the file if it is smaller than `size_bytes`. Returns
+ * false if the paths are on different file systems, or if the file system has no hard links.
  */
 export async function takeOver(path: string, source: string, size_bytes: number): Promise<boolean> {
-  // If the source hangs, that must not be blamed on the target's directory.
+  // Access the source first, so that if its storage hangs, the hang is not blamed on the target's directory.
   await filesFor(source).statfs(source);
   try {
     await filesFor(path).link(source, path);
@@ -44,7 +47,10 @@ export async function takeOver(path: string, source: string, size_bytes: number)
   return true;
 }
 
-/** Blocks of zeros take no room in the copy. Rejects when `signal` is aborted. */
+/**
+ * Copies `source` into a new sparse file, in which blocks of zeros take no space. Rejects when `signal` is
+ * aborted.
+ */
 export async function copyBytes(
   path: string,
   source: DiskAccess,
@@ -57,7 +63,8 @@ export async function copyBytes(
       for (let at = 0; at < size_bytes; ) {
         signal.throwIfAborted();
         const bytes = await from.read(Math.min(chunk_bytes, size_bytes - at), at);
-        // It was to grow and has not yet: what is missing is zeros.
+        // The source is shorter than the disk, because it has not been grown yet. The rest of the copy stays
+        // zeros.
         if (bytes.length === 0) break;
         if (!bytes.equals(zeros.subarray(0, bytes.length))) {
           if (keeps_reserve) await needReserve(path, bytes.length);

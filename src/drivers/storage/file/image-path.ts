@@ -1,7 +1,8 @@
 /**
- * Where an image file may be. No path outside the configured directories is ever touched, even through a
- * symbolic link. The storage directory itself is never created: if it is missing, a mount usually is, and
- * writing there would hide a disk.
+ * Checks the paths of image files, and creates their directories. No path outside the configured directories
+ * is ever touched, even through a symbolic link. The storage directory itself is never created. If it is
+ * missing, that usually means that a file system is not mounted, and a later mount would hide any disk
+ * written there.
  */
 
 import { basename, dirname, join, normalize, relative } from 'node:path';
@@ -14,7 +15,7 @@ export interface ImagePath {
   readonly path: string;
   /** The instance's directory. */
   readonly directory: string;
-  /** The storage directory, and what messages call it. */
+  /** `base` is the storage directory, and `label` is its name in messages. */
   readonly base: string;
   readonly label: string;
   readonly files: StorageFiles;
@@ -94,7 +95,7 @@ export async function removeDirectoryIfEmpty({ directory, files }: ImagePath): P
     await files.rmdir(directory);
     await files.syncDirectory(dirname(directory));
   } catch (error) {
-    // The instance has other disks in it, or it is gone already.
+    // It is no error if the directory still holds other disks of the instance, or is already gone.
     if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(codeOf(error))) throw error;
   }
 }

@@ -14,14 +14,17 @@ import { type ImagePath, imageSize } from './image-path.ts';
 const timeout_ms = 300_000;
 const new_file = constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY | constants.O_NOFOLLOW;
 
-/** The kernel locks the source, so the copy is from one instant. */
+/** Creates a reflink copy. The kernel locks the source meanwhile, so the copy shows one instant. */
 async function reflink(from: string, to: string): Promise<void> {
   await runCommand(['cp', '--reflink=always', '--no-dereference', '--no-target-directory', '--', from, to], {
     timeout_ms,
   });
 }
 
-/** The type of the file system does not tell, because reflinks can be switched off. */
+/**
+ * Tests whether reflinks work in this directory. The type of the file system is not enough to know that,
+ * because reflinks can be switched off.
+ */
 async function hasReflinks({ directory, files }: ImagePath): Promise<boolean> {
   const [from, to] = [join(directory, '.reflink-test'), join(directory, '.reflink-test-copy')];
   const clear = () => Promise.all([from, to].map((path) => files.rm(path, { force: true })));
@@ -45,9 +48,10 @@ export function createReflinkSnapshots(pathOf: (disk: DiskSpec) => ImagePath): S
       const where = pathOf(disk);
       const size_bytes = await imageSize(where);
       if (size_bytes === null) throw new DriverError('not-found', `"${where.path}" does not exist`);
-      // A file that has yet to grow is copied, which adds the missing zeros.
+      // A file that is still smaller than its disk gets no reflink. It is copied instead, which adds the
+      // missing zeros.
       if (size_bytes < snapshot.size * 2 ** 20 || !(await hasReflinks(where))) return false;
-      // The reflink would otherwise write the cached data while the guest waits.
+      // Sync now, because the reflink would otherwise flush the cached data while the guest is paused.
       await sync(where, where.path);
       return true;
     },

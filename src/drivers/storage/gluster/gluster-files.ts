@@ -13,7 +13,10 @@ import type { DiskSpec, PoolUsage, StorageDriver, StorageHost } from '../types.t
 import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
 import { createMounts, glusterVolume } from './mounts.ts';
 
-/** Every lease renewal asks for the space, and each reading may try to mount the volume. */
+/**
+ * How long the volume's usage is cached. Every lease renewal asks for it, and each reading may try to mount
+ * the volume.
+ */
 const usage_max_age_ms = 10_000;
 
 export function createGlusterDriver(host: StorageHost): StorageDriver {
@@ -39,7 +42,10 @@ export function createGlusterDriver(host: StorageHost): StorageDriver {
     }
   }
 
-  /** Gives `act` the file driver, and the disk as that driver names it. */
+  /**
+   * Mounts the disk's Gluster volume, and calls `act` with a file driver for the mount and with the disk as
+   * that driver expects it.
+   */
   async function asFile<T>(
     disk: DiskSpec,
     act: (files: StorageDriver, image: DiskSpec, directory: string) => Promise<T>,
@@ -60,7 +66,8 @@ export function createGlusterDriver(host: StorageHost): StorageDriver {
 
   const driver: StorageDriver = {
     ...createVolumeIo(withImage),
-    // Each disk can name another volume, so `checkNew` tests the mount.
+    // The driver always reports itself as available. Each disk can be on a different Gluster volume, so
+    // `checkNew` tests the mount instead.
     capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),
     checkNew: (disk) => asFile(disk, () => Promise.resolve()),
     async pools() {

@@ -55,7 +55,8 @@ async function mountGluster({ host, port, volume }: GlusterVolume, path: string)
     '--log-level=WARNING',
     path,
   ];
-  // The log is in memory, and failing attempts would make it grow without end.
+  // Remove the old log. It is on a file system in memory, and failing attempts would make it grow without
+  // limit.
   await rm(`${path}.log`, { force: true });
   try {
     await runCommand(argv, { timeout_ms });
@@ -85,7 +86,8 @@ async function mount(volume: GlusterVolume, path: string): Promise<void> {
   }
   if (types.length === 0) {
     await mkdir(path, { recursive: true });
-    // Under the volume is a read-only file system, so that nothing can be written while it is not mounted.
+    // Mount a read-only file system first, so that nothing can be written to this path while the Gluster
+    // volume is not mounted on top of it.
     await runCommand(['mount', '-t', 'tmpfs', '-o', 'ro,size=4k', 'unmounted-gluster', path], { timeout_ms });
   }
   await mountGluster(volume, path);

@@ -15,7 +15,10 @@ const prefix = 'skein_generation+';
 /** The position in a block device's `stat` file. */
 const sectors_written = 6;
 
-/** A volume has two tags if a command that had timed out took effect later. */
+/**
+ * Returns the highest generation among the tags. A volume can have two tags if a command that had timed out
+ * took effect later.
+ */
 function newest(tags: readonly string[]): Generation | null {
   const all = tags.flatMap((tag) => parseGeneration(tag.slice(prefix.length)) ?? []);
   return all.sort((a, b) => b.number - a.number)[0] ?? null;
@@ -40,7 +43,7 @@ export function createGenerationTags(lvm: Lvm): Generations {
         '--addtag',
         prefix + generationText(generation),
       ];
-      // Otherwise each change would add a file to /etc/lvm/archive.
+      // Without `--autobackup n`, each change would add a file to /etc/lvm/archive.
       await lvm.change('lvchange', '--autobackup', 'n', ...changes, idOf(nameOf(disk)));
       return generation;
     },

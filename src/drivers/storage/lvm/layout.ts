@@ -1,9 +1,10 @@
 /**
- * Decides where a new or growing volume gets its space, or why it cannot. Pure.
+ * Decides where a new or growing logical volume gets its space, or why there is none. This module does no
+ * I/O.
  *
- * LVM rounds a size up to whole extents on every stripe. The guest would then use space that backups and
- * copies leave out, because they go by the size of the disk. So LVM is only ever asked for a size that it
- * does not round.
+ * LVM rounds a size up to whole extents on every stripe. The guest could then use the extra space, which
+ * backups and copies would omit because they use the configured size of the disk. So LVM is only ever asked
+ * for a size that it does not round.
  */
 
 import { DriverError } from '../../types.ts';
@@ -12,7 +13,7 @@ import type { LogicalVolume, PhysicalVolume, VolumeGroup } from './types.ts';
 export interface Wish {
   readonly name: string;
   readonly size_mib: number;
-  /** The most stripes of a new volume. */
+  /** The maximum number of stripes of a new volume. */
   readonly stripes: number;
   /** The thin pool for a new volume, or ''. */
   readonly thin_pool: string;
@@ -26,9 +27,9 @@ export interface Wish {
 
 export interface Layout {
   readonly size_mib: number;
-  /** What is added to the volume. */
+  /** The space that is added to the volume. */
   readonly more_mib: number;
-  /** Of the added part; 0 for a thin volume. */
+  /** The number of stripes of the added part, or 0 for a thin volume. */
   readonly stripes: number;
   /** The physical volumes that it may use, the emptiest first. */
   readonly devices: readonly string[];
@@ -44,7 +45,10 @@ const space_hint = 'extend the volume group, choose another node, or use a small
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 
-/** To a whole number of MiB that is a multiple of `unit_mib`. An extent can be smaller than 1 MiB. */
+/**
+ * Rounds up to a whole number of MiB that is a multiple of `unit_mib`. The unit can be fractional, because an
+ * extent can be smaller than 1 MiB.
+ */
 function roundUp(size_mib: number, unit_mib: number): number {
   let count = Math.ceil(size_mib / unit_mib);
   while (!Number.isInteger(count * unit_mib)) count++;
@@ -88,7 +92,10 @@ function noSpace(place: string, more_mib: number, free_mib: number, hint = space
   return new DriverError('no-space', text, hint);
 }
 
-/** As for a sparse file, the whole disk must fit now, although it takes space only as it is written. */
+/**
+ * Plans a thin volume. As for a sparse file, the whole disk must fit into the pool now, although it takes
+ * space only as it is written.
+ */
 function thin(group: VolumeGroup, thin_pool: string, had_mib: number, more_mib: number): Layout {
   const problem = thinPoolProblem(group, thin_pool);
   if (problem !== undefined) throw new DriverError('invalid', problem);
@@ -98,7 +105,7 @@ function thin(group: VolumeGroup, thin_pool: string, had_mib: number, more_mib: 
   return { size_mib: had_mib + more_mib, more_mib, stripes: 0, devices: [], thin_pool };
 }
 
-/** As in Ganeti, the number of stripes falls until the volume fits. */
+/** Plans a thick volume. As in Ganeti, the number of stripes is reduced until the volume fits. */
 function thick(
   group: VolumeGroup,
   candidates: readonly PhysicalVolume[],
@@ -145,7 +152,8 @@ function newExclusive(group: VolumeGroup, size_mib: number, { spindles, thin_poo
       `not enough empty physical volumes in volume group ${group.name}: the disk needs ${spindles}, and it has ${free.length}`,
       space_hint,
     );
-  // With fewer stripes, some of its physical volumes would stay empty and go to another disk.
+  // Use one stripe on each spindle. With fewer stripes, some of the disk's physical volumes would stay empty
+  // and could be given to another disk.
   const rounded = roundUp(size_mib, group.extent_mib * spindles);
   if (rounded !== size_mib && !round) throw notWhole(group, size_mib, spindles);
   const devices = free.slice(0, spindles).map(({ name }) => name);
@@ -162,33 +170,37 @@ function notWhole({ name, extent_mib }: VolumeGroup, size_mib: number, stripes =
 }
 
 /** The physical volumes on which a volume can grow. */
-function roomToGrow(group: VolumeGroup, volume: LogicalVolume, wish: Wish): readonly PhysicalVolume[] {
-  if (!wish.exclusive) return usable(group);
-  const most_mib = volume.parts.length * spindleMib(group);
-  if (wish.size_mib > most_mib)
+function devicesForGrowth(
+  group: VolumeGroup,
+  volume: LogicalVolume,
+  request: Wish,
+): readonly PhysicalVolume[] {
+  if (!request.exclusive) return usable(group);
+  const max_mib = volume.parts.length * spindleMib(group);
+  if (request.size_mib > max_mib)
     throw new DriverError(
       'no-space',
-      `with exclusive storage, a disk grows only within its own physical volumes, which hold ${most_mib} MiB`,
+      `with exclusive storage, a disk grows only within its own physical volumes, which hold ${max_mib} MiB`,
     );
   return usable(group).filter(({ name }) => volume.parts.some(({ device }) => device === name));
 }
 
 /** Plans the creation of a volume, or its growth if it exists. @throws DriverError */
-export function planLayout(group: VolumeGroup, wish: Wish): Layout {
-  const volume = group.volumes.find(({ name }) => name === wish.name);
+export function planLayout(group: VolumeGroup, request: Wish): Layout {
+  const volume = group.volumes.find(({ name }) => name === request.name);
   const had_mib = volume?.size_mib ?? 0;
-  if (had_mib >= wish.size_mib)
+  if (had_mib >= request.size_mib)
     return { size_mib: Math.ceil(had_mib), more_mib: 0, stripes: 0, devices: [], thin_pool: '' };
   if (group.physical.some(({ missing }) => missing)) throw new DriverError('failed', missingText(group));
-  const size_mib = roundUp(wish.size_mib, group.extent_mib);
-  if (size_mib !== wish.size_mib && !wish.round) throw notWhole(group, wish.size_mib);
-  if (volume === undefined && wish.exclusive) return newExclusive(group, size_mib, wish);
+  const size_mib = roundUp(request.size_mib, group.extent_mib);
+  if (size_mib !== request.size_mib && !request.round) throw notWhole(group, request.size_mib);
+  if (volume === undefined && request.exclusive) return newExclusive(group, size_mib, request);
   const more_mib = size_mib - had_mib;
-  const thin_pool = volume?.in_pool ?? wish.thin_pool;
+  const thin_pool = volume?.in_pool ?? request.thin_pool;
   if (thin_pool !== '') return thin(group, thin_pool, had_mib, more_mib);
-  const candidates = volume === undefined ? usable(group) : roomToGrow(group, volume, wish);
-  const most_stripes = volume?.stripes ?? wish.stripes;
-  return thick(group, candidates, { had_mib, more_mib, most_stripes }, wish.round);
+  const candidates = volume === undefined ? usable(group) : devicesForGrowth(group, volume, request);
+  const most_stripes = volume?.stripes ?? request.stripes;
+  return thick(group, candidates, { had_mib, more_mib, most_stripes }, request.round);
 }
 
 export function missingText({ name }: VolumeGroup): string {

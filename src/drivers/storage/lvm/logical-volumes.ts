@@ -35,7 +35,7 @@ import {
 import { readLvm, readVolumeGroup } from './volume-groups.ts';
 import { removeMissing, setAllocatable } from './volume-manager.ts';
 
-/** What volumes inherit on this node. */
+/** The default settings for logical volumes on this node. */
 export interface NodeDefaults {
   readonly params: Params;
   readonly exclusive: boolean;
@@ -43,10 +43,13 @@ export interface NodeDefaults {
   readonly thick_snapshots?: boolean;
 }
 
-/** Changes by this driver are seen at once; this is for those of the administrator. */
+/**
+ * How long the usage report is cached. This driver's own changes clear the cache, so the limit matters only
+ * for changes by the administrator.
+ */
 const usage_max_age_ms = 10_000;
 
-function wishOf(disk: DiskSpec, { params, exclusive }: NodeDefaults, round: boolean): Wish {
+function requestOf(disk: DiskSpec, { params, exclusive }: NodeDefaults, round: boolean): Wish {
   const { stripes = 1, spindles = 0, 'thin-pool': thin_pool } = { ...params, ...disk.params };
   return {
     name: nameOf(disk).name,
@@ -83,7 +86,8 @@ interface SnapshotDeps {
 function lvmSnapshots(deps: SnapshotDeps): Snapshots {
   const { lvm, defaults, changing, changingSpace } = deps;
   /**
-   * What {@link canSnapshot} has found, by volume, so that a paused guest does not wait for another report.
+   * Whether each volume is thin, as {@link canSnapshot} last found. It is cached so that a paused guest does
+   * not wait for another LVM report.
    */
   const known_thin = new Map<string, boolean>();
 
@@ -97,7 +101,7 @@ function lvmSnapshots(deps: SnapshotDeps): Snapshots {
     const { exclusive, thick_snapshots = false } = defaults();
     if (exclusive || !thick_snapshots) return false;
     const found = await readVolumeGroup(lvm, group);
-    // The table of changed chunks needs less than 1 % more.
+    // A thick snapshot needs the size of its origin, plus less than 1 % for its table of changed chunks.
     return allocatableMib(found, false) >= origin.size_mib * 1.01 + found.extent_mib;
   }
 
@@ -118,8 +122,8 @@ function lvmSnapshots(deps: SnapshotDeps): Snapshots {
 }
 
 /**
- * Both arguments are called each time, because the configuration can change.
- * @param volumeGroup the cluster's, or ''
+ * Creates the driver. Both functions are called for every use, because the configuration can change.
+ * @param volumeGroup Returns the name of the cluster's volume group, or '' if there is none.
  */
 export function createLogicalVolumeDriver(
   volumeGroup: () => string,
@@ -140,12 +144,12 @@ export function createLogicalVolumeDriver(
     return last.report;
   }
 
-  /** Changes of one volume take turns. */
+  /** Runs a change of a volume. The changes of one volume are serialized. */
   function changing<T>(disk: DiskSpec, act: (volume: VolumeName) => Promise<T>): Promise<T> {
     return turns.take(disk.logical_id.join('/'), () => act(nameOf(disk)));
   }
 
-  /** The next report of the free space shows the change. */
+  /** Clears the cached report when the change ends, so that the next report shows the new free space. */
   function changingSpace(change: Promise<void>): Promise<void> {
     return change.finally(() => {
       last = undefined;
@@ -153,12 +157,13 @@ export function createLogicalVolumeDriver(
   }
 
   /**
-   * Allocations in one group take turns, so that two exclusive volumes never choose the same physical volume.
+   * Plans and runs an allocation. The allocations in one group are serialized, so that two exclusive volumes
+   * never choose the same physical volume.
    */
   function allocate(disk: DiskSpec, act: (layout: Layout) => Promise<void>): Promise<Layout> {
     const { group } = nameOf(disk);
     return turns.take(group, async () => {
-      const layout = planLayout(await readVolumeGroup(lvm, group), wishOf(disk, defaults(), false));
+      const layout = planLayout(await readVolumeGroup(lvm, group), requestOf(disk, defaults(), false));
       await changingSpace(act(layout));
       return layout;
     });
@@ -172,7 +177,10 @@ export function createLogicalVolumeDriver(
     for (const name of names) if (present.has(name)) await removeVolume({ group, name });
   }
 
-  /** @param fill `zeroed` is true for a thin volume, which reads as zeros already */
+  /**
+   * @param fill Writes the volume's contents. Its argument `zeroed` is true for a thin volume, which already
+   * reads as zeros.
+   */
   function create(disk: DiskSpec, fill: (path: string, zeroed: boolean) => Promise<void>): Promise<void> {
     return changing(disk, async (volume) => {
       const { group, name } = volume;
@@ -258,7 +266,7 @@ export function createLogicalVolumeDriver(
         const group = groups.get(name) ?? (await readVolumeGroup(lvm, name));
         if (group.volumes.some((each) => each.name === nameOf(disk).name))
           await refuseGrowthOfOrigin(lvm, disk);
-        const layout = planLayout(group, wishOf(disk, defaults(), round));
+        const layout = planLayout(group, requestOf(disk, defaults(), round));
         groups.set(name, afterLayout(group, layout));
         sizes.push(layout.size_mib);
       }
@@ -292,7 +300,8 @@ export function createLogicalVolumeDriver(
     activate: (disk) =>
       changing(disk, async (volume) => {
         const found = await makeUsable(lvm, volume);
-        // The disk may have come from another instance. A stale tag must not keep a guest from starting.
+        // Update the owner tag, because the disk may have come from another instance. A failure is ignored,
+        // because a stale tag must not keep a guest from starting.
         await retag(lvm, disk, found).catch(() => undefined);
         return { kind: 'block', path: pathOf(volume) };
       }),

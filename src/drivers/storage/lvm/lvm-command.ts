@@ -14,7 +14,10 @@ export interface Lvm {
     group: string | null,
     fields: readonly F[],
   ): Promise<readonly Readonly<Record<F, string>>[]>;
-  /** The sections of `fullreport`, with these fields for each kind of row. No groups means all. */
+  /**
+   * Runs `fullreport` with these fields for each kind of row, and returns its sections. An empty `groups`
+   * selects all volume groups.
+   */
   fullReport(
     fields: Readonly<Record<string, readonly string[]>>,
     groups: readonly string[],
@@ -22,7 +25,10 @@ export interface Lvm {
 }
 
 const change_timeout_ms = 120_000;
-/** LVM may discard the whole volume, or free each chunk of a thin one, and it reports no progress. */
+/**
+ * The timeout for `lvremove`. It is long, because LVM may discard the whole volume or free each chunk of a
+ * thin volume, and reports no progress.
+ */
 const remove_timeout_ms = 3_600_000;
 const settings_max_age_ms = 10_000;
 /**
@@ -32,8 +38,8 @@ const hung_for_ms = 10_000;
 const report_format = ['--reportformat', 'json', '--units', 'b', '--nosuffix'];
 
 /**
- * A scan of a frozen DRBD device never returns. 147 is DRBD's major number. The last rule matches the links
- * to guests' RBD images.
+ * The filter rules for devices that LVM must not scan. A scan of a frozen DRBD device never returns. 147 is
+ * DRBD's major number. The last rule matches the links to guests' RBD images.
  */
 const rejected = ['"r|^/dev/drbd|"', '"r|^/dev/block/147:|"', '"r|[.]rbd[.]disk|"'];
 

@@ -29,7 +29,10 @@ const numbers = [
 
 export type Segment = Readonly<Record<string, string | number>>;
 
-/** The returned function resolves with nothing on a host without LVM. */
+/**
+ * Returns a function that reads the segments. On a host without LVM, that function resolves with an empty
+ * list.
+ */
 export function segmentReader(): () => Promise<readonly Segment[]> {
   const lvm = createLvm();
   return async () => {

@@ -1,4 +1,7 @@
-/** What LVM reports on a host, and what the node commands can change there. Sizes are in MiB. */
+/**
+ * The types for what LVM reports on a host, and for the changes that the `skein node` commands can make
+ * there. Sizes are in MiB.
+ */
 
 export interface PhysicalVolume {
   /** Its device, or `[unknown]` if it is missing. */
@@ -10,10 +13,10 @@ export interface PhysicalVolume {
 }
 
 export interface ThinPool {
-  /** Both are 0 while the pool is inactive. */
+  /** How full the data and the metadata are. Both percentages are 0 while the pool is inactive. */
   readonly data_percent: number;
   readonly metadata_percent: number;
-  /** It zeroes a block before a volume gets it. */
+  /** True if the pool zeroes a block before it gives the block to a volume. */
   readonly zeroes: boolean;
   /** When it is full, a write fails at once instead of hanging. */
   readonly errors_when_full: boolean;
@@ -28,7 +31,7 @@ export interface LogicalVolume {
   readonly open: boolean;
   /** Part of it is on a missing physical volume. */
   readonly damaged: boolean;
-  /** Of its first segment; 0 for a thin volume. */
+  /** The number of stripes of the volume's first segment, or 0 for a thin volume. */
   readonly stripes: number;
   /** The devices that hold it, each with its share. A thin volume has none. */
   readonly parts: readonly { readonly device: string; readonly size_mib: number }[];
@@ -62,14 +65,14 @@ export interface LvmFinding {
 }
 
 export interface VolumeManager {
-  /** Always asks LVM. */
+  /** Reads a fresh report from LVM, never a cached one. */
   read(): Promise<LvmReport>;
   findings(report: LvmReport): readonly LvmFinding[];
   setAllocatable(device: string, allocatable: boolean): Promise<void>;
   /**
    * Removes the missing physical volumes from a group.
-   * @param may_delete the damaged volumes that may be deleted for that; null: none, not even LVM's internal
-   * ones
+   * @param may_delete The names of the damaged logical volumes that may be deleted to do so. If it is null,
+   * none may be deleted, not even LVM's internal volumes.
    */
   removeMissing(group: string, may_delete: readonly string[] | null): Promise<void>;
 }

@@ -4,7 +4,7 @@ import type { PoolUsage } from '../types.ts';
 import { allocatableMib, freeInPool, freeSpindles, missingText, thinPoolProblem } from './layout.ts';
 import type { LogicalVolume, LvmFinding, LvmReport, VolumeGroup } from './types.ts';
 
-/** Where this node puts a disk that does not say so itself. */
+/** Where this node puts a disk whose own parameters do not specify that. */
 export interface Placing {
   readonly group: string;
   readonly thin_pool: string;
@@ -54,7 +54,10 @@ function sharedSpindles({ physical, volumes }: VolumeGroup): readonly LvmFinding
   });
 }
 
-/** Groups and thin pools that hold no disk and will get none are the host's own, and are left out. */
+/**
+ * Returns the problems of the volume groups. Groups and thin pools that hold no guest disk and will get none
+ * belong to the host, and are skipped.
+ */
 export function findingsIn({ groups }: LvmReport, placing: Placing): readonly LvmFinding[] {
   return groups.flatMap((group) => {
     const is_default = group.name === placing.group;

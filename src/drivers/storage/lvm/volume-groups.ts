@@ -18,12 +18,15 @@ const fields = {
     'lv_when_full',
   ],
   seg: ['lv_uuid', 'seg_start', 'stripes', 'seg_pe_ranges'],
-  // It is not used, but it cannot be left out.
+  // This field is not used, but `fullreport` always includes a section for it.
   pvseg: ['pvseg_size'],
 } as const;
 
 type Row<Kind extends keyof typeof fields> = Readonly<Record<(typeof fields)[Kind][number], string>>;
-/** One for each group, and one without `vg` for the physical volumes that are in none. */
+/**
+ * One section of the report. There is a section for each volume group, and one without `vg` for the physical
+ * volumes that are in no group.
+ */
 type Section = { readonly [Kind in keyof typeof fields]?: readonly Row<Kind>[] };
 
 const mibOf = (bytes: string): number => Number(bytes) / (1 << 20);
@@ -84,7 +87,7 @@ function volumeGroup(row: Row<'vg'>, { pv = [], lv = [], seg = [] }: Section): V
   };
 }
 
-/** @param only the names of groups; none: all of them */
+/** @param only The names of the volume groups to read. If none is given, all groups are read. */
 export async function readLvm(lvm: Lvm, ...only: readonly string[]): Promise<LvmReport> {
   const sections = (await lvm.fullReport(fields, only)) as readonly Section[];
   return {

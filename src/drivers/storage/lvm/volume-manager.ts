@@ -1,4 +1,4 @@
-/** The changes of physical volumes and volume groups that the node commands make. */
+/** Changes physical volumes and volume groups on behalf of the `skein node` commands. */
 
 import { DriverError } from '../../types.ts';
 import type { Lvm } from './lvm-command.ts';
@@ -27,7 +27,8 @@ export async function removeMissing(
 ): Promise<void> {
   const { physical, volumes } = await readVolumeGroup(lvm, name);
   if (!physical.some(({ missing }) => missing)) return;
-  // Another physical volume may have failed, or a guest may have started, since the job looked.
+  // Check again, because another physical volume may have failed, or a guest may have started, since the job
+  // made its own check.
   const kept = volumes.find(
     (volume) => volume.damaged && (!may_delete?.includes(volume.name) || (volume.open && !volume.pool)),
   );

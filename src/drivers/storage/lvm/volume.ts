@@ -14,7 +14,10 @@ export interface VolumeName {
 
 interface Volume {
   readonly size_mib: number;
-  /** Less than its size while the rest still has to be zeroed. */
+  /**
+   * The size that the guest may use. It is less than `size_mib` while newly added space still has to be
+   * zeroed.
+   */
   readonly usable_mib: number;
   readonly growing: boolean;
   readonly active: boolean;
@@ -74,7 +77,10 @@ export async function makeUsable(lvm: Lvm, volume: VolumeName): Promise<Volume> 
   return found;
 }
 
-/** A detached disk has no instance, and keeps the tag of its last one. */
+/**
+ * Updates the tag that names the volume's instance. A detached disk has no instance, so it keeps the tag of
+ * its last instance.
+ */
 export async function retag(lvm: Lvm, disk: DiskSpec, { tags }: Volume): Promise<void> {
   const wanted = ownerTag(disk);
   if (disk.instance_name === '' || tags.includes(wanted)) return;

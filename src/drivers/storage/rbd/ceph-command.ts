@@ -10,7 +10,7 @@ import { type CephPool, poolSpec } from './image-name.ts';
 
 export interface CephOptions {
   readonly timeout_ms?: number;
-  /** A failure with such a message is no error; the output is '' then. */
+  /** A failure whose message matches this pattern is not an error. The output is then ''. */
   readonly tolerate?: RegExp;
 }
 
@@ -24,7 +24,7 @@ export type RunCeph = (
 
 export const no_such_object = /\(2\) No such file or directory/;
 
-/** Without it, a command looks for a monitor for five minutes. */
+/** Without this timeout, a command would look for a Ceph monitor for five minutes. */
 const connect_timeout_s = 10;
 const default_timeout_ms = 30_000;
 const progress_text = /\r[\w ]+: \d+% complete\.\.\.(failed\.)?/g;
@@ -54,7 +54,8 @@ export const runCeph: RunCeph = async (program, where, args, options = {}) => {
     .split('\n')
     .filter((line) => line !== '' && !/^\d{4}-\d\d-\d\dT/.test(line));
   const text = lines.join(' ').slice(-2_000);
-  // This comes first, because a missing configuration file has the error number of a missing image.
+  // Check for connection errors first, because a missing configuration file has the same error number as a
+  // missing image.
   if (
     /connect(ing)? to (the )?cluster|Error initializing cluster client|failed to fetch mon config/.test(text)
   )

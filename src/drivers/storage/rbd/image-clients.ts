@@ -1,8 +1,8 @@
 /**
- * Fences the Ceph clients of an image (docs/internals/fencing.md, "Ceph RBD"). Ceph forgets a silent client
- * after 30 s but still accepts its writes, so each client is recorded before it may write. The records are
- * the keys of one small object beside the image. Image metadata would not do: changing it needs the image's
- * lock, which a dead client may hold.
+ * Fences the Ceph clients of an image (docs/internals/fencing.md, "Ceph RBD"). Ceph stops listing an
+ * unresponsive client after 30 s but still accepts its writes, so each client is recorded before it may
+ * write. The records are the keys of one small object beside the image. They cannot be image metadata,
+ * because changing that needs the image's lock, which a dead client may hold.
  */
 
 import { DriverError } from '../../types.ts';
@@ -19,7 +19,8 @@ export interface ImageClients {
   /** Records the clients that have the image open on this host. */
   record(image: Image): Promise<void>;
   /**
-   * Blocklists all recorded clients. `confirm` runs after they were read, and rejects to leave them alone.
+   * Blocklists all recorded clients. `confirm` is called after the records have been read. If it rejects, no
+   * client is blocklisted.
    */
   evict(image: Image, confirm: () => Promise<void>): Promise<void>;
   /**
@@ -27,7 +28,10 @@ export interface ImageClients {
    * writes may still arrive.
    */
   forgetClosed(image: Image): Promise<void>;
-  /** For an image that is about to be removed, which Ceph refuses while a client watches it. */
+  /**
+   * Blocklists the recorded clients that still watch or lock the image. Call it before removing the image,
+   * because Ceph refuses that while a client watches it.
+   */
   evictAttached(image: Image): Promise<void>;
   removeRecords(image: Image): Promise<void>;
 }
@@ -43,9 +47,14 @@ interface Lock {
   readonly address: string;
 }
 
-/** One year. Ceph's default of an hour would let a host that was suspended overnight write again. */
+/**
+ * How long a client stays blocklisted: one year. Ceph's default of an hour would let a host that was
+ * suspended overnight write again.
+ */
 const blocklist_s = 365 * 86_400;
-/** An address with the nonce 0 stands for every client of its host. */
+/**
+ * Matches the address of a single client. It excludes the nonce 0, which stands for every client of a host.
+ */
 const one_client = /^[\w.:[\]]+:\d+\/[1-9]\d*$/;
 
 export function createImageClients(run: RunCeph, host: ClientHost): ImageClients {
@@ -87,7 +96,8 @@ export function createImageClients(run: RunCeph, host: ClientHost): ImageClients
     const addresses = new Set(clients.map(({ address }) => address));
     for (const address of addresses)
       await run('ceph', image, ['osd', 'blocklist', 'add', address, String(blocklist_s)]);
-    // The next client would break the lock by itself, and would shorten the entry to an hour in doing so.
+    // Remove the blocklisted clients' locks here. Otherwise the next client would break the lock itself,
+    // which would shorten the blocklist entry to an hour.
     for (const { id, locker, address } of await locks(image)) {
       if (!addresses.has(address)) continue;
       const args = ['lock', 'rm', '--rbd_blocklist_on_break_lock=false', imageSpec(image), id, locker];

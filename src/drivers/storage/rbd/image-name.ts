@@ -18,7 +18,7 @@ export interface Image extends CephPool {
   readonly through_kernel: boolean;
 }
 
-/** It cannot be read as an option, a snapshot or a part of a URI. */
+/** Matches the image names that cannot be mistaken for an option, a snapshot or a part of a URI. */
 const valid_name = /^\w[\w.+-]*$/;
 
 export function poolIn(params: Params): CephPool {

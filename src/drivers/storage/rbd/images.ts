@@ -10,7 +10,10 @@ import { checkFreeSpace } from './pool-usage.ts';
 /** Ceph forgets a killed client after 30 s, and keeps its image and its lock until then. */
 const dead_client_ms = 60_000;
 const retry_ms = 1_000;
-/** Removal visits every object of the image. It goes on while it advances by 1 % in this time. */
+/**
+ * Removing an image visits every one of its objects. The timeout restarts whenever the removal advances by 1
+ * %.
+ */
 const remove_timeout_ms = 3_600_000;
 
 /** A copy has this name until it is complete. */
@@ -63,8 +66,8 @@ export async function growImage(image: Image, size_mib: number): Promise<void> {
 }
 
 export async function removeImage(image: Image): Promise<void> {
-  // This fails quickly if Ceph hangs. An image whose removal was interrupted is not found, but must still be
-  // removed.
+  // Query the image first only to fail quickly if Ceph hangs. The result is ignored, because an image whose
+  // removal was interrupted is not found, but must still be removed.
   await sizeOf(image);
   const deadline_ms = performance.now() + dead_client_ms;
   for (;;) {

@@ -14,7 +14,7 @@ import { type Image, imageSpec } from './image-name.ts';
 interface Mapping {
   readonly device: string;
   readonly spec: string;
-  /** Of its Ceph client. */
+  /** The address of the mapping's Ceph client. */
   readonly address: string;
   readonly is_shared: boolean;
 }

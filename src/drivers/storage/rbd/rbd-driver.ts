@@ -16,7 +16,10 @@ import { createImage, growImage, removeImage, sizeOf, temporaryOf } from './imag
 import { isOwnClient, mapImage, unmapImage } from './kernel-mapping.ts';
 import { usageOf } from './pool-usage.ts';
 
-/** Every node asks, and the `ceph` command takes a quarter of a second of CPU time. */
+/**
+ * How long the pool's usage is cached. Every node asks for it, and the `ceph` command takes a quarter of a
+ * second of CPU time.
+ */
 const usage_max_age_ms = 30_000;
 
 /** The returned function asks Ceph only if the last answer is old or was about another pool. */
@@ -30,7 +33,10 @@ function cachedUsage(): (where: CephPool) => Promise<PoolUsage> {
   };
 }
 
-/** It only connects, because a disk may be in another pool than the node's default one. */
+/**
+ * Checks only that Ceph can be reached, and not that the node's default pool exists, because a disk may be in
+ * another pool.
+ */
 async function capabilitiesOf(where: () => CephPool): Promise<Capabilities> {
   try {
     await runCeph('rados', where(), ['lspools']);
@@ -52,7 +58,10 @@ export function createRbdDriver(host: StorageHost): StorageDriver {
   const inTurn = <T>(disk: DiskSpec, act: (image: Image) => Promise<T>): Promise<T> =>
     turns.take(disk.uuid, () => act(imageFor(disk)));
 
-  /** Closes the image on this host. A blocklisted mapping could never be used again. */
+  /**
+   * Closes and unmaps the image on this host. That must precede blocklisting, because a blocklisted mapping
+   * could never be used again.
+   */
   async function release(disk: DiskSpec, image: Image): Promise<void> {
     await close(disk);
     if (!(await unmapImage(image)))
@@ -110,7 +119,8 @@ export function createRbdDriver(host: StorageHost): StorageDriver {
     async deactivate(disk) {
       await close(disk);
       await inTurn(disk, unmapImage);
-      // A stop must not wait for Ceph. A record that stays costs only one needless blocklist entry.
+      // Run this in the background, because a stop must not wait for Ceph. If it fails, the leftover record
+      // only causes one unnecessary blocklist entry.
       inTurn(disk, clients.forgetClosed).catch(() => undefined);
     },
 

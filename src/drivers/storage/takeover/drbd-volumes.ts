@@ -1,4 +1,4 @@
-/** Looks at the two logical volumes of a DRBD replica whose device is down. */
+/** Inspects the two logical volumes of a DRBD replica whose device is down, for a takeover from Ganeti. */
 
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
@@ -10,16 +10,19 @@ import { filesFor } from '../storage-files.ts';
 import type { DiskSpec, StorageHost } from '../types.ts';
 import type { FoundVolume, ReplicaMetadata } from './types.ts';
 
-/** The second one marks metadata whose activity log has not been applied yet. */
+/**
+ * The magic numbers of the metadata format v08. The second marks metadata whose activity log has not been
+ * applied yet.
+ */
 const v08_magic = [0x8374_026b, 0x8374_026c];
-/** "Consistent" and "was up to date". */
+/** DRBD's metadata flags "consistent" and "was up to date". */
 const up_to_date_flags = 0b1_0001;
 
 /** The offsets are those of the format v08, which is big-endian. */
 export function parseMetadata(header: Buffer, path: string): ReplicaMetadata {
   if (header.length < 64 || !v08_magic.includes(header.readUInt32BE(60)))
     throw new DriverError('invalid', `${path} has no DRBD 8 metadata`);
-  // The lowest bit of a generation identifier is the role.
+  // Clear the lowest bit of a generation identifier, which only encodes the role.
   const generation = (at: number): string => (header.readBigUInt64BE(8 + at * 8) & ~1n).toString(16);
   return {
     device_mib: Math.ceil(Number(header.readBigUInt64BE(0)) / 2048),
@@ -30,7 +33,10 @@ export function parseMetadata(header: Buffer, path: string): ReplicaMetadata {
   };
 }
 
-/** Resolves to the size of the data volume. */
+/**
+ * Rejects unless the DRBD device is down and both of its volumes are unused. Resolves with the size of the
+ * data volume in MiB.
+ */
 export async function needReplicaDown(host: StorageHost, disk: DiskSpec): Promise<number> {
   const { minor, device } = replicaOf(host, disk);
   if ((await readStatus(minor)) !== null)
@@ -51,7 +57,10 @@ export async function measureReplica(host: StorageHost, disk: DiskSpec): Promise
   return { size_mib, replica: parseMetadata(header, path) };
 }
 
-/** LVM rounds a volume up to whole extents, and Ganeti leaves an earlier guest's data in the rest. */
+/**
+ * Zeroes the part of the data volume that lies beyond the DRBD device. LVM rounds a volume up to whole
+ * extents, and Ganeti leaves an earlier guest's data in that part.
+ */
 export async function clearEnd(host: StorageHost, disk: DiskSpec): Promise<void> {
   const { size_mib, replica } = await measureReplica(host, disk);
   const from_mib = Math.max(disk.size, replica.device_mib);

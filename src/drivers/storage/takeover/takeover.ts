@@ -1,4 +1,7 @@
-/** The real {@link Takeover}. */
+/**
+ * Implements {@link Takeover} for a real host: the checks of Ganeti's guests and volumes before Skein takes
+ * them over.
+ */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,13 +18,19 @@ import type { Takeover } from './types.ts';
 
 const inUse = (what: string): DriverError => new DriverError('failed', `${what} is in use`);
 
-/** QEMU names a volume in its command line if it opens it by a URI. */
+/**
+ * Rejects if any process has the volume's name in its command line, as QEMU does when it opens a volume by a
+ * URI.
+ */
 async function needUnnamed({ logical_id }: DiskSpec): Promise<void> {
   const pid = await processWith(String(logical_id[1]));
   if (pid !== null) throw new DriverError('failed', `volume ${logical_id[1]} is in use by process ${pid}`);
 }
 
-/** Ceph knows the clients of all hosts, including kernel mappings. */
+/**
+ * Rejects if any client has the RBD image open. Ceph knows the clients of all hosts, including kernel
+ * mappings.
+ */
 async function needNoWatchers(host: StorageHost, disk: DiskSpec): Promise<void> {
   const image = imageOf(disk, host.diskParams('rbd'));
   const status = await runCeph('rbd', image, ['status', '--format', 'json', imageSpec(image)]);
@@ -52,7 +61,7 @@ export function createTakeover(
     rbd: (disk) => needNoWatchers(host, disk),
     // A provider cannot be asked whether a volume is attached.
     ext: needUnnamed,
-    // Not every node has to see the device.
+    // A missing device is no error, because the device need not be visible on every node.
     blockdev: (disk) => inspect('blockdev', disk).catch(unlessMissing),
     async gluster(disk) {
       await needUnnamed(disk);
@@ -67,7 +76,7 @@ export function createTakeover(
     }),
 
     async needStopped(instance_uuid, name) {
-      // Ganeti does not give its domains the instance's UUID.
+      // Match a Xen domain by its name, because Ganeti does not give its domains the instance's UUID.
       if (isDom0() && (await xl(['list'])).includes(`\n${name} `))
         throw new DriverError('failed', `the guest is still running, as the Xen domain ${name}`);
       const pid = await processWith(`\0-uuid\0${instance_uuid}\0`);

@@ -9,14 +9,14 @@ export interface ReplicaMetadata {
   /** The size that the device last had. */
   readonly device_mib: number;
   readonly current: string;
-  /** The generation at which this replica went on without its peer. */
+  /** The generation at which this replica began to be written without its peer. */
   readonly bitmap: string;
   readonly history: readonly string[];
   readonly up_to_date: boolean;
 }
 
 export interface FoundVolume {
-  /** For DRBD, that of the data volume. */
+  /** The volume's size. For DRBD, it is the size of the data volume. */
   readonly size_mib: number;
   readonly replica?: ReplicaMetadata;
 }
@@ -35,8 +35,8 @@ export interface Takeover {
   /** Rejects if the disk is open on this host. It activates and changes nothing. */
   needUnused(template: string, disk: DiskSpec): Promise<void>;
   /**
-   * Rejects if the volume is missing. Only a provider's volume is attached for this, and it is detached
-   * again.
+   * Returns the volume's size, and rejects if the volume is missing. Only a volume of an external storage
+   * provider is attached for this, and it is detached again.
    */
   measure(template: string, disk: DiskSpec): Promise<FoundVolume>;
   /** Zeroes the part of a DRBD data volume that is beyond the device, so that the disk can grow into it. */

@@ -1,4 +1,7 @@
-/** The promises of ../types.ts as tests. Every storage driver runs them, including the simulator's. */
+/**
+ * Tests of the guarantees that ../types.ts makes for a storage driver. Every driver runs them, including the
+ * simulator's.
+ */
 
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
@@ -20,9 +23,9 @@ const mib = 1 << 20;
 const copying = { may_share: false, signal: new AbortController().signal, progress: () => undefined };
 
 /**
- * @param has_data false for a driver that keeps only sizes, as the simulator's does
- * @param has_snapshots the storage of the test can take its own snapshots
- * @param volumes the template whose kind of volume the disks have
+ * @param has_data False for a driver that stores only sizes and no data, as the simulator's does.
+ * @param has_snapshots Whether the storage under test can take its own snapshots.
+ * @param volumes The template whose kind of volume the disks use.
  */
 export function storageContract(
   template: TemplateName,

@@ -50,16 +50,19 @@ export interface TracedProvider {
   readonly search_path: string;
   readonly volumes: string;
   /**
-   * The calls since the last time, such as "open True". In a lab each begins with its node: "n1 open True".
+   * Returns the script calls since the previous call of this method, such as "open True". In a lab, each
+   * begins with its node: "n1 open True".
    */
   calls(): readonly string[];
   /** The environment of the script's last call. */
   environment(script: string): Readonly<Record<string, string>>;
-  /** Runs shell code before the script from now on. */
+  /** Sets shell code that runs before each later call of the script. */
   before(script: string, code: string): void;
 }
 
-/** The nodes of a lab share a kernel, but each must see only its own loop devices. */
+/**
+ * A wrapper for `losetup`. The nodes of a lab share a kernel, but each must see only its own loop devices.
+ */
 const losetup_per_node = `#!/bin/sh -e
 own=$TRACE/loops-$NODE; touch "$own"; PATH=\${PATH#*:}
 case "$*" in
@@ -71,7 +74,8 @@ esac
 `;
 
 /**
- * Wraps the provider loopfile. It records its calls, and fills new space with earlier data, as a SAN would.
+ * Creates the provider `traced`, which wraps the provider `loopfile`. It records its calls, and fills new
+ * space with stale data, as a SAN would.
  */
 export function tracedProvider(directory: string): TracedProvider {
   const at = (...names: readonly string[]): string => join(directory, ...names);

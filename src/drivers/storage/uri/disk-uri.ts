@@ -11,11 +11,11 @@ type Options = Readonly<Record<string, unknown>>;
 const rbd_uri =
   /^rbd:([^/:@\\]+)\/(?:([^/:@\\]+)\/)?([^/:@\\]+)(?:@(skein-[\w-]+))?((?::(?:id|conf)=[^:\\]+)*)$/;
 const gluster_uri = /^gluster(?:\+tcp)?:\/\/(?:\[([\da-fA-F:.]+)\]|([\w.-]+))(?::(\d+))?\/([^/?]+)\/([^?]+)$/;
-/** How a capture of a running guest offers its disks. */
+/** The URI of a disk in the capture of a running guest. */
 const nbd_uri = /^nbd\+unix:\/\/\/([^?]*)\?socket=(\/.+)$/;
 const gluster_port = '24007';
 
-/** Tells a URI from the path of a file or device. */
+/** Returns whether a disk's path is a URI, and not the path of a file or device. */
 export function isDiskUri(path: string): boolean {
   return /^[a-z][a-z\d+.-]*:/i.test(path);
 }
@@ -26,7 +26,7 @@ export const isCaptureUri = (path: string): boolean => nbd_uri.test(path);
 export function uriBlockOptions(uri: string): Options {
   const options = rbdOptions(uri) ?? glusterOptions(uri) ?? nbdOptions(uri);
   if (options !== null) return options;
-  // The rest of the URI may contain a key or a password.
+  // Show only the scheme, because the rest of the URI may contain a key or a password.
   const shown = /^[^:]*:(?:\/\/)?/.exec(uri)?.[0] ?? '';
   throw new DriverError(
     'unsupported',

@@ -31,7 +31,10 @@ export interface OpenOptions {
 export const open_timeout_ms = 60_000;
 const request_timeout_ms = 120_000;
 export const close_timeout_ms = 10_000;
-/** The step that uses the process ends it sooner. */
+/**
+ * The maximum lifetime of the process. It is only a fallback, because the job's step that uses the process
+ * ends it sooner.
+ */
 const lifetime_ms = 24 * 86_400_000;
 const poll_ms = 20;
 
@@ -116,7 +119,10 @@ export async function openUri(uri: string, options: OpenOptions): Promise<OpenUr
     await tool.within(close_timeout_ms, tool.ended);
   }
 
-  /** If the connection is lost, the process knows the reason. */
+  /**
+   * Runs a request with a timeout. If the connection is lost, it throws the process's own error instead,
+   * which gives the reason.
+   */
   const explained = (work: Promise<void>): Promise<void> =>
     tool.within(request_timeout_ms, work).catch(async (error: Error) => {
       if (connection.is_open) throw error;

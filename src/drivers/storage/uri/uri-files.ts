@@ -17,17 +17,18 @@ import {
 } from './open-uri.ts';
 
 export interface DiskFiles {
-  /** One for each disk. A disk that had a path keeps it. */
+  /** The path of each disk. A disk that already had a path keeps it. */
   readonly paths: readonly string[];
-  /** The start of the command line of a program that is to see the files. */
+  /** The prefix for the command line of a program that must see the files. */
   readonly prefix: readonly string[];
 }
 
 const poll_ms = 20;
 
 /**
- * QEMU 7 turns a punched hole into a discard, which need not zero anything, and reports success. So discards
- * fail, and programs write zeros instead. QEMU would hide the more fitting error `ENOTSUP`.
+ * Makes discards fail, so that programs write zeros instead. QEMU 7 turns a punched hole into a discard,
+ * which need not zero anything, and reports success. The error is `EINVAL`, because QEMU would swallow the
+ * more fitting `ENOTSUP`.
  */
 function withoutDiscards(image: object): object {
   const rule = { event: 'none', iotype: 'discard', errno: constants.errno.EINVAL };
@@ -60,7 +61,7 @@ function exportArguments(
   return ['--blockdev', JSON.stringify(node), '--export', JSON.stringify(fuse)];
 }
 
-/** QEMU writes the file when all exports are ready. */
+/** Waits for the PID file, which QEMU writes when all exports are ready. */
 async function pidWhenReady(pid_file: string, tool: QemuTool): Promise<number> {
   while (tool.isRunning()) {
     const text = await readFile(pid_file, 'utf8').catch(() => '');

@@ -22,7 +22,10 @@ interface Kept {
   timer?: NodeJS.Timeout;
 }
 
-/** Opening takes much longer than a request, and a copy makes many requests in a row. */
+/**
+ * How long an idle volume stays open. Opening takes much longer than a request, and a copy makes many
+ * requests in a row.
+ */
 const idle_ms = 2_000;
 const chunk_bytes = 4 << 20;
 const zeros = Buffer.alloc(chunk_bytes);
@@ -114,7 +117,8 @@ export async function copyToUri(
   { signal, progress, zeroed = false }: Pick<DiskCopyOptions, 'signal' | 'progress'> & { zeroed?: boolean },
 ): Promise<void> {
   await withSource(source, signal, async (from) => {
-    // It gets no signal: Ceph would keep the image of a killed client for 30 s.
+    // The writer gets no abort signal, because Ceph would keep the image locked for 30 s if its client were
+    // killed.
     const to = await openUri(uri, { writable: true });
     try {
       if (to.size_bytes < size_bytes)

@@ -1,6 +1,7 @@
 /**
  * Copies dirty bitmaps out of QEMU and into it, through the NBD server of a capture. Raw disks cannot store a
- * bitmap, so it passes through a block node without data. No volume is opened, read or activated for that.
+ * bitmap, so the bitmap passes through the "carrier", a block node without data. No volume is opened, read or
+ * activated for the copy.
  */
 
 import { DiskReader } from '../../../nbd/disk-reader.ts';

@@ -1,4 +1,4 @@
-/** The NBD exports of a capture whose instant has been fixed. */
+/** Creates the NBD exports of a capture whose instant has been fixed. */
 
 import { randomBytes } from 'node:crypto';
 import { cluster_bytes, dropped_bitmap } from '../../../nbd/disk-reader.ts';
@@ -18,7 +18,7 @@ import { captureSocket } from './nbd-server.ts';
 export interface CapturedVolume {
   readonly guest: GuestSpec;
   readonly index: number;
-  /** Its volume has the bitmap {@link changes_bitmap}. */
+  /** True if the disk's volume has the bitmap {@link changes_bitmap}. */
   readonly is_tracked: boolean;
 }
 
@@ -28,7 +28,7 @@ export async function addExport(
   node: string,
   options: { readonly writable?: boolean; readonly bitmaps?: readonly object[] },
 ): Promise<NbdExport> {
-  // A reader of an earlier capture must not reconnect to this one.
+  // The name is random, so that a reader of an earlier capture cannot reconnect to this capture.
   const name = `${export_prefix}${randomBytes(6).toString('hex')}`;
   const target = { type: 'nbd', id: name, name, 'node-name': node };
   await client.execute('block-export-add', { ...target, ...options }, io_timeout_ms);
@@ -39,7 +39,8 @@ const changesOf = ({ guest, index, is_tracked }: CapturedVolume): readonly objec
   is_tracked ? [{ node: nodeNames(guest, index).volume, name: changes_bitmap }] : [];
 
 /**
- * Creates the view of a writable disk. Its bitmap records what is dropped until {@link exportDisk} is called.
+ * Creates and exports the view of a writable disk, which shows the data of the instant. A bitmap on the view
+ * records which clusters are discarded as unneeded, until {@link exportDisk} is called.
  */
 export async function exportView(
   client: QmpClient,
@@ -57,7 +58,7 @@ export async function exportView(
   };
 }
 
-/** The export for the reader. */
+/** Creates the export from which the capture's reader reads the disk. */
 export async function exportDisk(
   client: QmpClient,
   files: GuestFiles,
@@ -68,7 +69,8 @@ export async function exportDisk(
   const common = { disk: uuid, ...(disk.is_tracked && { bitmap: changes_bitmap }) };
   if (mode !== 'rw')
     return { ...common, ...(await addExport(client, files, volume, { bitmaps: changesOf(disk) })) };
-  // What the reader releases later must fail if it is read again, and must not pass for zeros.
+  // Stop recording discards. If the reader releases a cluster later and reads it again, that read must fail.
+  // The cluster must not appear in this bitmap, where it would be taken for zeros.
   const dropped = { node: view, name: dropped_bitmap };
   await client.execute('block-dirty-bitmap-disable', dropped, command_timeout_ms);
   const options = { writable: true, bitmaps: [dropped, ...changesOf(disk)] };

@@ -35,7 +35,7 @@ export interface NodeNames {
   readonly volume: string;
   readonly scratch: string;
   readonly filter: string;
-  /** It shows the data of the instant. */
+  /** The node that shows the disk's data as it was at the instant of the capture. */
   readonly view: string;
 }
 
@@ -49,7 +49,10 @@ export function nodeNames({ disks }: GuestSpec, index: number): NodeNames {
   };
 }
 
-/** Creates the filter, which nothing uses yet. */
+/**
+ * Creates the copy-before-write filter of a disk and its scratch node. The filter is unused until
+ * {@link insertFilters} is called.
+ */
 export async function addFilter(
   client: QmpClient,
   guest: GuestSpec,
@@ -76,8 +79,9 @@ export async function insertFilters(
 }
 
 /**
- * A filter that has a reader tolerates no other writer on its volume, so this comes after
- * {@link insertFilters}. The view refuses writes, but must not be read-only, because it takes discards.
+ * Creates the view node of a disk. This must follow {@link insertFilters}, because a filter that has a reader
+ * allows no other writer on its volume. The view refuses writes, but it must not be read-only, because it has
+ * to accept discards.
  */
 export async function addView(client: QmpClient, guest: GuestSpec, index: number): Promise<void> {
   const { filter, view } = nodeNames(guest, index);
@@ -87,7 +91,7 @@ export async function addView(client: QmpClient, guest: GuestSpec, index: number
 
 export const export_prefix = 'capture-';
 
-/** Disconnects the readers. */
+/** Deletes all exports of the capture, which disconnects their readers, and waits until they are gone. */
 export async function removeExports(client: QmpClient): Promise<void> {
   const deadline_ms = steadyMs() + io_timeout_ms;
   for (;;) {
@@ -107,7 +111,7 @@ export async function removeExports(client: QmpClient): Promise<void> {
   }
 }
 
-/** Removes as much of the graph as exists. */
+/** Removes the capture's view, filter and scratch nodes, as far as they exist. */
 export async function removeFilters(client: QmpClient, guest: GuestSpec): Promise<void> {
   const nodes = await blockNodes(client);
   const remove = async (name: string): Promise<void> => {

@@ -1,7 +1,7 @@
 /**
- * Joins the bitmaps of one QEMU process to those of the next (docs/internals/capture.md). The next process
- * starts a bitmap that is named after a token before it can write. Carried changes count only together with
- * that bitmap.
+ * Carries a guest's dirty bitmaps over from one QEMU process to the next (docs/internals/capture.md). Before
+ * the next process can write, it starts a "sequel" bitmap that is named after a token. The carried changes
+ * are valid only together with that bitmap.
  */
 
 import { io_timeout_ms } from '../disks/moving-disk.ts';
@@ -15,7 +15,7 @@ import { action, recordingBitmaps, type TrackedVolume, volumeSuffix } from './ch
 import { removeServerFiles, startServer } from './nbd-server.ts';
 import { removeCapture } from './remove-capture.ts';
 
-/** No series has such a name. */
+/** The prefix of sequel bitmaps. It cannot collide with a series, whose name never contains `+`. */
 const sequel_prefix = '+sequel/';
 
 const sequelName = (token: string, volume: TrackedVolume): string =>
@@ -30,14 +30,17 @@ async function volumesOf(client: QmpClient, files: GuestFiles): Promise<readonly
   });
 }
 
-/** The carried bitmaps of a volume, if this process has recorded every write since. */
+/**
+ * Returns the carried bitmaps of a volume, provided that this QEMU process has recorded every write since
+ * they were saved. Otherwise the result is empty.
+ */
 function continued(carried: Carried | null, volume: TrackedVolume): CarriedVolume['bitmaps'] {
   if (carried === null || !recordingBitmaps(volume).includes(sequelName(carried.token, volume))) return {};
   const found = carried.volumes.find(({ uuid }) => uuid === volume.uuid);
   return found?.size_bytes === volume.node.image['virtual-size'] ? found.bitmaps : {};
 }
 
-/** The process must not have written yet. */
+/** Starts the sequel bitmap on each volume. The QEMU process must not have written to its disks yet. */
 export async function beginSequel(client: QmpClient, files: GuestFiles, token: string): Promise<void> {
   for (const volume of await volumesOf(client, files)) {
     const bitmap = { node: volume.node['node-name'], name: sequelName(token, volume) };
@@ -78,7 +81,7 @@ export async function collectBitmaps(
   const carried = await readCarried(files);
   const volumes: CarriedVolume[] = [];
   signal.throwIfAborted();
-  // If this agent dies, the next one cleans up as it does after a capture.
+  // Mark the record as for a capture, so that the next agent cleans up if this agent dies.
   await writeGuestRecord(files, { ...record, capture: { scratch: [] } });
   try {
     await removeServerFiles(files);
@@ -88,7 +91,8 @@ export async function collectBitmaps(
   } finally {
     await removeCapture(client, files);
   }
-  // A TPM is another process, which may write while the guest is paused.
+  // The TPM runs as a separate process, which may write while the guest is paused. Its whole disk therefore
+  // counts as changed.
   const tpm = record.guest.disks.find(({ role }) => role === 'tpm');
   for (const { uuid, size_bytes, bitmaps } of volumes)
     if (uuid === tpm?.uuid) for (const key of Object.keys(bitmaps)) bitmaps[key] = [[0, size_bytes]];

@@ -15,15 +15,18 @@ import type { GuestFiles } from '../guest-directory.ts';
 
 const bytes = z.int().nonnegative();
 const carried = z.strictObject({
-  /** Names the bitmap of the next process that records all later writes. */
+  /** Identifies the bitmap in which the guest's next QEMU process records all later writes. */
   token: z.string(),
   volumes: z.array(
     z.strictObject({
       uuid: z.string(),
       size_bytes: bytes,
-      /** Only while the guest is stopped (file-stamps.ts). */
+      /**
+       * A value that changes with any write to the volume (file-stamps.ts). It is present only while the
+       * guest is stopped.
+       */
       stamp: z.exactOptional(z.string()),
-      /** By `SERIES/ID`. */
+      /** The changed ranges as [offset, length], keyed by `SERIES/ID`. */
       bitmaps: z.record(z.string(), z.array(z.tuple([bytes, bytes]))),
     }),
   ),
@@ -32,11 +35,14 @@ const carried = z.strictObject({
 export type Carried = z.infer<typeof carried>;
 export type CarriedVolume = Carried['volumes'][number];
 
-/** It is outside the guest's directory, which is removed at a stop. */
+/**
+ * The path of the file. It is outside the guest's directory, because that directory is removed when the guest
+ * stops.
+ */
 const pathOf = ({ directory }: GuestFiles): string =>
   join(dirname(directory), '.changes', basename(directory));
 
-/** gzip also adds a checksum. */
+/** Serializes and compresses the bitmaps. The gzip format also provides a checksum. */
 export function pack(value: Carried): Promise<Uint8Array> {
   const all = value.volumes.flatMap(({ bitmaps }) => Object.values(bitmaps));
   if (all.reduce((sum, { length }) => sum + length, 0) > max_changed_ranges)
@@ -44,7 +50,10 @@ export function pack(value: Carried): Promise<Uint8Array> {
   return promisify(gzip)(JSON.stringify(value), { level: 1 });
 }
 
-/** The file exists for every guest whose changes are tracked, so that other guests pay nothing. */
+/**
+ * Returns whether the guest's changes are tracked. The file exists for every tracked guest, even if empty, so
+ * that all work on bitmaps can be skipped for other guests.
+ */
 export const isTracked = (files: GuestFiles): boolean => existsSync(pathOf(files));
 
 /** Null if the file is missing, empty or damaged. */

@@ -1,6 +1,6 @@
 /**
- * Decides when bitmaps may outlive their QEMU process. A failure here is only a warning, because the next
- * backup then compares checksums.
+ * Keeps a guest's dirty bitmaps across stops and migrations, and decides when that is safe. A failure here is
+ * only a warning, because the next backup then compares checksums instead.
  */
 
 import { hash, randomUUID } from 'node:crypto';
@@ -24,15 +24,21 @@ import { stampsOf } from './file-stamps.ts';
 
 /** The longest that a stop waits for the bitmaps. */
 export const save_timeout_ms = 3_000;
-/** The same for a migration, where it adds to the downtime. */
+/** The longest that a migration waits for the bitmaps. This time adds to the guest's downtime. */
 const send_timeout_ms = 1_000;
 
-/** Both hosts know the key, and no other migration has it. */
+/**
+ * Derives the token of the carried bitmaps from the migration's key, which both hosts know and which is
+ * unique to the migration.
+ */
 const tokenOf = (migration_key: string): string => hash('sha256', migration_key).slice(0, 32);
 
 const isSaved = (carried: Carried | null): carried is Carried => carried?.volumes[0]?.stamp !== undefined;
 
-/** What was saved at the last stop, if nothing has written to these disks since. */
+/**
+ * Returns the bitmaps that were saved at the last stop, or null unless these disks are provably unchanged
+ * since then.
+ */
 async function readUntouched(files: GuestFiles, disks: readonly DiskPath[]): Promise<Carried | null> {
   const carried = await readCarried(files);
   if (!isSaved(carried)) return null;
@@ -48,8 +54,8 @@ export class ChangeCarrier implements CarriedChanges {
   readonly #guests: GuestProcesses;
   readonly #warn: (text: string) => void;
   /**
-   * By guest. It is only in memory, because after a crash of the agent nobody knows whether the guest ran
-   * again.
+   * The bitmaps of stopped guests whose disks have no stamps (file-stamps.ts), by guest name. They are kept
+   * only in memory, because after a crash of the agent it is unknown whether the guest ran again.
    */
   readonly #held = new Map<string, Carried>();
 
@@ -91,9 +97,10 @@ export class ChangeCarrier implements CarriedChanges {
   }
 
   /**
-   * The caller holds the guest's turn, so nothing resumes it in between.
-   * @param may_pause otherwise it must be paused already
-   * @param token see {@link Tracking.stop_token}
+   * Saves the guest's bitmaps and kills its process. The caller holds the guest's lock (its "turn"), so
+   * nothing resumes the guest in between.
+   * @param may_pause Whether the guest may be paused for this. If false, it must be paused already.
+   * @param token See {@link Tracking.stop_token}.
    */
   async saveAndKill(name: string, may_pause: boolean, token?: string): Promise<void> {
     const volumes = await this.#save(name, may_pause, token !== undefined);
@@ -101,7 +108,10 @@ export class ChangeCarrier implements CarriedChanges {
     if (volumes && token !== undefined) this.#held.set(name, { token, volumes });
   }
 
-  /** With `has_token`, it returns the bitmaps that it cannot save because the disks have no stamps. */
+  /**
+   * Saves the bitmaps to the guest's file and returns null. If the disks have no stamps, the bitmaps cannot
+   * be saved, and they are returned instead if `has_token` is true.
+   */
   #save(name: string, may_pause: boolean, has_token: boolean): Promise<CarriedVolume[] | null> {
     return this.#within(name, save_timeout_ms, (files, signal) =>
       withMonitor(files, save_timeout_ms, async (client) => {
@@ -113,7 +123,8 @@ export class ChangeCarrier implements CarriedChanges {
         if (may_pause) await client.execute('stop', undefined, save_timeout_ms);
         const status = await queryStatus(client, command_timeout_ms);
         if (!['paused', 'prelaunch'].includes(status) && !hasEnded(status)) return null;
-        // The stamps come first, so every write is either in the bitmaps or changes a stamp.
+        // The stamps are taken before the bitmaps are read, so every write is either in the bitmaps or
+        // changes a stamp.
         const stamps = await stampsOf(paths);
         if (stamps === null) return has_token ? await collectBitmaps(client, files, signal) : null;
         const volumes = (await collectBitmaps(client, files, signal)).map((volume) => ({
@@ -126,7 +137,10 @@ export class ChangeCarrier implements CarriedChanges {
     );
   }
 
-  /** For a process that has not run yet. It uses up what was saved. */
+  /**
+   * Hands the bitmaps that were saved at the last stop to a new QEMU process that has not run yet. They can
+   * be used only once.
+   */
   async booting(name: string, client: QmpClient): Promise<void> {
     this.#held.delete(name);
     await this.#try(name, async (files) => {
@@ -139,7 +153,7 @@ export class ChangeCarrier implements CarriedChanges {
     });
   }
 
-  /** For the target of a migration. */
+  /** Starts recording writes in the QEMU process that receives a migration. */
   async arriving(name: string, client: QmpClient, readKey: () => Promise<string>): Promise<void> {
     this.#held.delete(name);
     await this.#try(name, async (files) => {
@@ -148,7 +162,7 @@ export class ChangeCarrier implements CarriedChanges {
     });
   }
 
-  /** Keeps only what a clean stop has saved. */
+  /** Removes the guest's bitmap file, unless a clean stop saved it. */
   async cleanUp(name: string): Promise<void> {
     await this.#try(name, async (files) => {
       if (!isSaved(await readCarried(files))) await removeCarried(files);

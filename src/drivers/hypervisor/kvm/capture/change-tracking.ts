@@ -1,16 +1,20 @@
 /**
- * Plans the dirty bitmaps of a capture. Pure.
+ * Plans the dirty bitmaps of a capture. This module does no I/O.
  *
- * Each capture of a series starts a bitmap just before its instant, and its successor copies that bitmap just
- * after its own instant. The copy therefore covers at least every write between the two, without a pause of
- * the guest. Bitmaps reach another process only through carried-bitmaps.ts, and their names include the disk
- * and its size, so one that is found has seen every write.
+ * Each capture of a series starts a bitmap just before its instant. The next capture copies that bitmap just
+ * after its own instant. The copy therefore covers at least every write between the two instants, without a
+ * pause of the guest. Bitmaps reach another QEMU process only through carried-bitmaps.ts, and their names
+ * include the disk's UUID and size. So if a bitmap with the expected name exists, it has recorded every
+ * write.
  */
 
 import type { Tracking } from '../../capture-types.ts';
 import type { BlockNode } from './capture-graph.ts';
 
-/** The copy that is exported. Other names have slashes. */
+/**
+ * The name of the exported copy of a bitmap. It cannot collide with the other bitmaps, whose names contain
+ * slashes.
+ */
 export const changes_bitmap = 'changes';
 
 export interface TrackedVolume {
@@ -56,8 +60,8 @@ export function planTracking(tracking: Tracking | null, volumes: readonly Tracke
     const own = bitmapName(series, id, volume);
     const earlier = since === null ? null : bitmapName(series, since, volume);
     const existing = recordingBitmaps(volume);
-    // The earlier one stays, because this capture may fail. A repeated capture keeps its own, which covers
-    // more than enough.
+    // Remove the series' old bitmaps. The bitmap of `since` stays, because this capture may fail. A repeated
+    // capture keeps the bitmap of its first attempt, which covers more writes than necessary.
     for (const name of existing)
       if (name.startsWith(`${series}/`) && name !== earlier && name !== own)
         before.push(action('remove', { node, name }));

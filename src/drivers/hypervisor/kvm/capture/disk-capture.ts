@@ -1,6 +1,7 @@
 /**
- * The driver's feature `capture`. A guest's record says that it may have one before QEMU gets any part of it,
- * so an agent that finds a capture which it did not begin removes it.
+ * Implements the driver's feature `capture`, which shows a running guest's disks as they were at one instant.
+ * The capture is noted in the guest's record before any part of it is created in QEMU. An agent that finds
+ * such a note for a capture that it did not begin removes the capture.
  */
 
 import { mkdir, readdir, rm, statfs, truncate, writeFile } from 'node:fs/promises';
@@ -40,7 +41,7 @@ interface OwnCapture {
   readonly watch: NodeJS.Timeout;
   /** Set once the instant is fixed. */
   volumes?: readonly CapturedVolume[];
-  /** Why the driver has ended it early. */
+  /** The reason why the driver ended the capture early, if it did. */
   failure?: DriverError;
 }
 
@@ -81,7 +82,8 @@ async function volumeNodes(client: QmpClient, guest: GuestSpec): Promise<(index:
 }
 
 /**
- * QEMU flushes each disk at the instant, and the guest waits for that. Most of the work can be done earlier.
+ * Flushes the guest's local disks in advance. QEMU flushes each disk when it fixes the instant, and the guest
+ * waits for that, so this shortens the wait.
  */
 async function flushAhead({ disks }: GuestSpec): Promise<void> {
   const paths = disks.flatMap(({ path, shared }) => (path.startsWith('/') && !shared ? [path] : []));
@@ -127,7 +129,10 @@ async function createScratchFile(path: string, size_bytes: number): Promise<void
   });
 }
 
-/** Scratch files are named after their disks. The directory may be a mount point that holds other things. */
+/**
+ * Removes only the scratch files, which are named after the UUIDs of their disks. The directory may be a
+ * mount point that also holds other files.
+ */
 async function removeScratchFiles(dir: string): Promise<void> {
   for (const entry of await readdir(dir, { withFileTypes: true }))
     if (entry.isFile() && /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(entry.name))
@@ -265,7 +270,10 @@ export class KvmCapture implements DiskCapture {
     return exports;
   }
 
-  /** QEMU fails every read that could return wrong data, so this only finds the reason for a failure. */
+  /**
+   * Throws if the capture is no longer valid. QEMU itself fails every read that could return wrong data, so
+   * this method only serves to find the reason for a failure.
+   */
   async check(name: string): Promise<void> {
     this.#need(name);
     if ((await this.#guests.record(name))?.switched_to !== undefined)

@@ -8,14 +8,16 @@ import { DiskReader, dropClusters } from '../../../nbd/disk-reader.ts';
 import { type Extent, NbdConnection, type NbdExport, type NbdLimits } from '../../../nbd/nbd-connection.ts';
 
 export interface ViewExports {
-  /** Writable, so that it accepts trims. */
+  /**
+   * The export of the view, which shows the disk at the instant. It is writable, so that it accepts trims.
+   */
   readonly view: NbdExport;
   readonly scratch: NbdExport;
-  /** The view's bitmap of changes, if only those will be read. */
+  /** The name of the view's bitmap of changes, if only the changed ranges will be read. */
   readonly changes: string | undefined;
 }
 
-/** It bounds the number of extents in memory. */
+/** The disk is processed in windows of this size, which bounds the number of extents in memory. */
 const window_bytes = 1 << 30;
 
 function* gaps({ offset, length }: Extent, needed: readonly Extent[]): Generator<Extent> {
@@ -36,8 +38,9 @@ export async function dropUnneeded(
   const options = { ...limits, signal };
   try {
     const trims = await NbdConnection.open(view, options);
-    // Before version 8.0, QEMU may report a hole that the guest has made after the instant. The data of that
-    // cluster was saved before the hole appeared, so the scratch file shows it as long as it is asked second.
+    // Before version 8.0, QEMU may report a hole in the view that the guest created after the instant. The
+    // data of that cluster was saved to the scratch file before the hole appeared. The scratch file therefore
+    // reports the cluster, provided that it is queried after the view.
     const readers = [await DiskReader.open(view, { ...options, changes })];
     if (changes === undefined) readers.push(await DiskReader.open(scratch, options));
     for (let offset = 0; offset < trims.size_bytes; offset += window_bytes) {

@@ -1,4 +1,7 @@
-/** QEMU's NBD server for a capture. QEMU has only one, so a guest with a TPM shares that of its TPM. */
+/**
+ * Starts and stops QEMU's NBD server for a capture. QEMU has only one NBD server, so in a guest with a TPM
+ * the capture shares the server that exports the TPM's disk.
+ */
 
 import { chmod, chown, link, lstat, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +14,10 @@ import { command_timeout_ms } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
 import { dropsPrivileges, instanceId } from '../sandbox/identity.ts';
 
-/** The names are no longer than that of the longest socket in the guest's directory. */
+/**
+ * Socket paths have a length limit, so these names are no longer than the longest other socket name in the
+ * guest's directory.
+ */
 export const captureSocket = (files: GuestFiles): string => join(files.directory, 'disks.sock');
 const socketDirectory = (files: GuestFiles): string => join(files.directory, 'nbd');
 
@@ -27,8 +33,8 @@ export async function startServer(client: QmpClient, files: GuestFiles, guest: G
   await client.execute('nbd-server-start', { addr }, command_timeout_ms).catch((error: Error) => {
     if (!hasTpm(files) || !/already running/.test(error.message)) throw error;
   });
-  // QEMU could replace its socket with a symbolic link to another guest's, so readers get a name that it
-  // cannot change.
+  // QEMU could replace its socket with a symbolic link to another guest's socket. Readers therefore use a
+  // hard link, which QEMU cannot change.
   await link(path, captureSocket(files));
   if (!(await lstat(captureSocket(files))).isSocket())
     throw new DriverError('failed', `QEMU did not create a socket at ${path}`);
@@ -43,7 +49,7 @@ export async function stopServer(client: QmpClient, files: GuestFiles): Promise<
   await removeServerFiles(files);
 }
 
-/** Also for what an earlier process of the guest has left. */
+/** Removes the server's socket files, including those that an earlier process of the guest has left. */
 export async function removeServerFiles(files: GuestFiles): Promise<void> {
   await rm(captureSocket(files), { force: true });
   await rm(socketDirectory(files), { recursive: true, force: true });

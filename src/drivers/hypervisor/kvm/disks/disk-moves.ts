@@ -1,6 +1,6 @@
 /**
- * The driver's feature `diskMoves`. A guest's record names each new volume for as long as QEMU may have it
- * open beside the old one.
+ * Implements the driver's feature `diskMoves`, which moves the disks of a running guest to new volumes. The
+ * guest's record lists each new volume for as long as QEMU may have it open beside the old volume.
  */
 
 import { isConfined } from '../../../../config/hypervisors/kvm-values.ts';
@@ -67,7 +67,10 @@ async function begin(
   for (const moving of movingDisks(record)) await startCopy(client, moving);
 }
 
-/** A guest that was restarted has a new record. */
+/**
+ * Returns the disks that are being moved. Throws if the record lists no moves, as after a restart of the
+ * guest, which creates a new record.
+ */
 async function needMovingDisks(files: GuestFiles): Promise<readonly MovingDisk[]> {
   const record = await needGuestRecord(files);
   if (record.moves === undefined)

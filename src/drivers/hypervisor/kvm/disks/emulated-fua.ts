@@ -20,7 +20,10 @@ const reopen_timeout_ms = 60_000;
 
 const quorumName = (guest: Guest, index: number): string => `opening-${diskName(guest.disks, index)}`;
 
-/** The drivers of Ceph and Gluster take no FUA flag. */
+/**
+ * Returns whether the disk is a writable file or block device. Disks given by URI are excluded, because
+ * QEMU's drivers for Ceph and Gluster take no FUA flag.
+ */
 export const isWritableFile = ({ path, mode }: GuestDisk): boolean => mode === 'rw' && !isDiskUri(path);
 
 /** The options with which a disk's node is created. {@link moveToVolumes} must follow. */
@@ -31,7 +34,7 @@ export function openingNode(guest: Guest, index: number, emulates_fua: boolean):
   return { ...node, file: withoutFua(quorumName(guest, index), { ...volume, locking: 'off' }) };
 }
 
-/** Moves the nodes that are still on their quorum. It is safe to repeat. */
+/** Moves each disk node that is still on its temporary quorum node to its volume. It is safe to repeat. */
 export async function moveToVolumes(client: QmpClient, guest: Guest): Promise<void> {
   if (!guest.disks.some(isWritableFile)) return;
   const nodes = await client.execute('query-named-block-nodes', { flat: true }, command_timeout_ms);
@@ -42,6 +45,8 @@ export async function moveToVolumes(client: QmpClient, guest: Guest): Promise<vo
   if (options.length > 0) await client.execute('blockdev-reopen', { options }, reopen_timeout_ms);
 }
 
-/** Some distributions build QEMU without the driver. */
+/**
+ * Returns whether the error means that QEMU has no `quorum` driver. Some distributions build QEMU without it.
+ */
 export const lacksQuorum = (error: unknown): boolean =>
   error instanceof Error && /Driver 'quorum' is not whitelisted|Unknown driver 'quorum'/.test(error.message);

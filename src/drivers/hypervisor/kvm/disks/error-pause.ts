@@ -5,11 +5,15 @@ import { command_timeout_ms, queryStatus } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
 import { disksWithStatus, io_error } from './full-disks.ts';
 
-/** A request can also fail while the guest is being paused or migrated. */
+/**
+ * The run states in which a disk may have a failed request. Besides `io-error`, a request can fail while the
+ * guest is being paused or migrated.
+ */
 const paused_states = [io_error, 'paused', 'postmigrate'];
 
 /**
- * Returns their UUIDs. QEMU keeps the failed requests, and marks their devices until the next `cont`.
+ * Returns the UUIDs of the disks whose errors have paused the guest. QEMU keeps the failed requests, and
+ * marks their devices until the next `cont`.
  * @param status the guest's run state, if the caller has just queried it
  */
 export async function pausingDisks(

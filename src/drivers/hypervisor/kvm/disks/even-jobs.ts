@@ -1,6 +1,7 @@
 /**
- * Starts mirror jobs that skip the existing data, for a guest that is already running. The guest's record
- * never says `even` for them, so whoever finds the work half done starts a job that compares the whole disk.
+ * Starts mirror jobs for a running guest whose replicas are already identical ("even"), so that the jobs skip
+ * the existing data. The guest's record never has the flag `even` for these jobs. If the work is interrupted,
+ * the job that is started afterwards therefore compares the whole disk.
  */
 import type { GuestDisk } from '../../types.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
@@ -35,9 +36,9 @@ function beginEven(
 }
 
 /**
- * QEMU resizes no disk under a mirror job, so the job is replaced. The caller keeps the guest paused, because
- * neither job would see a write between the two. The new job keeps the epoch of the old one, whose work it
- * relies on.
+ * Grows a mirrored disk without a resync. QEMU cannot resize a disk that has a mirror job, so the job is
+ * replaced. The caller keeps the guest paused, because neither job would see a write between the two. The new
+ * job keeps the epoch of the old job, because it relies on that job having synced the replicas.
  */
 export async function growEven(
   client: QmpClient,
@@ -45,7 +46,8 @@ export async function growEven(
   uuid: string,
   size_bytes: number,
 ): Promise<void> {
-  // After an I/O error, for example, nobody knows how much of the last write was done.
+  // In any other state the replicas may differ. After an I/O error, for example, it is unknown how much of
+  // the last write was done.
   if (!['paused', 'prelaunch'].includes(await queryStatus(client, command_timeout_ms))) return;
   const record = await needGuestRecord(files);
   const disks = withRenewed(record.guest.disks);
@@ -60,8 +62,8 @@ export async function growEven(
 
 /**
  * Mirrors a disk that was just plugged in with identical replicas. The guest has the disk a moment before the
- * job exists, so the job is recorded with epoch 0, which voids it, until QEMU confirms that nothing was
- * written.
+ * job exists. The job is therefore recorded with epoch 0, which marks it as invalid, until QEMU confirms that
+ * nothing was written.
  * @param record the guest's record with the disk's mirror, which is not stored yet
  */
 export async function mirrorPlugged(

@@ -32,24 +32,24 @@ const drop_writes = ['write', 'write-zeroes', 'flush'].map((iotype) => ({
 export const flushFilterName = (disk_node: string): string => `flush-${disk_node}`;
 
 /**
- * The options of the filter.
- * @param gate the options of the NBD node that receives the flushes
- * @param discards whether the job may pass discards. It drops them for both replicas unless its source takes
- * them.
+ * Returns the block options of the flush filter.
+ * @param gate The options of the NBD node that receives the flushes.
+ * @param discards Whether the mirror job may pass discards on. The job drops discards for both replicas
+ * unless its source node, which is this filter, accepts them.
  */
 export const flushFilter = (disk_node: string, gate: BlockOptions, discards: boolean): BlockOptions => ({
   driver: 'blklogwrites',
   'node-name': flushFilterName(disk_node),
   file: disk_node,
   discard: discards ? 'unmap' : 'ignore',
-  // Each update would flush the log.
+  // Never update the log's superblock, because each update would flush the log.
   'log-super-update-interval': Number.MAX_SAFE_INTEGER,
   log: { driver: 'blkdebug', 'inject-error': drop_writes, image: gate },
 });
 
 /**
- * A node that takes the filter's place and name if flushes are not forwarded, only to make the job drop
- * discards.
+ * Returns the options of a node that takes the flush filter's place and name when flushes are not forwarded.
+ * Its only purpose is to make the mirror job drop discards.
  */
 export const discardBarrier = (disk_node: string): BlockOptions => ({
   driver: 'raw',
@@ -59,9 +59,9 @@ export const discardBarrier = (disk_node: string): BlockOptions => ({
 });
 
 /**
- * Attaches a disk's device to the node `to`, unless the guest has released it. No mirror job may be running.
- * The device is recognized both by its ID and by its node, because one that was missed would write past the
- * next job.
+ * Attaches a disk's device to the node `to`, unless the guest has released the device. No mirror job may be
+ * running. The device is recognized both by its ID and by its node, because the writes of a device that was
+ * missed would bypass the next mirror job.
  */
 export async function moveDevice(client: QmpClient, disk_node: string, to: string): Promise<void> {
   const devices = (await client.execute('query-block', undefined, command_timeout_ms)) as BlockDevice[];

@@ -1,6 +1,7 @@
 /**
- * Guests whose disks are full. QEMU answers a guest with no error then: it has it stand still, keeps the
- * write, and carries it out when it is told to go on. For other errors, see error-pause.ts.
+ * Finds the disks of a guest whose storage is full. QEMU does not report this error to the guest. It pauses
+ * the guest, keeps the write, and retries the write when the guest is resumed. For other errors, see
+ * error-pause.ts.
  */
 
 import type { GuestSpec } from '../../types.ts';
@@ -8,7 +9,7 @@ import { command_timeout_ms } from '../guest-monitor.ts';
 import { deviceId, diskNames } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 
-/** QEMU's run state of a guest that stands still because of its disks. */
+/** QEMU's run state for a guest that was paused by a disk error. */
 export const io_error = 'io-error';
 
 interface BlockDevice {
@@ -17,7 +18,7 @@ interface BlockDevice {
   readonly 'io-status'?: string;
 }
 
-/** Of a guest in {@link io_error}: which of its disks, by index, found no room. */
+/** Returns the indexes of the disks that ran out of space, for a guest in the state {@link io_error}. */
 export function fullDisks(client: QmpClient, disks: GuestSpec['disks']): Promise<readonly number[]> {
   return disksWithStatus(client, disks, 'nospace');
 }

@@ -1,4 +1,7 @@
-/** A guest's disk gets larger while it runs. QEMU would make one smaller as readily: that is never asked. */
+/**
+ * Grows a disk of a running guest. QEMU's command would also shrink a disk, so it is never sent with a
+ * smaller size.
+ */
 
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk } from '../../types.ts';
@@ -18,7 +21,7 @@ export async function growDisk(
   size_bytes: number,
 ): Promise<void> {
   const index = disks.findIndex((disk) => disk.uuid === uuid);
-  // It has that disk from its next start on.
+  // The running guest does not have this disk yet. It gets the disk, with the new size, at its next start.
   if (index < 0) return;
   // Only a fixed part of a state disk is used.
   if (disks[index]?.role) return;

@@ -1,6 +1,6 @@
 /**
- * The block nodes of one mirrored disk: what QEMU has of them, and how they and the job are created. A
- * discard reaches both replicas or neither (docs/internals/mirror.md, "Space").
+ * The block nodes of one mirrored disk. The class finds out which of them exist in QEMU, and creates the
+ * nodes and the mirror job. A discard reaches both replicas or neither (docs/internals/mirror.md, "Space").
  */
 import { flushes_suffix } from '../../../mirror/gate/nbd-wire.ts';
 import type { MirrorJob } from '../../../mirror/types.ts';
@@ -36,12 +36,15 @@ export class MirrorGraph {
   readonly #mirror: GuestMirror;
   readonly #disk_node: string;
   readonly #is_inactive: boolean;
-  /** The primary replica is a file, and the guest was started with `disk_discard=unmap`. */
+  /**
+   * True if written zeros become holes in the primary replica. That is so if the replica is a file and the
+   * guest was started with `disk_discard=unmap`.
+   */
   readonly #frees_zeros: boolean;
   readonly #filter: BlockNode | undefined;
   readonly #target: BlockNode | undefined;
 
-  /** @param index of a disk that has a mirror */
+  /** @param index The index in `disks` of a disk that has a mirror. */
   constructor(disks: readonly GuestDisk[], index: number, nodes: readonly BlockNode[]) {
     const named = (name: string): BlockNode | undefined => nodes.find((node) => node['node-name'] === name);
     this.job = jobName(disks, index);
@@ -67,12 +70,13 @@ export class MirrorGraph {
     const execute = (command: string, args: BlockOptions): Promise<unknown> =>
       client.execute(command, args, command_timeout_ms);
     const [disk_node, { role, uuid }, mirror] = [this.#disk_node, this.#disk, this.#mirror];
-    // After a migration only `cont` would activate the disk, and QEMU 10 puts no mirror on an inactive one.
+    // After a migration the disk stays inactive until `cont`, and QEMU 10 refuses to mirror an inactive disk.
     if (this.#is_inactive) await execute('blockdev-set-active', { 'node-name': disk_node, active: true });
     // State disks are rarely written, and have no device that could be moved to a filter.
     const flush_socket = support.flushes && role === undefined ? mirror.flush_socket : undefined;
     const wants_discards = support.discards === true && mirror.may_discard === true && this.#frees_zeros;
-    // A running guest could discard before the target allows it, which would reach only the primary replica.
+    // Discards are enabled only while the guest is not running. A running guest could discard before the
+    // target accepts discards, and that discard would reach only the primary replica.
     const discards = wants_discards && (await queryStatus(client, command_timeout_ms)) !== 'running';
     const needs_barrier = !discards && support.discards !== false && role === undefined;
     const filter = flush_socket
@@ -95,14 +99,15 @@ export class MirrorGraph {
     });
     if (role !== undefined || (mirror.even === true && !this.#frees_zeros)) return;
     await allowHoles(client, target, this.#frees_zeros).catch((error: unknown) => {
-      // Without discards, the replicas are right all the same. Only time and space are lost.
+      // If the job passes no discards, this failure is harmless: the replicas are still identical, and only
+      // time and space are wasted.
       if (discards || !(error instanceof DriverError)) throw error;
     });
   }
 
   /**
-   * An agent may have died after it had started a job that passes discards, but before the target allowed
-   * them.
+   * Completes an interrupted {@link start}. An agent may have died after it started a job that passes
+   * discards, but before it made the target accept them.
    */
   async finishStart(client: QmpClient): Promise<void> {
     if (this.#target?.drv !== 'blkdebug' || this.frees !== undefined) return;

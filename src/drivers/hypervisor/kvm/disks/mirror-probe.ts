@@ -1,7 +1,7 @@
 /**
- * Finds out what a QEMU's mirror job passes to the disk gate, by mirroring a disk without content to a
- * stand-in for the gate. The version does not tell: the flush filter relies on undocumented behaviour, and
- * distributions backport fixes.
+ * Finds out which requests a QEMU's mirror job passes to the disk gate, by mirroring an empty disk to a mock
+ * gate. QEMU's version number is not enough to know this, because the flush filter relies on undocumented
+ * behaviour and distributions backport fixes.
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -17,14 +17,17 @@ import { flushFilter, flushFilterName } from './flush-filter.ts';
 import { allowHoles, gateNode, withBoundedDiscards } from './mirror-target.ts';
 
 export interface MirrorSupport {
-  /** With the flush filter, every flush and FUA write waits for the gate. */
+  /** True if the flush filter works, so that every flush and FUA write waits for the gate. */
   readonly flushes: boolean;
-  /** The job passes discards to its target. It is null if that is not known. */
+  /** Whether the job passes discards to its target, or null if that is unknown. */
   readonly discards: boolean | null;
 }
 
 const size_bytes = 1 << 20;
-/** A QEMU that did not wait for a flush would complete its request within this time. */
+/**
+ * How long the mock gate delays its answer to a flush. A QEMU that does not wait for the flush completes its
+ * request within this time.
+ */
 const hold_ms = 10;
 
 /** An NBD server that lists the requests in the order in which it answers them. */
@@ -43,7 +46,7 @@ class RecordingGate {
     const path = join(this.#run_dir, `.${randomUUID().slice(0, 8)}`);
     const server = createServer((socket) => this.#serve(socket, name)).on('error', () => undefined);
     await once(server.listen({ path, signal: this.#ended.signal }), 'listening');
-    // This QEMU must not wait for a server that is gone.
+    // Disable reconnecting, so that the probe's QEMU does not wait for a server that is gone.
     return { ...gateNode(path, name), 'reconnect-delay': 0 };
   }
 
@@ -83,7 +86,10 @@ class RecordingGate {
   }
 }
 
-/** Some distributions build QEMU without a driver, and another version may reject an option. */
+/**
+ * Resolves with false if QEMU rejects the command. Some distributions build QEMU without a needed driver, and
+ * another version may reject an option.
+ */
 const isAccepted = (request: Promise<unknown>): Promise<boolean> =>
   request.then(
     () => true,
@@ -91,12 +97,14 @@ const isAccepted = (request: Promise<unknown>): Promise<boolean> =>
       error instanceof DriverError && error.code === 'failed' ? false : Promise.reject(error),
   );
 
-/** @param client of a QEMU that has no guest, and is ended afterwards */
+/** @param client A connection to a QEMU that runs no guest and is terminated after the probe. */
 export async function probeMirror(client: QmpClient, run_dir: string): Promise<MirrorSupport> {
   const gate = new RecordingGate(run_dir);
   const execute = (name: string, args: object): Promise<unknown> =>
     client.execute(name, { ...args }, command_timeout_ms);
-  /** Returns what the gate had answered when this request completed. */
+  /**
+   * Runs a `qemu-io` command, and returns the requests that the gate answered before the command completed.
+   */
   async function request(line: string): Promise<readonly string[]> {
     const before = gate.answered.length;
     await execute('human-monitor-command', { 'command-line': `qemu-io top "${line}"` });
@@ -121,8 +129,8 @@ export async function probeMirror(client: QmpClient, run_dir: string): Promise<M
 
     const [write, flush] = [`data ${command.write}`, `log ${command.flush}`];
     const durable = await request('write -f 0 4k');
-    // QEMU takes its own replica for clean now, which it may also do while a write is on its way to the
-    // secondary.
+    // QEMU now considers the primary replica flushed, but this flush must still reach the gate. QEMU can be
+    // in the same state while a write is on its way to the secondary.
     const repeated = await request('flush');
     const zeros = await request('write -z 0 4k');
     const discarded = await request('discard 0 64k');

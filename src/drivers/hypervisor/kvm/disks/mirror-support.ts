@@ -1,6 +1,6 @@
 /**
- * What the mirror job of a guest's QEMU supports. Each binary is probed once (mirror-probe.ts), until it is
- * replaced.
+ * Finds out and caches what the mirror job of a guest's QEMU supports. Each QEMU binary is probed once
+ * (mirror-probe.ts), and again when the binary is replaced.
  */
 import { dirname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -16,8 +16,8 @@ import { nodesOf } from './replica-disks.ts';
 type Probed = MirrorSupport & { readonly version: string };
 
 /** A guest waits this long for a probe that is still running, and then does without the fast path. */
-const patience_ms = 5_000;
-/** By the run directory of a driver. */
+const probe_timeout_ms = 5_000;
+/** The cached probes, keyed by the run directory of a driver. */
 const trials = new Map<string, ReturnType<typeof createTrials<Probed>>>();
 
 const versionOf = async (client: QmpClient): Promise<string> =>
@@ -39,21 +39,27 @@ export async function probeQemu(run_dir: string, hvparams: GuestSpec['hvparams']
   return found;
 }
 
-/** Lets a probe that is still needed run while the guest's QEMU starts. */
+/**
+ * Starts the probe in the background if the guest has mirrored disks, so that it runs while the guest's QEMU
+ * starts.
+ */
 export function probeBeside({ disks, hvparams }: GuestSpec, files: GuestFiles): void {
   if (disks.some(({ mirror, awaits_mirror }) => mirror || awaits_mirror))
     probeQemu(dirname(files.directory), hvparams).catch(() => undefined);
 }
 
-/** Call it before a job of this guest is dropped. */
+/**
+ * Returns what the mirror job of this guest's QEMU supports. Call it before a mirror job of the guest is
+ * dropped, because the fallback looks at the job's existing filter.
+ */
 export async function mirrorSupport(client: QmpClient, files: GuestFiles): Promise<MirrorSupport> {
   const { hvparams } = (await needGuestRecord(files)).guest;
   const probed = await Promise.race([
     probeQemu(dirname(files.directory), hvparams).catch(() => null),
-    setTimeout(patience_ms, null, { ref: false }),
+    setTimeout(probe_timeout_ms, null, { ref: false }),
   ]);
   if (probed?.version === (await versionOf(client))) return probed;
-  // QEMU may have been upgraded since this process started. If it has a flush filter, it was found fit for
-  // one.
+  // The probe failed, or the QEMU binary was upgraded after this process started. If the process already has
+  // a flush filter, an earlier probe found that it supports one.
   return { flushes: (await nodesOf(client)).some(({ drv }) => drv === 'blklogwrites'), discards: null };
 }

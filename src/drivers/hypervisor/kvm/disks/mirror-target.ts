@@ -1,9 +1,9 @@
 /**
  * The block node to which a mirror job writes (docs/internals/mirror.md, "Space").
  *
- * It is always created without `discard=unmap`, because a job that starts with it zeroes the whole secondary
- * first. It gets that option once the job runs. QEMU then no longer counts holes against the job's speed
- * limit, and may pass on zeros as holes, and discards.
+ * The node is always created without `discard=unmap`, because a job that starts with that option first zeroes
+ * the whole secondary replica. The node gets the option once the job runs. QEMU then no longer counts holes
+ * against the job's speed limit, may pass on zeros as holes, and may pass on discards.
  */
 import { max_payload_bytes } from '../../../mirror/gate/nbd-wire.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
@@ -12,7 +12,10 @@ import { DriverError } from '../../../types.ts';
 import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
 
-/** The longest that QEMU knows: the gate decides, not a clock. */
+/**
+ * The longest reconnect delay that QEMU accepts. The gate, not a timeout in QEMU, decides when to give up on
+ * a replica.
+ */
 const reconnect_delay_s = 4_294_967_295;
 const poll_ms = 5;
 
@@ -24,8 +27,8 @@ export const gateNode = (path: string, name: string): BlockOptions => ({
 });
 
 /**
- * Divides discards, because the fast path takes no larger ones, and a long one would look like a stalled
- * secondary.
+ * Wraps the gate's node so that large discards are split. The gate's fast path accepts none above
+ * `max_payload_bytes`, and a long discard would look like a stalled secondary.
  */
 export const withBoundedDiscards = (gate: BlockOptions): BlockOptions => ({
   driver: 'blkdebug',
@@ -33,7 +36,10 @@ export const withBoundedDiscards = (gate: BlockOptions): BlockOptions => ({
   image: { ...gate, discard: 'unmap' },
 });
 
-/** Returns false if the job has ended. Any answer of the gate proves that the job has chosen what to copy. */
+/**
+ * Waits until the gate has answered a request of the job, which proves that the job has already decided what
+ * to copy. Returns false if the job has ended.
+ */
 async function awaitFirstAnswer(client: QmpClient, name: unknown): Promise<boolean> {
   for (const deadline_ms = steadyMs() + command_timeout_ms; steadyMs() < deadline_ms; await pause(poll_ms)) {
     const jobs = await client.execute('query-block-jobs', undefined, command_timeout_ms);
@@ -48,9 +54,10 @@ async function awaitFirstAnswer(client: QmpClient, name: unknown): Promise<boole
 }
 
 /**
- * QEMU flushes the node for this, so it fails under a released gate of version 0.2.0.
- * @param target the options with which the node was created. Its job has the same name.
- * @param detects_zeros whether written zeros become holes
+ * Reopens the target node with `discard=unmap` once its job is under way. QEMU flushes the node for this, so
+ * the call fails if the gate is of version 0.2.0 and is answering with errors (its mode `release`).
+ * @param target The options with which the node was created. Its job has the same name.
+ * @param detects_zeros Whether written zeros become holes.
  */
 export async function allowHoles(
   client: QmpClient,

@@ -1,5 +1,6 @@
 /**
- * The driver's feature `mirror`. It keeps a guest's record in step with the block jobs of replica-disks.ts.
+ * Implements the driver's feature `mirror`. It keeps a guest's record consistent with the block jobs of
+ * replica-disks.ts.
  */
 
 import type { GuestMirror, GuestMirroring } from '../../types.ts';
@@ -23,7 +24,8 @@ export async function mirrorFromHere(
 ): Promise<void> {
   const record = await needGuestRecord(files);
   const support = await mirrorSupport(client, files);
-  // An agent that died had begun. The guest may have run since, so a missing job copies everything.
+  // If the record already has mirrors, an earlier agent began this step and died. The guest may have run
+  // since, so any job that is still missing copies the whole disk.
   const begun = record.guest.disks.some(({ mirror }) => mirror !== undefined);
   if (begun) return await beginReplicas(client, record.guest.disks, support);
   const disks = record.guest.disks.map((disk) => {
@@ -34,7 +36,7 @@ export async function mirrorFromHere(
   await beginReplicas(client, disks, support);
 }
 
-/** @param renew_timeout_ms for the monitor to answer before a full resync */
+/** @param renew_timeout_ms How long to wait for QEMU's monitor before a full resync is started. */
 export function createMirroring(
   guests: GuestProcesses,
   status: GuestStatus,
@@ -45,7 +47,8 @@ export function createMirroring(
     async jobs(name, drain) {
       if (!(await guests.exists(name))) return [];
       return await guests.turns.take(name, async () => {
-        // The record is read in the turn, so that it describes the same jobs as QEMU's answer.
+        // The record is read while the guest's lock (its "turn") is held, so that it describes the same jobs
+        // as QEMU's answer.
         const disks = (await guests.record(name))?.guest.disks ?? [];
         return await withMonitor(guests.files(name), command_timeout_ms, (client) =>
           replicasOf(client, disks, drain),
@@ -78,11 +81,11 @@ export function createMirroring(
         const record = await needGuestRecord(files);
         const { guest } = record;
         const support = await mirrorSupport(client, files);
-        // QEMU resizes no disk under a mirror job.
+        // QEMU cannot resize a disk that has a mirror job.
         await dropReplica(client, guest.disks, disk);
         await growDisk(client, guest.disks, disk, size_bytes);
-        // The record comes first: without it the new job would be taken for the old one, and copy only a
-        // part.
+        // Write the record first. Otherwise, after a crash, the new job would be mistaken for the old job,
+        // and would copy only a part of the disk.
         const disks = withRenewed(guest.disks, disk, epoch);
         await writeGuestRecord(files, { ...record, guest: { ...guest, disks } });
         await beginReplicas(client, disks, support);

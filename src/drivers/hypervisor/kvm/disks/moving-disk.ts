@@ -37,7 +37,7 @@ export interface CopyJob {
 
 interface NodeStats {
   readonly 'node-name'?: string;
-  /** QEMU's name for the node below. */
+  /** The statistics of the child node. QEMU calls the node below "parent" here. */
   readonly parent?: NodeStats;
 }
 
@@ -86,7 +86,10 @@ async function deleteNodes(client: QmpClient, ...names: readonly string[]): Prom
     if (graph.has(name)) await client.execute('blockdev-del', { 'node-name': name }, io_timeout_ms);
 }
 
-/** Resolves with the job as it ended. @param force do not copy what is left */
+/**
+ * Ends the copy job, and resolves with its final state.
+ * @param force If true, the job is cancelled without copying the remaining data.
+ */
 async function endJob(client: QmpClient, moving: MovingDisk, force: boolean): Promise<CopyJob | undefined> {
   const deadline_ms = steadyMs() + io_timeout_ms;
   let job = await jobOf(client, moving);
@@ -105,7 +108,10 @@ async function endJob(client: QmpClient, moving: MovingDisk, force: boolean): Pr
   return job;
 }
 
-/** Changes all of these nodes or none. QEMU flushes each one first, and reports an error of that. */
+/**
+ * Reopens the nodes atomically: all of them change, or none. QEMU first flushes each node, and reports an
+ * error if a flush fails.
+ */
 async function reopen(client: QmpClient, ...options: readonly Options[]): Promise<void> {
   await client.execute('blockdev-reopen', { options }, io_timeout_ms);
 }
@@ -132,8 +138,8 @@ async function deleteQuorum(client: QmpClient, moving: MovingDisk): Promise<void
 }
 
 /**
- * If an earlier copy has ended without the quorum in place, the guest may have written since, so it starts
- * again.
+ * Starts copying the disk to its new volume, unless that is under way or done. If an earlier copy ended
+ * without the quorum in place, the guest may have written since, so the copy starts from the beginning.
  */
 export async function startCopy(client: QmpClient, moving: MovingDisk): Promise<void> {
   const { disk, files, job } = namesOf(moving);
@@ -143,7 +149,7 @@ export async function startCopy(client: QmpClient, moving: MovingDisk): Promise<
   await deleteQuorum(client, moving);
   if (!(await graphOf(client)).has(files.new))
     await client.execute('blockdev-add', newFile(moving), io_timeout_ms);
-  // A copy in the background might never catch up with a busy guest.
+  // Use write-blocking mode, because a background copy might never catch up with a busy guest.
   const how = { sync: 'full', 'copy-mode': 'write-blocking', 'auto-dismiss': false };
   await client.execute(
     'blockdev-mirror',
@@ -169,7 +175,8 @@ export async function joinVolumes(client: QmpClient, moving: MovingDisk): Promis
   if (!isReady(before)) throw copyFailure(moving, before);
   const ended = await endJob(client, moving, false);
   if (ended === undefined || ended.error !== undefined) throw copyFailure(moving, ended);
-  // The copy job does not pass the guest's flushes on, so what it wrote is durable only after this.
+  // Reopening flushes the new volume. The copy job does not pass the guest's flushes on, so the copied data
+  // is durable only after this.
   await reopen(client, newFile(moving));
   const quorum = {
     driver: 'quorum',

@@ -1,13 +1,17 @@
 import type { GuestSpec } from '../../types.ts';
 
-/** Whether the guest's successor blocks its pending writes, as it does for replicated disks. */
+/**
+ * Returns whether a host that takes the guest over can block the pending writes of the old QEMU process. This
+ * is the case for mirrored and replicated disks.
+ */
 export function hasFencedIo({ disks }: Pick<GuestSpec, 'disks'>): boolean {
   return disks.some(({ mirror, replicated }) => mirror !== undefined || replicated === true);
 }
 
 /**
- * Whether a frozen QEMU may still have writes in flight that could reach the disks of its successor. With
- * `disk_aio=threads` it cannot, because a thread freezes only after its write has ended.
+ * Returns whether a frozen QEMU may still have writes in flight that could land on the disks after another
+ * host has taken the guest over. With `disk_aio=threads` it cannot, because a thread freezes only after its
+ * write has ended.
  */
 export function needsDrain({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disks'>): boolean {
   const is_asynchronous = (hvparams['disk_aio'] || 'threads') !== 'threads';

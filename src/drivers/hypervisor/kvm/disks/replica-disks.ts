@@ -1,10 +1,12 @@
 /**
- * Mirrored disks of a guest: beside its own copy, every write goes to an NBD export on a unix socket and is
- * acknowledged when both have it (docs/internals/mirror.md). Between QEMU and the network stands the gate,
- * which decides what becomes of a replica that does not answer; QEMU itself waits for ever, and where it is
- * answered an error stops the mirror job and remembers what differs.
+ * Starts, inspects and ends the mirror jobs of a guest's disks. Every write goes to the local replica and to
+ * an NBD export on a Unix socket, and is acknowledged when both have it (docs/internals/mirror.md). That
+ * export belongs to the disk gate, which sits between QEMU and the network and decides what happens when a
+ * replica does not answer. QEMU itself waits without a timeout. If the gate answers with an error, QEMU stops
+ * the mirror job and records which blocks differ.
  *
- * Must never: say `in-sync` of a job that was answered an error, is behind, or has requests in flight.
+ * A job must never be reported as `in-sync` if it received an error, has data left to copy, or has requests
+ * in flight.
  */
 
 import type { MirrorJob } from '../../../mirror/types.ts';
@@ -22,7 +24,7 @@ import type { MirrorSupport } from './mirror-probe.ts';
 
 const end_timeout_ms = 5_000;
 const stop_timeout_ms = 2_000;
-const still_timeout_ms = 500;
+const settle_timeout_ms = 500;
 const progress_timeout_ms = 1_000;
 const poll_ms = 20;
 
@@ -36,7 +38,10 @@ interface BlockJob {
 }
 
 interface DeviceStats {
-  /** The device's path in QEMU, which ends in its id and, for some, one name more. */
+  /**
+   * The device's path in QEMU. It ends with the device's ID, which for some devices is followed by one more
+   * component.
+   */
   readonly qdev?: string;
   readonly stats: {
     readonly failed_rd_operations: number;
@@ -58,7 +63,8 @@ export async function nodesOf(client: QmpClient): Promise<readonly BlockNode[]> 
 }
 
 /**
- * uuids of the mirrored disks that have answered the guest with an error: no replica's ever gets that far.
+ * Returns the UUIDs of the mirrored disks that have returned an error to the guest. Such an error comes from
+ * the local replica, because errors of the secondary never reach the guest.
  */
 export async function failedDisks(
   client: QmpClient,
@@ -77,13 +83,14 @@ export async function failedDisks(
       return name === undefined || failed === 0 ? [] : [name];
     }),
   );
-  // SCSI disks also count the requests that have only paused the guest.
+  // Skip the disks that pause on errors, because SCSI disks also count a request as failed if it only paused
+  // the guest.
   return disks.flatMap((disk, index) =>
     isMirrored(disk) && !disk.pauses_on_error && names.has(diskName(disks, index)) ? [disk.uuid] : [],
   );
 }
 
-/** Begins the mirrors that a guest does not have yet. The gate must answer. */
+/** Starts the mirror jobs that the guest does not have yet. The disk gate must be answering. */
 export async function beginReplicas(
   client: QmpClient,
   disks: readonly GuestDisk[],
@@ -106,9 +113,9 @@ export async function beginReplicas(
 }
 
 /**
- * The disks of a guest that may have run, as its record has them: no mirror that begins from here on takes
- * both copies for the same, whichever of them it is.
- * @param uuid of the one that begins anew, under `epoch`
+ * Returns the disks as they must be recorded for a guest that may have run. The flag `even` is cleared on all
+ * of them, so that no mirror job that starts later assumes that the two replicas are identical.
+ * @param uuid The disk whose mirror restarts. It gets the new `epoch`.
  */
 export function withRenewed(disks: readonly GuestDisk[], uuid = '', epoch = 0): readonly GuestDisk[] {
   return disks.map((disk) => {
@@ -119,15 +126,19 @@ export function withRenewed(disks: readonly GuestDisk[], uuid = '', epoch = 0): 
 }
 
 /**
- * QEMU completes all disk requests before a transaction. The query is sent without waiting, so it usually
- * runs before the guest's next write reaches the mirror. If it does not, the job is merely reported as busy.
+ * Lists the block jobs right after draining the disks. An empty transaction does the draining, because QEMU
+ * completes all disk requests before a transaction. The query is sent without waiting, so it usually runs
+ * before the guest's next write reaches the mirror. If it does not, the job is merely reported as busy.
  */
 async function drainedJobsOf(client: QmpClient): Promise<readonly BlockJob[]> {
   const drained = client.execute('transaction', { actions: [] }, command_timeout_ms);
   return (await Promise.all([drained, jobsOf(client)]))[1];
 }
 
-/** Without `drain`, QEMU answers at once even while the disks stall. */
+/**
+ * Returns the state of the mirror job of each mirrored disk. Without `drain`, QEMU answers at once even while
+ * the disks stall.
+ */
 export async function replicasOf(
   client: QmpClient,
   disks: readonly GuestDisk[],
@@ -196,7 +207,8 @@ function dirtyBytes(nodes: readonly BlockNode[], disk_node: string): number | un
 }
 
 function stateOf(job: BlockJob, left_bytes: number): MirrorJob['state'] {
-  // `cont` resets the io-status of a job that is in standby still: what counts is whether it is paused.
+  // `cont` resets the io-status of a job that is still in standby, so check whether the job is paused
+  // instead.
   if (job.paused || job.status === 'standby' || job.status === 'paused') return 'stopped';
   const even = job.status === 'ready' && job['io-status'] === 'ok' && job.offset === job.len;
   return even && left_bytes === 0 ? 'in-sync' : 'copying';
@@ -221,8 +233,8 @@ async function replicasAnswer(client: QmpClient): Promise<boolean> {
 
 /**
  * Pauses a guest, flushes its disks and reports on its replicas. Unless all are in sync, it reports only the
- * disks whose own copies have failed. A guest with a stalled write is not paused, because all of QEMU would
- * wait with it.
+ * disks whose local replicas have failed. A guest with a stalled write is not paused, because the pause would
+ * block all of QEMU until that write completes.
  */
 export async function pauseAndReport(
   client: QmpClient,
@@ -239,13 +251,14 @@ export async function pauseAndReport(
   if (before.some(({ state }) => state === 'none' || state === 'stopped')) return [];
   if (before.some(({ state }) => state === 'copying') && !(await replicasAnswer(client))) return [];
   await client.execute('stop', undefined, stop_timeout_ms);
-  // A write that found no room waits to be tried again: nobody knows how much of it is there.
+  // A write that failed, for example for lack of space, is waiting for a retry. It is unknown how much of it
+  // was written.
   if ((await queryStatus(client, command_timeout_ms)) === io_error) return [];
   const flushed = await flush(client, guest);
-  // QEMU does not say which of them it was.
+  // QEMU does not say which disk's flush failed, so all are reported as failed.
   if (flushed === 'failed') return before.map((job) => ({ ...job, own_failed: true }));
   if (flushed === 'unknown') return [];
-  const deadline_ms = steadyMs() + still_timeout_ms;
+  const deadline_ms = steadyMs() + settle_timeout_ms;
   for (;;) {
     const jobs = await even();
     if (jobs.length > 0 || steadyMs() > deadline_ms) return jobs;
@@ -254,10 +267,10 @@ export async function pauseAndReport(
 }
 
 /**
- * Whether the own copies of a guest that stands still are on stable storage. `stop` flushes them and does not
- * say how that went; a node that is opened anew, as it is, is flushed before, and does. (`qemu-io` with
- * `flush` tells only QEMU's log.) Replicas need no such question: `stop` waits until they are synced, unless
- * they are marked as out of sync first.
+ * Flushes the local replicas of a paused guest, and returns whether they are on stable storage. `stop`
+ * flushes them too, but does not report the result. Reopening a node with unchanged options flushes it and
+ * does report a failure. (`qemu-io` with `flush` reports only to QEMU's log.) Secondary replicas need no such
+ * check: `stop` waits until they are synced, unless they are marked as out of sync first.
  */
 async function flush(
   client: QmpClient,
@@ -274,8 +287,9 @@ async function flush(
 }
 
 /**
- * Has a job that was answered an error go on. What the guest writes is not held back by the rate.
- * @param bytes_per_s 0: no limit
+ * Resumes a mirror job that stopped after an error, and sets its speed limit. The limit does not slow down
+ * the guest's own writes.
+ * @param bytes_per_s The speed limit, or 0 for no limit.
  */
 export async function resumeReplica(
   client: QmpClient,
@@ -294,8 +308,9 @@ export async function resumeReplica(
 }
 
 /**
- * Ends a job whose replica is another one by now, so that {@link beginReplicas} begins anew. The gate answers
- * errors: what is ended would wait for an answer otherwise, and all of QEMU with it.
+ * Cancels a disk's mirror job and removes its nodes, so that {@link beginReplicas} can start a new job, for
+ * example for a replaced replica. The gate must be answering with errors. Otherwise the cancelled job would
+ * wait for an answer and block all of QEMU.
  */
 export async function dropReplica(
   client: QmpClient,
@@ -318,7 +333,8 @@ export async function dropReplica(
     await pause(poll_ms);
   }
   const nodes = new Set((await nodesOf(client)).map((node) => node['node-name']));
-  // This node may have declared forwarded flushes, so it must not outlive the filter.
+  // The target node may have told the gate that flushes are forwarded, so it must not outlive the flush
+  // filter.
   if (nodes.has(name)) await client.execute('blockdev-del', { 'node-name': name }, command_timeout_ms);
   if (nodes.has(flushFilterName(diskName(disks, index))))
     await removeFlushFilter(client, diskName(disks, index));

@@ -22,7 +22,7 @@ interface BlockDevice {
 /** A pause for fencing would wait behind these queries. */
 const query_timeout_ms = 1_000;
 const poll_ms = 50;
-const most_polls = 40;
+const max_polls = 40;
 
 /** The filter of a mirror job takes no FUA flag, so a mirrored disk is safe. */
 const isExposed = (disk: GuestDisk): boolean => isWritableFile(disk) && disk.mirror === undefined;
@@ -30,7 +30,7 @@ const isExposed = (disk: GuestDisk): boolean => isWritableFile(disk) && disk.mir
 async function skipsSyncs(client: QmpClient, { disks, hvparams }: GuestSpec): Promise<boolean> {
   const { qemu } = (await client.execute('query-version', undefined, query_timeout_ms)) as Version;
   if (qemu.major < 10) return false;
-  // Up to QEMU 10.0, a SCSI disk turns FUA into a flush by itself.
+  // Up to QEMU 10.0, a SCSI disk itself turns FUA into a flush.
   const passes_fua = str(hvparams, 'disk_type').startsWith('scsi') && (qemu.major > 10 || qemu.minor > 0);
   if (passes_fua || disks.some((disk) => isExposed(disk) && disk.role !== undefined)) return true;
   // Every write has FUA while the write cache is off, and the guest can switch it off by itself.
@@ -40,7 +40,7 @@ async function skipsSyncs(client: QmpClient, { disks, hvparams }: GuestSpec): Pr
 
 export class SkippedSyncWatch {
   readonly #guests: GuestProcesses;
-  /** The processes that were found last time. That answer stands while a monitor is busy. */
+  /** The PIDs that the last check found. A guest whose monitor is busy keeps its last result. */
   #found: ReadonlySet<number> = new Set();
 
   constructor(guests: GuestProcesses) {
@@ -60,7 +60,7 @@ export class SkippedSyncWatch {
     const record = await this.#guests.record(name);
     if (record === null || record.emulates_fua || !record.guest.disks.some(isExposed)) return false;
     // The monitor is often busy for a moment, when the guests are listed.
-    for (let polls = 0; polls < most_polls && this.#guests.turns.busy(name); polls += 1) await pause(poll_ms);
+    for (let polls = 0; polls < max_polls && this.#guests.turns.busy(name); polls += 1) await pause(poll_ms);
     if (process.frozen || this.#guests.turns.busy(name)) return this.#found.has(process.pid);
     try {
       return await this.#guests.monitor(name, (client) => skipsSyncs(client, record.guest), query_timeout_ms);

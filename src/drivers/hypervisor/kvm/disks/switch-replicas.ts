@@ -1,6 +1,6 @@
 /**
  * Moves a paused guest from its failed disks to their secondary replicas (docs/internals/failed-primary.md).
- * Each step goes by what QEMU has, so the next agent can finish what this one has begun.
+ * Each step reads its starting point from QEMU, so the next agent can finish an interrupted switch.
  */
 
 import { steadyMs } from '../../../process/steady-clock.ts';
@@ -18,7 +18,10 @@ import { jobsOf } from './replica-disks.ts';
 const complete_timeout_ms = 5_000;
 const poll_ms = 10;
 
-/** When it resolves, QEMU has closed the local replicas. The guest is still paused. */
+/**
+ * Switches all disks to their secondary replicas on `node`. When the promise resolves, QEMU has closed the
+ * local replicas. The guest is still paused.
+ */
 export async function switchReplicas(client: QmpClient, files: GuestFiles, node: string): Promise<void> {
   const record = await needGuestRecord(files);
   const { disks } = record.guest;
@@ -40,7 +43,7 @@ export async function switchReplicas(client: QmpClient, files: GuestFiles, node:
 
 async function completeJobs(client: QmpClient, names: readonly string[]): Promise<void> {
   const deadline_ms = steadyMs() + complete_timeout_ms;
-  const told = new Set<string>();
+  const completing = new Set<string>();
   for (;;) {
     const left = (await jobsOf(client)).filter(({ device }) => names.includes(device));
     if (left.length === 0) return;
@@ -49,11 +52,12 @@ async function completeJobs(client: QmpClient, names: readonly string[]): Promis
         'timeout',
         `the mirror jobs did not complete within ${complete_timeout_ms / 1000} s`,
       );
-    // The end of one job briefly pauses the others, which refuse the command meanwhile.
+    // Complete one job at a time. The end of a job briefly pauses the others, which refuse the command
+    // meanwhile.
     const { device, status } = left[0]!;
-    if (status === 'ready' && !told.has(device)) {
+    if (status === 'ready' && !completing.has(device)) {
       await client.execute('block-job-complete', { device }, command_timeout_ms);
-      told.add(device);
+      completing.add(device);
     }
     await pause(poll_ms);
   }

@@ -19,8 +19,8 @@ interface BlockDevice {
 }
 
 /**
- * The largest limit that QEMU takes. It replaces limits that are removed, because turning them off drains the
- * disk, and all of QEMU would then wait for storage that has stalled.
+ * The largest limit that QEMU accepts. It is set in place of a limit that is removed. Turning throttling off
+ * would drain the disk, and all of QEMU would then hang if the storage has stalled.
  */
 export const unreachable_bps = 10 ** 15;
 
@@ -64,12 +64,15 @@ async function applyLimits(client: QmpClient, disks: readonly GuestDisk[]): Prom
   }
 }
 
-/** For devices that QEMU has just created. */
+/** Applies the limits to devices that QEMU has just created. */
 export async function limitNewDisks(client: QmpClient, disks: readonly GuestDisk[]): Promise<void> {
   if (disks.some(({ limits }) => limits !== undefined)) await applyLimits(client, disks);
 }
 
-/** The record gets the limits too, because a migration starts its copy from it. */
+/**
+ * Changes the limits of a running guest. They are also written to its record, from which a migration starts
+ * the QEMU on the target.
+ */
 export async function changeLimits(
   client: QmpClient,
   files: GuestFiles,

@@ -16,7 +16,10 @@ const secure_boot = [
   'ICH9-LPC.disable_s3=1',
 ];
 
-/** A guest cannot flush flash memory, so each write is flushed. Only `-drive` can ask for that. */
+/**
+ * Returns the arguments for the UEFI flash devices. A guest cannot flush flash memory, so each write is
+ * flushed. Only `-drive` has a cache mode for that.
+ */
 function flash(role: DiskRole, node: Readonly<Record<string, unknown>>): readonly string[] {
   const { cache, ...options } = node;
   const mode = (cache as { readonly direct: boolean }).direct ? 'directsync' : 'writethrough';
@@ -29,7 +32,9 @@ function flash(role: DiskRole, node: Readonly<Record<string, unknown>>): readonl
   ];
 }
 
-/** QEMU waits until the relay has connected. */
+/**
+ * Returns the arguments for the TPM. At its start, QEMU waits until the relay (tpm-relay.ts) has connected.
+ */
 function tpm(directory: string): readonly string[] {
   return [
     '-chardev',
@@ -42,8 +47,9 @@ function tpm(directory: string): readonly string[] {
 }
 
 /**
- * A state disk that is not in use is opened too, because QEMU replicates and migrates it.
- * @param directory the guest's
+ * Returns the arguments for the state disks, the UEFI firmware and the TPM. A state disk that is not in use
+ * is opened too, because QEMU replicates and migrates it.
+ * @param directory The guest's runtime directory.
  */
 export function firmwareArguments(
   guest: GuestSpec,

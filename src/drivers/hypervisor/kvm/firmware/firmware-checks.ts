@@ -23,7 +23,10 @@ export async function checkFirmwarePackages(hvparams: GuestSpec['hvparams']): Pr
   }
 }
 
-/** A parameter that is given for only one start creates no state disk. */
+/**
+ * Throws if UEFI or the TPM is enabled without its state disk. That happens if the parameter is given for
+ * only one start, which creates no state disk.
+ */
 export function checkStateDisks({ name, hvparams, disks }: GuestSpec): void {
   const role = rolesInUse(hvparams).find((each) => !disks.some((disk) => disk.role === each));
   if (role === undefined) return;

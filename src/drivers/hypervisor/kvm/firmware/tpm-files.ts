@@ -3,7 +3,8 @@ import { join } from 'node:path';
 
 export interface TpmFiles {
   /**
-   * It exists only for a guest with a TPM. The guest's user can write it, so the agent reads nothing from it.
+   * The TPM's directory, which exists only for a guest with a TPM. The guest's user can write to it, so the
+   * agent reads nothing from it.
    */
   readonly directory: string;
   /** QEMU's socket for swtpm's control protocol. */
@@ -12,11 +13,14 @@ export interface TpmFiles {
   readonly disk: string;
   /** The permanent state. swtpm chooses this name. */
   readonly state: string;
-  /** It exists while a TPM command is executed or its result is saved. */
+  /** A marker file that exists while a TPM command is executed or its result is saved. */
   readonly busy: string;
 }
 
-/** The names of the sockets are no longer than the longest one in the guest's directory. */
+/**
+ * Socket paths have a length limit, so these are no longer than the longest other socket path in the guest's
+ * directory.
+ */
 export function tpmFiles(guest_directory: string): TpmFiles {
   const directory = join(guest_directory, 'tpm');
   const at = (name: string): string => join(directory, name);

@@ -56,7 +56,7 @@ async function whenReady<T>(timeout_ms: number, connect: () => Promise<T>): Prom
 /** Returns a function that resolves when swtpm's present state is durable. */
 function stateSaver(files: TpmFiles): () => Promise<void> {
   const current = (): Buffer => (existsSync(files.state) ? readFileSync(files.state) : Buffer.alloc(0));
-  /** null after a failed write, whose outcome is unknown. */
+  /** The state that was last saved. It is null after a failed write, whose outcome is unknown. */
   let saved: Buffer | null = current();
   let sequence: number | undefined;
   return async () => {
@@ -73,7 +73,7 @@ function stateSaver(files: TpmFiles): () => Promise<void> {
         sequence = newestState(store)?.sequence ?? 0;
       }
       const { offset, bytes } = slotFor({ sequence: sequence + 1, state });
-      // It has no time limit: like any disk write, it waits while a replica stalls.
+      // The write has no timeout. Like any disk write, it waits while a replica stalls.
       await disk.write(bytes, offset, { durable: true });
       sequence += 1;
       saved = state;

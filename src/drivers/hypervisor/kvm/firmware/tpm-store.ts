@@ -16,7 +16,7 @@ const block_bytes = 4096;
 export const tpm_store_bytes = 2 * slot_bytes;
 
 export interface SavedState {
-  /** It starts at 1. */
+  /** The number of this save. The first one is 1. */
   readonly sequence: number;
   readonly state: Buffer;
 }
@@ -37,7 +37,8 @@ function readSlot(slot: Buffer): SavedState | null {
 export function newestState(store: Buffer): SavedState | null {
   const slots = [store.subarray(0, slot_bytes), store.subarray(slot_bytes, tpm_store_bytes)];
   const [newest] = slots.flatMap((slot) => readSlot(slot) ?? []).sort((a, b) => b.sequence - a.sequence);
-  // The first write goes to the first slot, and may have been interrupted.
+  // If the second slot is still empty, the TPM is new and not damaged: the very first write goes to the first
+  // slot, and may have been interrupted.
   if (newest !== undefined || slots[1]!.every((byte) => byte === 0)) return newest ?? null;
   throw new Error('both copies of the TPM state are damaged');
 }

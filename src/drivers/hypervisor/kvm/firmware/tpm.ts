@@ -38,8 +38,8 @@ export function tpmGrants({ hvparams }: GuestSpec): readonly Grant[] {
 }
 
 /**
- * The shell becomes QEMU, so the relay is QEMU's child, is in its cgroup, and dies with it. The first line
- * makes the keeper wait for that exec.
+ * A shell script that starts the relay and then executes QEMU. The relay is thus QEMU's child, is in its
+ * cgroup, and dies with it. The script's first line makes the keeper wait for that exec.
  */
 const launch_script = `${launch_marker}setpriv --pdeathsig KILL -- /bin/sh -c '[ "$PPID" = "$0" ] && exec "$@"' $$ "$1" "$2" "$3" "$4" &
 shift 4
@@ -68,7 +68,10 @@ async function readState(guest: GuestSpec, files: GuestFiles): Promise<Buffer | 
   }
 }
 
-/** Creates the TPM's directory, and resolves with the words that go before QEMU's command line. */
+/**
+ * Creates the TPM's directory with the saved state, and resolves with the arguments that go before QEMU's
+ * command line.
+ */
 export async function prepareTpm(
   { guest, incoming }: GuestRecord,
   files: GuestFiles,
@@ -103,8 +106,9 @@ export async function exportTpmDisk(client: QmpClient, files: GuestFiles): Promi
   const nodes = (await client.execute('query-named-block-nodes', { flat: true }, command_timeout_ms)) as {
     'node-name': string;
   }[];
-  // A write below the mirror's filter would not be replicated. A later mirror moves the export onto its
-  // filter. After a switch to the secondary replica, only that is left.
+  // Export the topmost node that exists, because a write below the mirror's filter would not be replicated. A
+  // mirror job that starts later moves the export onto its filter. After a switch to the secondary replica,
+  // only `replica-tpm` is left.
   const node = ['filter-tpm', 'disk-tpm', 'replica-tpm'].find((name) =>
     nodes.some((each) => each['node-name'] === name),
   );
@@ -112,11 +116,15 @@ export async function exportTpmDisk(client: QmpClient, files: GuestFiles): Promi
   await client.execute('block-export-add', wanted, command_timeout_ms);
 }
 
-/** For a guest that is paused at the end of a migration: QEMU cannot hand over a disk that it exports. */
+/**
+ * Stops exporting the TPM's disk, for a guest that is paused at the end of a migration. QEMU cannot hand over
+ * a disk that it exports.
+ */
 export async function unexportTpmDisk(client: QmpClient, files: GuestFiles): Promise<void> {
   if (!hasTpm(files) || !(await isExported(client))) return;
   const deadline_ms = steadyMs() + idle_timeout_ms;
-  // A command that takes longer fails in the guest, so nothing is acknowledged that was not saved.
+  // Wait for a running TPM command. If it takes longer than the timeout, it fails in the guest, so no unsaved
+  // change is acknowledged.
   while (existsSync(tpmFiles(files.directory).busy) && steadyMs() < deadline_ms) await pause(idle_poll_ms);
   await client.execute('nbd-server-stop', undefined, command_timeout_ms);
 }

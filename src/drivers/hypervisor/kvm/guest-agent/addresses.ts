@@ -26,9 +26,10 @@ function addressesOfInterface(entry: unknown): readonly string[] {
 }
 
 /**
- * @param reply of `guest-network-get-interfaces`
- * @param macs of the instance's NICs. Their addresses come first, before those of bridges and tunnels in the
- * guest
+ * Returns the guest's usable IP addresses.
+ * @param reply The reply to `guest-network-get-interfaces`.
+ * @param macs The MAC addresses of the instance's NICs. Their IP addresses come first, before those of
+ * bridges and tunnels in the guest.
  */
 export function guestAddresses(reply: unknown, macs: readonly string[]): readonly string[] {
   const all = itemsOf(reply);

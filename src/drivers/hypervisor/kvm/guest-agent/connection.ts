@@ -38,7 +38,10 @@ function parseReply(command: string, line: string): unknown {
 
 export class AgentConnection {
   readonly #socket: Socket;
-  /** Receives data, or nothing when the connection has ended. Data that nobody waits for is dropped. */
+  /**
+   * Called with each chunk of data, or with an empty string when the connection has ended. While it is null,
+   * data is dropped.
+   */
   #onChange: ((chunk: string) => void) | null = null;
   #ended: string | null = null;
 
@@ -88,8 +91,8 @@ export class AgentConnection {
   }
 
   /**
-   * Sends a command and passes what arrives to `isComplete`. A timeout ends the connection, which is then out
-   * of step.
+   * Sends a command and passes each received chunk to `isComplete`. A timeout closes the connection, because
+   * a late reply would be taken for the reply to the next command.
    */
   #exchange(
     prefix: string,
@@ -122,5 +125,8 @@ export class AgentConnection {
   }
 }
 
-/** Uses a guest's agent once, after all earlier uses. `timeout_ms` is for the agent's first answer. */
+/**
+ * Runs `act` with a connection to a guest's agent, after all earlier uses have finished. `timeout_ms` limits
+ * the wait for the agent's first answer.
+ */
 export type UseAgent = <T>(timeout_ms: number, act: (agent: AgentConnection) => Promise<T>) => Promise<T>;

@@ -1,8 +1,8 @@
 /**
  * Freezes and thaws the file systems of one guest. A marker file is synced before the guest is asked to
- * freeze, and is removed only when the guest has confirmed the thaw. Whoever finds the marker, also after a
- * restart, owes the thaw. The guest agent handles commands in order, so a thaw also undoes a freeze that had
- * timed out and was finished late.
+ * freeze, and is removed only when the guest has confirmed the thaw. Any Skein agent that finds the marker,
+ * also after a restart, must thaw the guest. The guest agent handles commands in order, so a thaw also undoes
+ * a freeze that timed out but was carried out late.
  */
 
 import { readJson, removeDurable, writeDurableJson } from '../../../process/durable-file.ts';
@@ -26,29 +26,34 @@ export class Freezer {
   readonly #use: UseAgent;
   readonly #marker: string;
   readonly #pid: number;
-  /** Whether the marker exists for this process. */
+  /**
+   * Whether the marker file exists for this QEMU process, which means that the guest must still be thawed.
+   */
   #owes_thaw: Promise<boolean>;
   /** Aborts the freeze of the running {@link whileFrozen}. */
   #current: AbortController | null = null;
 
-  /** @param pid of the guest's QEMU, because a marker can outlive the process that it was written for */
+  /**
+   * @param pid The PID of the guest's QEMU. It is stored in the marker, because a marker can outlive the
+   * process that it was written for.
+   */
   constructor(use: UseAgent, marker: string, pid: number) {
     this.#use = use;
     this.#marker = marker;
     this.#pid = pid;
-    // A needless thaw is harmless, so a marker that cannot be read counts.
+    // An unnecessary thaw is harmless, so an unreadable marker is treated as present.
     this.#owes_thaw = readJson(marker).then(
       (found) => found === pid,
       () => true,
     );
   }
 
-  /** The guest is meant to be frozen now. */
+  /** True while a {@link whileFrozen} call wants the guest to be frozen. */
   get active(): boolean {
     return this.#current?.signal.aborted === false;
   }
 
-  /** The guest may be frozen. */
+  /** Resolves with true if the guest may be frozen, because no thaw has been confirmed yet. */
   owesThaw(): Promise<boolean> {
     return this.#owes_thaw;
   }
@@ -58,7 +63,7 @@ export class Freezer {
     this.#current?.abort(reason);
   }
 
-  /** Thaws the guest if it may be frozen and is not meant to be. */
+  /** Thaws the guest if it may be frozen and no freeze is in progress. */
   async thawIfOwed(): Promise<void> {
     if (this.active || !(await this.#owes_thaw)) return;
     await this.#use(answer_timeout_ms, async (agent) => {
@@ -97,10 +102,10 @@ export class Freezer {
 
   /** Resolves with why the guest is not frozen, or with null if it is. */
   async #freeze(deadline_ms: number, signal: AbortSignal): Promise<string | null> {
-    const left = (most_ms: number): number => Math.max(1, Math.min(most_ms, deadline_ms - steadyMs()));
+    const left = (max_ms: number): number => Math.max(1, Math.min(max_ms, deadline_ms - steadyMs()));
     const freeze = async (agent: AgentConnection): Promise<string | null> => {
       await this.#thaw(agent);
-      // Skein must not thaw what it has not frozen.
+      // Do not take over another program's freeze, because Skein must not thaw what it has not frozen.
       if (await isFrozen(agent, left(answer_timeout_ms))) return 'another program has frozen the guest';
       if (signal.aborted) return String(signal.reason);
       this.#owes_thaw = Promise.resolve(true);
@@ -138,8 +143,8 @@ export class Freezer {
     const count = await agent
       .execute('guest-fsfreeze-thaw', answer_timeout_ms)
       .catch(async (error: unknown) => {
-        // An error also comes from an agent that does not allow freezing, and from Windows after its own time
-        // limit.
+        // The thaw also fails if the guest agent does not allow freezing, or if Windows has already thawed
+        // after its own time limit. Ignore the error unless the guest is still frozen.
         if (!(error instanceof DriverError) || (await isFrozen(agent, answer_timeout_ms))) throw error;
         return 0;
       });

@@ -1,6 +1,7 @@
 /**
- * The QEMU guest agent of one running guest. Its socket serves one client at a time, so uses take turns.
- * These are not the turns of the guest's monitor, so an agent that is silent delays nothing else.
+ * Talks to the QEMU guest agent of one running guest. Its socket serves one client at a time, so uses are
+ * queued. This queue is separate from that of the guest's monitor, so an unresponsive guest agent delays
+ * nothing else.
  */
 import { join } from 'node:path';
 import { createTurns } from '../../../../runtime/turns.ts';
@@ -44,7 +45,7 @@ export class GuestAgent {
     this.freezer = new Freezer(this.#use, join(files.directory, 'frozen'), pid);
   }
 
-  /** As last reported; null if the agent does not answer. */
+  /** The IP addresses that the guest agent last reported, or null if it does not answer. */
   get addresses(): readonly string[] | null {
     return this.#addresses;
   }
@@ -64,9 +65,12 @@ export class GuestAgent {
       return await act(agent).finally(() => agent.close());
     });
 
-  /** Repeats a thaw and reads the addresses, if these are due. It never rejects, and calls do not pile up. */
+  /**
+   * Retries a pending thaw or polls the IP addresses, if that is due. It never rejects, and it returns at
+   * once if an earlier call is still running.
+   */
   async refresh(macs: readonly string[], now_ms: number): Promise<void> {
-    // A frozen agent accepts hardly any command.
+    // While the file systems are frozen, the guest agent accepts hardly any command.
     if (this.#refreshing || this.freezer.active) return;
     this.#refreshing = true;
     if (await this.freezer.owesThaw()) await this.#retryThaw(now_ms);

@@ -1,4 +1,4 @@
-/** The guest agents of this host's guests, and the driver's feature `freeze`. */
+/** Manages the QEMU guest agents of this host's guests, and implements the driver's feature `freeze`. */
 import type { KeptProcess } from '../../../process/types.ts';
 import { DriverError } from '../../../types.ts';
 import { notRunning } from '../../errors.ts';
@@ -33,7 +33,7 @@ export class GuestAgents implements FileSystemFreeze {
     return agent;
   }
 
-  /** Null unless the guest exists and has the agent's channel. */
+  /** Returns the guest's agent, or null if the guest is not running or has no guest agent channel. */
   async find(name: string): Promise<GuestAgent | null> {
     const process = await this.#guests.find(name);
     return process === undefined ? null : this.#agentOf(process, await this.#guests.record(name));
@@ -47,7 +47,10 @@ export class GuestAgents implements FileSystemFreeze {
     void this.#agentOf(process, record)?.refresh(macs, performance.now());
   }
 
-  /** Forgets a guest only when its process has ended, because the list may be older than the guest. */
+  /**
+   * Forgets the agents of the guests that are not in `processes`. Each guest is first checked again, because
+   * it may have started after the list was made.
+   */
   async forgetAllBut(processes: readonly KeptProcess[]): Promise<void> {
     for (const [name, agent] of this.#agents) {
       if (processes.some(({ pid }) => pid === agent.pid)) continue;
@@ -68,7 +71,10 @@ export class GuestAgents implements FileSystemFreeze {
     return (await Promise.all(found)).flat();
   }
 
-  /** The marker of a freeze stays on this host, so a guest must be thawed before it leaves. */
+  /**
+   * Thaws a guest before it migrates. That is necessary because the marker file of a freeze stays on this
+   * host.
+   */
   async thawForMigration(name: string): Promise<void> {
     const freezer = (await this.find(name))?.freezer;
     freezer?.interrupt('the guest is being migrated');

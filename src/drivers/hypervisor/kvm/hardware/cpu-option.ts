@@ -4,8 +4,9 @@ import type { GuestSpec } from '../../types.ts';
 import { flag, str } from './guest-devices.ts';
 
 /**
- * These work on Intel and AMD, and none prevents a migration or ties the guest to its host's TSC frequency.
- * Running guests depend on this list, so another list needs another parameter value.
+ * The Hyper-V enlightenments for `hyperv=true`. They work on Intel and AMD, and none prevents a migration or
+ * ties the guest to its host's TSC frequency. Running guests depend on this exact list, so a different list
+ * needs a new parameter value.
  */
 const enlightenments = [
   'hv-relaxed',
@@ -19,7 +20,10 @@ const enlightenments = [
   'hv-ipi',
 ];
 
-/** Empty means QEMU's default. Only KVM implements the enlightenments. */
+/**
+ * Returns the value of `-cpu`, or an empty string for QEMU's default. Only KVM implements the Hyper-V
+ * enlightenments.
+ */
 export function cpuOption(params: GuestSpec['hvparams'], accel: 'kvm' | 'tcg'): string {
   const type = str(params, 'cpu_type', accel === 'kvm' ? 'host' : '');
   if (accel !== 'kvm' || !flag(params, 'hyperv', false)) return type;

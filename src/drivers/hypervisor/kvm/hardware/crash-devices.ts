@@ -1,7 +1,7 @@
 /**
- * The devices through which QEMU learns that a guest has crashed. It then stops the CPUs and stays, so the
- * crash is still there for an agent that was away, and a mirror's replicas can be confirmed as identical.
- * Pure.
+ * The devices through which QEMU learns that a guest has crashed. QEMU then stops the CPUs but does not exit.
+ * An agent that was down at the time can therefore still see the crash, and a mirror's replicas can be
+ * confirmed as identical. This module does no I/O.
  */
 import type { GuestSpec } from '../../types.ts';
 import { flag, str } from './guest-devices.ts';
@@ -9,16 +9,17 @@ import { flag, str } from './guest-devices.ts';
 type Params = GuestSpec['hvparams'];
 
 /**
- * Spells `pvpanic` out in `kvm_extra`, so that the guest can migrate to a host of any version. The device
- * takes no PCI slot. Its events are a panic and the start of a crash dump, which QEMU lets run; later
- * versions would offer more by default.
+ * Replaces the parameter `pvpanic` with the equivalent options in `kvm_extra`, so that the guest can migrate
+ * to a host with any version of Skein. The device takes no PCI slot. `events=3` selects two events: a panic,
+ * and the start of a crash dump, which QEMU lets run. Later versions of QEMU would offer more events by
+ * default.
  */
 export function withPanicDevice({ pvpanic, ...params }: Params): Params {
   const extra = str(params, 'kvm_extra');
   const has_own = /\bpvpanic\b/.test(extra);
   if (!has_own && pvpanic !== true) return params;
-  // By default QEMU exits as it does after a power-off. An `-action` of the administrator comes later, and so
-  // wins.
+  // By default, QEMU exits after a panic as it does after a power-off. An administrator's own `-action` comes
+  // later on the command line, and so takes precedence.
   const added = has_own ? '-action panic=pause' : '-action panic=pause -device pvpanic,events=3';
   return { ...params, kvm_extra: `${added} ${extra}`.trim() };
 }

@@ -1,6 +1,6 @@
 /**
  * Empties the first CD-ROM drive of a running guest, and the second if it holds an ISO from the catalog. The
- * drives stay, also in a copy that the guest migrates to.
+ * empty drives remain, also after a migration.
  */
 
 import { DriverError } from '../../../types.ts';

@@ -1,6 +1,7 @@
 /**
- * The disks and NICs of a guest as QEMU is told of them, on its command line as well as over QMP while it
- * runs: what comes to a running guest is what its copy on another host is started with. Pure.
+ * Builds QEMU's options for the disks and NICs of a guest. The same options serve the command line and
+ * hotplug over QMP, so that the target of a migration starts with exactly the devices that were plugged into
+ * the running guest. This module does no I/O.
  */
 
 import type { NicSpec } from '../../../network/types.ts';
@@ -29,7 +30,10 @@ export const likeGaneti = (params: Params): boolean =>
 
 export const scsiController = (params: Params): string => (likeGaneti(params) ? 'scsi' : 'scsi0');
 
-/** QEMU splits options at commas; a doubled one is a comma. */
+/**
+ * Escapes a value for QEMU's option syntax, in which a comma separates options and a doubled comma is a
+ * literal one.
+ */
 export const escaped = (value: string): string => value.replaceAll(',', ',,');
 
 type Options = Readonly<Record<string, unknown>>;
@@ -55,13 +59,13 @@ export const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test
 export const keepsHoles = ({ path, shared, role }: GuestDisk): boolean =>
   role === undefined && shared !== true && !isBlockDevice(path) && !isDiskUri(path);
 
-/** What the block nodes of a disk have in common. */
+/** Returns the cache and discard options that all block nodes of a disk share. */
 function cacheOptions(
   hvparams: GuestSpec['hvparams'],
   disk: GuestSpec['disks'][number] | undefined,
 ): Options {
-  // The host's cache would accept a write that a full thin pool refuses later, when QEMU can no longer repeat
-  // it.
+  // Shared disks and block devices bypass the host's page cache. The cache would accept a write that a full
+  // thin pool refuses later, when QEMU can no longer retry it.
   const uncached = disk?.shared === true || isBlockDevice(disk?.path ?? '');
   return {
     cache: { direct: uncached || str(hvparams, 'disk_cache', 'default') === 'none', 'no-flush': false },
@@ -95,14 +99,14 @@ export const fileName = (disk: Pick<GuestDisk, 'slot' | 'role' | 'moved'>, index
 export const diskNames = (disks: GuestSpec['disks']): readonly string[] =>
   disks.map((_disk, index) => diskName(disks, index));
 
-/** What QEMU sends the packets of a NIC to. */
+/** The ID of a NIC's network back end (`netdev`), to which QEMU sends the NIC's packets. */
 export const netName = (nics: GuestSpec['nics'], index: number): string =>
   `net${numberOf(nics[index] ?? {}, index)}`;
 
-/** The device itself. */
+/** The ID of the guest device that belongs to the block node or network back end `name`. */
 export const deviceId = (name: string): string => `dev-${name}`;
 
-/** A disk's node, as QEMU is told of it. */
+/** Returns the QEMU options of the block node that a disk's device uses. */
 export function diskNode({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disks'>, index: number): Options {
   return {
     driver: 'raw',
@@ -114,13 +118,16 @@ export function diskNode({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disk
   };
 }
 
-/** @param id undefined lets QEMU take the first free one */
+/** @param id The SCSI ID, or undefined to let QEMU take the first free ID. */
 export const scsiAddress = (params: Params, id: number | undefined): Options => ({
   bus: `${scsiController(params)}.0`,
   ...(id !== undefined && { 'scsi-id': id }),
 });
 
-/** Of one disk: the file, the node on top of it, and the device that the guest sees. */
+/**
+ * Returns the QEMU options of one disk: its file node, the raw node on top of that, and the device that the
+ * guest sees.
+ */
 export function diskParts(
   guest: Pick<GuestSpec, 'hvparams' | 'disks' | 'protected'>,
   index: number,
@@ -135,8 +142,9 @@ export function diskParts(
     driver: isBlockDevice(disk.path) ? 'host_device' : 'file',
     filename: disk.path,
     aio: str(hvparams, 'disk_aio', 'threads'),
-    // Two guests on one image is what must never be. For a protected guest the lease rules see to that; the
-    // lock of a paused and frozen copy on a lost host would only keep its successor from starting.
+    // Two guests must never write to the same image. For a protected guest (one that can fail over
+    // automatically), the lease rules ensure that. QEMU's file lock is then turned off, because the lock of a
+    // frozen process on a lost host would only prevent the guest's restart elsewhere.
     locking: guest.protected ? 'off' : 'auto',
   };
   const file = {
@@ -160,8 +168,8 @@ export function diskParts(
 }
 
 /**
- * A NIC as its tap is to be made: QEMU opens none that was made for one queue with several, nor the other way
- * round.
+ * Adds the number of queues to a NIC, so that its tap is created to match. QEMU cannot open a single-queue
+ * tap with several queues, or a multi-queue tap with one.
  */
 export function withQueues(hvparams: Params, nic: NicSpec): NicSpec {
   const queues = Number(hvparams['virtio_net_queues'] ?? 1);
@@ -170,8 +178,8 @@ export function withQueues(hvparams: Params, nic: NicSpec): NicSpec {
 }
 
 /**
- * Of one NIC: what QEMU sends its packets to, and the device that the guest sees.
- * @param tap null for QEMU's own user-mode network
+ * Returns the QEMU options of one NIC: its network back end, and the device that the guest sees.
+ * @param tap The name of the tap interface, or null for QEMU's own user-mode network.
  */
 export function nicParts(
   { hvparams, nics }: Pick<GuestSpec, 'hvparams' | 'nics'>,
@@ -192,7 +200,8 @@ export function nicParts(
     id: deviceId(id),
     netdev: id,
     mac: nic.mac,
-    // An interrupt for each way of each queue, one for control and one for configuration.
+    // The device needs two interrupt vectors per queue (receive and transmit), one for control and one for
+    // configuration.
     ...(queues && { mq: true, vectors: 2 * queues + 2 }),
     ...(type === 'paravirtual' && !flag(hvparams, 'virtio_net_vlan_filter', true) && { ctrl_vlan: false }),
     ...pciAddress(hvparams, nic.slot),
@@ -208,7 +217,7 @@ export function nicParts(
     script: 'no',
     downscript: 'no',
     ...(queues && { queues }),
-    // The guest sees this: without the header, its NIC offers no offloading.
+    // This setting is visible to the guest: without the vnet header, its NIC offers no offloading.
     ...(likeGaneti(hvparams) && !flag(hvparams, 'vnet_hdr', true) && { vnet_hdr: false }),
   };
   return { netdev: vhost ? { ...netdev, vhost } : netdev, device };

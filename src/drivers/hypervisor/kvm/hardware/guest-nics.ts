@@ -7,7 +7,7 @@ import { type GuestProcesses, guestName } from '../guest-processes.ts';
 import { dropsPrivileges, instanceId } from '../sandbox/identity.ts';
 import { withQueues } from './guest-devices.ts';
 
-/** By NIC mode. */
+/** The network drivers by NIC mode. */
 export type Networks = ReadonlyMap<string, NetworkDriver>;
 
 /** @throws DriverError `unsupported` */
@@ -20,15 +20,19 @@ export function networkOf(networks: Networks, mode: string): NetworkDriver {
   );
 }
 
-/** A NIC with what its tap must be created with, so that this guest's QEMU can open it. */
+/**
+ * Returns the NIC with the queues and the group that its tap needs, so that this guest's QEMU can open the
+ * tap.
+ */
 export const forTap = (guest: GuestSpec, nic: NicSpec): NicSpec => ({
   ...withQueues(guest.hvparams, nic),
   ...(dropsPrivileges(guest) && { group: instanceId(guest.uuid) }),
 });
 
 /**
- * Resolves with the tap of each NIC; null for a NIC that needs none.
- * @param incoming the guest still runs on another host, so traffic must not be drawn here yet
+ * Sets up the guest's NICs. Resolves with the tap name of each NIC, or null for a NIC that needs no tap.
+ * @param incoming True if the guest is migrating here and still runs on another host, so its traffic must not
+ * be routed here yet.
  */
 export async function nicsUp(
   networks: Networks,
@@ -51,7 +55,8 @@ export async function nicsArrived(
   onWarning: (text: string) => void,
 ): Promise<void> {
   for (const nic of nics.filter(({ mode }) => networkOf(networks, mode).prepare)) {
-    // An error would get the running guest stopped, and its next start would fail for the same reason.
+    // Only warn. Throwing would get the running guest stopped, and its next start would fail for the same
+    // reason.
     await networkOf(networks, nic.mode)
       .up(name, nic, tags)
       .catch((error: Error) =>

@@ -1,8 +1,9 @@
 /**
- * The vCPUs and memory of a guest as QEMU is told of them, and how far they can change while it runs. Pure.
+ * Builds QEMU's options for the vCPUs and memory of a guest, and decides how far they can change while it
+ * runs. This module does no I/O.
  *
- * A guest always has the first `vcpus` of its possible vCPUs, so a copy on another host needs only their
- * number. Added memory comes as modules, which the copy gets with the same names and addresses.
+ * A guest always has the first `vcpus` of its possible vCPUs, so the target of a migration needs only their
+ * number. Memory is added as modules, which the target creates with the same names and addresses.
  */
 
 import { bytes_per_mib } from '../../../../text/quantities.ts';
@@ -11,9 +12,9 @@ import { str } from './guest-devices.ts';
 
 type Options = Readonly<Record<string, unknown>>;
 
-// Never change these two: a copy of a running guest must have as many.
+// Never change these two constants. The target of a migration must use the same numbers as the running guest.
 const module_slots = 32;
-const most_queues = 16;
+const max_queues = 16;
 
 /** Linux ignores a module that is not made of whole memory blocks. */
 export const module_step_mib = 128;
@@ -23,13 +24,19 @@ const modulesOf = (guest: GuestSpec): readonly MemoryModule[] => guest.memory_mo
 export const bootMemoryMib = (guest: GuestSpec): number =>
   modulesOf(guest).reduce((rest, { size_mib }) => rest - size_mib, guest.memory_mib);
 
-/** 0 if the guest was started without a maximum, or above it. */
+/**
+ * Returns the guest's `max_vcpus`, or 0 if it was started without that limit or with more vCPUs than the
+ * limit.
+ */
 export function mostVcpus({ hvparams, vcpus }: GuestSpec): number {
   const most = Number(hvparams['max_vcpus'] ?? 0);
   return most >= vcpus ? most : 0;
 }
 
-/** 0 if the guest was started without a maximum, or with no less than it. */
+/**
+ * Returns the guest's `max_memory`, or 0 if it was started without that limit or with at least that much
+ * memory.
+ */
 export function mostMemoryMib(guest: GuestSpec): number {
   const most_mib = Number(guest.hvparams['max_memory'] ?? 0);
   return most_mib > bootMemoryMib(guest) ? most_mib : 0;
@@ -38,7 +45,10 @@ export function mostMemoryMib(guest: GuestSpec): number {
 export const moduleId = (slot: number): string => `skein-dimm${slot}`;
 export const backendId = (slot: number): string => `skein-mem${slot}`;
 
-/** Of one module: the host's memory behind it, and the device that the guest sees. */
+/**
+ * Returns the QEMU options of one memory module: the host memory that backs it, and the device that the guest
+ * sees.
+ */
 export function moduleParts(
   { hvparams }: GuestSpec,
   { slot, size_mib, address }: Omit<MemoryModule, 'address'> & { readonly address?: number },
@@ -56,11 +66,11 @@ export function moduleParts(
 }
 
 /**
- * By default, QEMU gives these devices a queue for each vCPU that it is started with. A copy would get
- * another number.
+ * Fixes the number of queues of virtio disks and SCSI controllers. By default, QEMU gives them one queue for
+ * each vCPU at its start. After a vCPU hotplug, the target of a migration would then get a different number.
  */
 function fixedQueues(guest: GuestSpec): readonly string[] {
-  const queues = Math.min(mostVcpus(guest), most_queues);
+  const queues = Math.min(mostVcpus(guest), max_queues);
   if (queues === 0) return [];
   return ['virtio-blk-device.num-queues', 'virtio-scsi-device.num_queues'].flatMap((property) => [
     '-global',
@@ -89,12 +99,15 @@ export function sizeArguments(guest: GuestSpec): readonly string[] {
   ];
 }
 
-/** Undefined if all are in use. */
+/** Returns the first free memory slot, or undefined if all slots are in use. */
 export function freeModuleSlot(guest: GuestSpec): number | undefined {
   return [...Array(module_slots).keys()].find((slot) => !modulesOf(guest).some((each) => each.slot === slot));
 }
 
-/** Why the running guest cannot get this number of vCPUs, which differs from its own; null if it can. */
+/**
+ * Returns why the running guest cannot be changed to this number of vCPUs, or null if it can. The number must
+ * differ from the current one.
+ */
 export function vcpuProblem(guest: GuestSpec, accel: 'kvm' | 'tcg', vcpus: number): string | null {
   const most = mostVcpus(guest);
   if (most === 0) return 'it was started without max_vcpus, or with more vCPUs than that';
@@ -105,7 +118,10 @@ export function vcpuProblem(guest: GuestSpec, accel: 'kvm' | 'tcg', vcpus: numbe
   return null;
 }
 
-/** Why the running guest cannot get this much memory, which differs from its own; null if it can. */
+/**
+ * Returns why the running guest cannot be changed to this amount of memory, or null if it can. The amount
+ * must differ from the current one.
+ */
 export function memoryProblem(guest: GuestSpec, memory_mib: number): string | null {
   if (memory_mib < guest.memory_mib)
     return 'memory cannot be unplugged, but skein instance modify -m shrinks a running guest';

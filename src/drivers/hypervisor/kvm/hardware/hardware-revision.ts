@@ -1,12 +1,12 @@
 /**
- * Which virtual hardware a guest gets. That is decided once, when it boots, and written into the parameters
- * of its record. A migration builds the copy from that record, so a change of defaults never reaches a
- * running guest. Pure.
+ * Decides which virtual hardware a guest gets. The decision is made once, when the guest boots, and is
+ * written into the parameters of its record. A migration starts the target's QEMU from that record, so a
+ * change of defaults never affects a running guest. This module does no I/O.
  *
  * Revision 1 (a record without `hardware_revision`) has only the devices that its parameters name. Revision 2
  * has the devices that Ganeti gives a guest. Revision 3 is revision 2 after a hotplug of SCSI disks
  * (scsi-ids.ts). A host that does not know a revision refuses the parameter before it starts QEMU, and the
- * guest stays where it is. Never change the devices of a revision: add another.
+ * guest stays where it is. Never change the devices of an existing revision. Add a new revision instead.
  */
 
 import { extraOptions, namedAccelerators } from '../../../../config/hypervisors/kvm-extra.ts';
@@ -48,7 +48,7 @@ function fitsRevision1(params: Params): boolean {
   );
 }
 
-/** `kvm_extra` may insist on an accelerator, as `kvm_flag` does. */
+/** Derives `kvm_flag` from `kvm_extra`, if that names exactly one of the accelerators KVM and TCG. */
 function kvmFlag(params: Params): Params {
   const named = new Set(namedAccelerators(extraOptions(str(params, 'kvm_extra'))));
   if (named.has('kvm') === named.has('tcg')) return {};
@@ -56,8 +56,8 @@ function kvmFlag(params: Params): Params {
 }
 
 /**
- * A guest that is about to boot, with its hardware decided. Most get a description that hosts of every
- * version can take.
+ * Returns a guest that is about to boot, with its hardware fixed in its parameters. Most guests are described
+ * as revision 1, which hosts with any version of Skein accept.
  */
 export function withHardware(guest: GuestSpec): GuestSpec {
   const { hardware_revision: _never_inherited, ...given } = withImpliedMachine(guest.hvparams);

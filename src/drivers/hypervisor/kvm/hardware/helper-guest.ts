@@ -1,4 +1,7 @@
-/** A guest that boots a helper's image, and has nothing of the instance to boot from. Pure. */
+/**
+ * Builds the configuration of a helper guest, which boots from a helper image and never from the instance's
+ * own disks, kernel or media. This module does no I/O.
+ */
 import type { GuestSpec } from '../../types.ts';
 import { escaped } from './guest-devices.ts';
 
@@ -7,12 +10,12 @@ const helper_params = {
   initrd_path: '',
   kvm_extra: '',
   usb_devices: '',
-  // There is none: so the instance's disks have no place in the boot order.
+  // The helper has no CD-ROM. This value only keeps the instance's disks out of the boot order.
   boot_order: 'cdrom',
   cdrom_image_path: '',
   cdrom2_image_path: '',
   floppy_image_path: '',
-  // It must be able to power off, and its image needs a slot before the disks.
+  // The helper needs ACPI to power off, and its image needs a PCI slot before those of the disks.
   acpi: true,
   kvm_pci_reservations: 12,
 };
@@ -21,11 +24,17 @@ const helper_params = {
 const withoutFirmware = ({ uefi: _uefi, secure_boot: _secure, tpm: _tpm, ...rest }: GuestSpec['hvparams']) =>
   rest;
 
-/** What QEMU is to be given of a guest; any but a helper stays as it is. */
+/**
+ * Returns the guest as QEMU must start it. A helper guest gets the helper's parameters, and any other guest
+ * is unchanged.
+ */
 export const asBooted = (guest: GuestSpec): GuestSpec =>
   guest.helper ? { ...guest, hvparams: { ...withoutFirmware(guest.hvparams), ...helper_params } } : guest;
 
-/** What the helper writes to its image goes to a file that QEMU has unlinked. */
+/**
+ * Returns the arguments for the helper's image. With `snapshot=on`, the helper's writes go to a temporary
+ * file that QEMU has unlinked, and the image stays unchanged.
+ */
 export function helperDisk({ helper }: GuestSpec): readonly string[] {
   if (!helper) return [];
   return [

@@ -1,8 +1,8 @@
 /**
- * Adds and removes the disks and NICs of a running guest. Its record is written before QEMU adds a device and
- * after QEMU has removed one, so an agent that dies in between can repeat the step. Removal needs the guest's
- * cooperation. A guest that misses the timeout may still release the device much later, and then gets it
- * back.
+ * Adds and removes the disks and NICs of a running guest. The guest's record is written before QEMU adds a
+ * device and after QEMU has removed one, so the step can be repeated if the agent dies in between. Removal
+ * needs the guest's cooperation. A guest that misses the timeout may still release the device much later, and
+ * the device is then plugged in again.
  */
 
 import type { NicSpec } from '../../../network/types.ts';
@@ -26,7 +26,7 @@ const poll_ms = 100;
 type Kind = 'disks' | 'nics';
 type Place = readonly [kind: Kind, index: number];
 
-/** Where a device is among those of a guest; null: it has none of that uuid. */
+/** Returns the kind and index of the guest's device with this UUID, or null if there is none. */
 function placeOf({ disks, nics }: GuestSpec, uuid: string): Place | null {
   const disk = disks.findIndex((each) => each.uuid === uuid);
   if (disk >= 0) return ['disks', disk];
@@ -34,7 +34,7 @@ function placeOf({ disks, nics }: GuestSpec, uuid: string): Place | null {
   return nic >= 0 ? ['nics', nic] : null;
 }
 
-/** The name of what stands behind a device: a block node, or a network back end. */
+/** Returns the name of a device's back end: the block node of a disk, or the network back end of a NIC. */
 const nameOf = ({ disks, nics }: GuestSpec, [kind, index]: Place): string =>
   kind === 'disks' ? diskName(disks, index) : netName(nics, index);
 
@@ -48,7 +48,10 @@ async function blockNodesOf(client: QmpClient): Promise<ReadonlySet<unknown>> {
   return new Set((all as { readonly 'node-name': string }[]).map((node) => node['node-name']));
 }
 
-/** Whether QEMU did it; false: it refused for the reason that `expected` matches. */
+/**
+ * Resolves with true if the QEMU command succeeded, and with false if it failed with a message that matches
+ * `expected`. Other errors are thrown.
+ */
 export async function done(act: Promise<unknown>, expected: RegExp): Promise<boolean> {
   try {
     await act;
@@ -59,7 +62,10 @@ export async function done(act: Promise<unknown>, expected: RegExp): Promise<boo
   }
 }
 
-/** The record without a device, or with one that nobody waits for any more. */
+/**
+ * Returns the record with the device taken off the list of pending removals (`asked`). If `gone` is true, the
+ * device is also removed from the guest.
+ */
 function without({ asked = [], ...record }: GuestRecord, uuid: string, gone: boolean): GuestRecord {
   const left = asked.filter((each) => each !== uuid);
   const { guest } = record;
@@ -71,15 +77,21 @@ function without({ asked = [], ...record }: GuestRecord, uuid: string, gone: boo
   };
 }
 
-/** Once the guest has the disk, and not before, its mirror may begin: that stands between the two. */
+/**
+ * Adds a disk's mirror to the record. The mirror job may start only after the guest has the disk, because the
+ * job is inserted between the device and the disk's node.
+ */
 function withMirror(record: GuestRecord, { uuid, mirror }: GuestDisk): GuestRecord {
   if (mirror === undefined) return record;
   const disks = record.guest.disks.map((disk) => (disk.uuid === uuid ? { ...disk, mirror } : disk));
   return { ...record, guest: { ...record.guest, disks } };
 }
 
-/** What stands behind a device that QEMU does not have (any more). False: it is in use for another moment. */
-async function clear(
+/**
+ * Deletes the back end of a device that does not exist in QEMU. Returns false if the back end is still in use
+ * for a moment.
+ */
+async function deleteBackEnd(
   networks: Networks,
   client: QmpClient,
   { guest }: GuestRecord,
@@ -103,7 +115,7 @@ async function clear(
   return true;
 }
 
-/** Whether QEMU did not have it. */
+/** Adds a device and its back end to QEMU. Returns false if QEMU already had the device. */
 async function add(
   networks: Networks,
   client: QmpClient,
@@ -114,13 +126,14 @@ async function add(
   const { guest, accel } = record;
   const [kind, index] = place;
   if ((await devicesOf(client)).has(deviceId(nameOf(guest, place)))) return false;
-  // What comes beneath a mirror that is there already would be written past it.
+  // A device that is attached below an existing mirror job would bypass the mirror with its writes.
   if (kind === 'disks' && guest.disks[index]?.mirror !== undefined)
     throw new DriverError(
       'unsupported',
       `the guest OS of ${guest.name} has released a mirrored disk, which cannot be plugged in again`,
     );
-  // Two devices of one boot index are refused: what comes is for the guest, not for its firmware.
+  // The boot index is omitted, because QEMU refuses two devices with the same index. A hotplugged device is
+  // meant for the guest's OS, not for its firmware.
   const attach = ({ bootindex: _unused, ...device }: Readonly<Record<string, unknown>>) =>
     client.execute('device_add', device, command_timeout_ms);
   if (kind === 'disks') {
@@ -135,7 +148,7 @@ async function add(
     return true;
   }
   const nic = forTap(guest, guest.nics[index]!);
-  await clear(networks, client, record, place);
+  await deleteBackEnd(networks, client, record, place);
   const { ifname } = await networkOf(networks, nic.mode).up(guest.name, nic, guest.tags);
   const { netdev, device } = nicParts(guest, index, ifname, accel);
   await client.execute('netdev_add', netdev, command_timeout_ms);
@@ -143,14 +156,17 @@ async function add(
   return true;
 }
 
-/** The guest with a fixed place for each device of a kind, so that the others stay where they are. */
+/**
+ * Prepares the guest for a hotplug of this kind of device, or throws if that is impossible. SCSI disks get
+ * fixed IDs, so that the existing disks keep their addresses.
+ */
 function readyFor(guest: GuestSpec, kind: Kind, more: number): GuestSpec {
   const problem = plugProblem(guest, { disks: kind === 'disks', nics: kind === 'nics', more });
   if (problem !== null) throw new DriverError('unsupported', `cannot hotplug into ${guest.name}: ${problem}`);
   return kind === 'disks' ? withScsiIds(guest) : guest;
 }
 
-/** The record with a slot for a device that the guest does not have yet. */
+/** Returns the record with a new device added in a free slot. */
 function placed(record: GuestRecord, kind: Kind, device: GuestDisk | NicSpec): GuestRecord {
   const guest = readyFor(record.guest, kind, 1);
   const free = kind === 'disks' && disksOnScsi(guest.hvparams) ? [freeScsiId(guest)] : freeSlots(guest);
@@ -161,7 +177,7 @@ function placed(record: GuestRecord, kind: Kind, device: GuestDisk | NicSpec): G
   return { ...record, guest: { ...guest, [kind]: [...guest[kind], { ...plain, slot }] } };
 }
 
-/** A NIC that the guest has and keeps goes to the bridge that it is to be on now. */
+/** Connects a NIC that the guest already has to its newly configured network. */
 async function reconnect(
   networks: Networks,
   client: QmpClient,
@@ -202,18 +218,20 @@ async function plugOne(
       if (device.mirror?.even) return await mirrorPlugged(client, files, record, device.uuid);
       await writeGuestRecord(files, record);
     }
-    // The guest had released it after all.
+    // The guest had released the device after an earlier unplug timed out, so that removal is no longer
+    // pending.
     if (added && record.asked?.includes(device.uuid))
       await writeGuestRecord(files, without(record, device.uuid, false));
   } catch (error) {
-    if (!had && (await clear(networks, client, record, place))) await writeGuestRecord(files, before);
+    if (!had && (await deleteBackEnd(networks, client, record, place))) await writeGuestRecord(files, before);
     throw error;
   }
 }
 
 /**
- * Closes the devices that the guest has released, and resolves with how many are left.
- * @param ask first ask the guest to release them
+ * Deletes the back ends of the devices that the guest has released, and resolves with the number of devices
+ * that remain.
+ * @param ask Whether to first ask the guest to release the devices.
  */
 async function unplugReleased(
   networks: Networks,
@@ -242,7 +260,7 @@ async function unplugReleased(
           client.execute('device_del', { id }, command_timeout_ms),
           /already in the process of unplug/,
         );
-    } else if (await clear(networks, client, record, place)) {
+    } else if (await deleteBackEnd(networks, client, record, place)) {
       record = without(record, uuid, true);
       await writeGuestRecord(files, record);
     } else left += 1;
@@ -263,7 +281,10 @@ export class KvmHotplug implements Hotplug {
     this.#unplug_timeout_ms = unplug_timeout_ms;
   }
 
-  /** A guest that is not running has no devices to change. */
+  /**
+   * Runs `act` on the guest's monitor. Does nothing if the guest is not running, because it then has no
+   * devices to change.
+   */
   async #ifRunning<T>(
     name: string,
     act: (client: QmpClient, files: GuestFiles) => Promise<T>,
@@ -273,7 +294,7 @@ export class KvmHotplug implements Hotplug {
 
   async problem(name: string, change: PlugChange): Promise<string | null> {
     const { guest, moves } = await this.#guests.runningRecord(name);
-    // The disks that take over would lack the SCSI IDs that a hotplug records.
+    // The new disks of the pending conversion would lack the SCSI IDs that a hotplug records.
     if (moves && change.disks) return 'an earlier conversion of its disks has not been cleaned up yet';
     return plugProblem(guest, change);
   }
@@ -324,7 +345,7 @@ export class KvmHotplug implements Hotplug {
     }
   }
 
-  /** Plugs in again what a guest released only after {@link unplug} had given up. */
+  /** Plugs in again the devices that a guest released only after {@link unplug} had timed out. */
   async restoreReleased(name: string, known: GuestRecord | null): Promise<void> {
     if (known?.asked === undefined || this.#unplugging.has(name)) return;
     await this.#ifRunning(name, async (client, files) => {

@@ -1,7 +1,7 @@
 /**
- * From the description of a guest to QEMU's command line: a pure function. Every guest starts with its CPUs
- * stopped (`-S`) so that its start is confirmed over QMP, and never detaches. Its devices depend on its
- * hardware revision (hardware-revision.ts).
+ * Builds QEMU's command line from the description of a guest, without any I/O. Every guest starts with its
+ * CPUs stopped (`-S`), so that its start is confirmed over QMP. QEMU never daemonizes. The guest's devices
+ * depend on its hardware revision (hardware-revision.ts).
  */
 
 import { dirname } from 'node:path';
@@ -52,15 +52,17 @@ export interface KvmArguments {
     GuestFiles,
     'qmp' | 'reset_qmp' | 'reset_log' | 'stats_qmp' | 'serial' | 'console_log' | 'guest_agent'
   >;
-  /** Tap of each NIC in order; null for QEMU's own user-mode network. */
+  /** The tap interface of each NIC, in order. An entry is null for QEMU's own user-mode network. */
   readonly taps: readonly (string | null)[];
-  /** It is sent its state instead of booting. */
+  /** True if the guest does not boot, but receives its state from a migration. */
   readonly incoming?: boolean;
-  /** The caller then has to call `moveToVolumes`. */
+  /** True to turn FUA writes into flushes (emulated-fua.ts). The caller must then call `moveToVolumes`. */
   readonly emulates_fua?: boolean;
 }
 
-/** MiB of translated code that TCG may keep: QEMU's own default is a quarter of the memory of the host. */
+/**
+ * The size of TCG's cache of translated code, in MiB. QEMU's own default is a quarter of the host's memory.
+ */
 const tcg_buffer_mib = 32;
 
 type Params = GuestSpec['hvparams'];
@@ -98,13 +100,17 @@ function scsi({ hvparams, disks }: GuestSpec): readonly string[] {
   return ['-device', likeGaneti(hvparams) ? `${driver},id=${id}` : JSON.stringify({ driver, id })];
 }
 
-/** @param positions of IDE or SATA disks, in order; QEMU places those that have none */
+/**
+ * @param positions The positions of the IDE or SATA disks, in order. QEMU itself places a disk that has no
+ * position.
+ */
 function disks(input: KvmArguments, positions: readonly IdePosition[] = []): readonly string[] {
   const { guest, incoming, emulates_fua = false } = input;
   return guest.disks.flatMap((disk, index) => {
     const { file, device } = diskParts(guest, index);
     const node = openingNode(guest, index, emulates_fua);
-    // A migration writes to the file's node. The node above still decides whether the guest can discard.
+    // A migration writes directly to the file node, which needs `unmap` to keep holes. The node above it
+    // still decides whether the guest can discard.
     const volume = incoming === true && keepsHoles(disk) ? { ...file, discard: 'unmap' } : file;
     const nodes = [volume, node].flatMap((each) => ['-blockdev', JSON.stringify(each)]);
     return [...nodes, '-device', JSON.stringify({ ...device, ...positions[index] })];
@@ -168,7 +174,7 @@ function kernel({ guest }: KvmArguments): readonly string[] {
 
 /** The model of the graphics card. Empty means QEMU's default. */
 export function graphicsCard(params: Params): string {
-  // In revision 2 the default is QEMU's, which gives way to a display device in kvm_extra.
+  // In revision 2 the default is left to QEMU, which omits its own card if kvm_extra has a display device.
   const without_spice = likeGaneti(params) ? '' : params['vnc_bind_address'] ? 'std' : 'none';
   return str(params, 'vga', params['spice_bind'] ? 'qxl' : without_spice);
 }
@@ -196,7 +202,7 @@ function channels({ guest, files }: KvmArguments): readonly string[] {
   ];
   if (!flag(guest.hvparams, 'serial_console', true)) return [...qmp, '-serial', 'none'];
   const socket = `socket,id=serial0,path=${escaped(files.serial)},server=on,wait=off`;
-  // The console's history is kept from boot on, whether or not somebody looks.
+  // The console's output is logged from boot on, even while no client is connected.
   return [
     ...qmp,
     '-chardev',
@@ -209,13 +215,16 @@ function channels({ guest, files }: KvmArguments): readonly string[] {
 const nics = (input: KvmArguments): readonly string[] =>
   input.guest.nics.flatMap((_spec, index) => nic(input, index));
 
-/** QEMU takes only one. */
+/** Returns the balloon device, unless `kvm_extra` already has one. QEMU accepts only one balloon. */
 const balloon = (guest: GuestSpec): readonly string[] =>
   guest.balloon && !str(guest.hvparams, 'kvm_extra').includes('virtio-balloon')
     ? ['-device', 'virtio-balloon-pci,id=balloon0']
     : [];
 
-/** Revision 1. Running guests depend on this order, which gives devices their PCI slots. */
+/**
+ * Returns the device arguments of hardware revision 1. Their order decides the devices' PCI slots, so running
+ * guests depend on it.
+ */
 function namedDevices(input: KvmArguments): readonly string[] {
   const { guest } = input;
   const { hvparams } = guest;
@@ -233,10 +242,13 @@ function namedDevices(input: KvmArguments): readonly string[] {
   ];
 }
 
-/** A `kvm_extra` that was written for revision 1 may name its buses. */
+/**
+ * Maps the controller names of revision 1 to those of revision 2, because a `kvm_extra` that was written for
+ * revision 1 may refer to their buses.
+ */
 const renamed_buses = { usb0: 'usb-bus', agents0: 'qga0' };
 
-/** `kvm_extra` in revision 2. */
+/** Returns the options of `kvm_extra`, adapted to hardware revision 2. */
 function extra({ guest, accel }: KvmArguments): readonly ExtraOption[] {
   const options = withAccelerator(extraOptions(str(guest.hvparams, 'kvm_extra')), accel);
   const renamed = Object.entries(renamed_buses).filter(

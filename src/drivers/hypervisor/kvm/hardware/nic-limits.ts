@@ -1,11 +1,17 @@
-/** Changes the rate limits of a running guest's NICs. QEMU takes no part in that. */
+/**
+ * Changes the rate limits of a running guest's NICs. The host's network driver enforces them, so QEMU is not
+ * involved.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { tapName } from '../../../network/tap.ts';
 import type { NicRates, NicSpec } from '../../../network/types.ts';
 import { type GuestFiles, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { type Networks, networkOf } from './guest-nics.ts';
 
-/** The record gets the limits too, because a NIC that is plugged in again is connected from it. */
+/**
+ * Applies the limits, and also writes them to the guest's record, from which a NIC is set up when it is
+ * plugged in again.
+ */
 export async function changeNicLimits(
   networks: Networks,
   files: GuestFiles,

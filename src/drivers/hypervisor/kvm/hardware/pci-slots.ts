@@ -1,10 +1,10 @@
 /**
- * Where the disks and NICs of a guest are on its PCI bus. They have slots of their own from the start, so
- * that one can come or go while the guest runs, and a copy of the guest on another host has each where it
- * was. Disks are counted from the first slot that is not reserved, NICs from the last one down: a NIC keeps
- * its slot, and so the name that the guest gives it, when disks come or go. Those that came from Ganeti stay
- * where they were there. The root bus of q35 has no hotplug, so there the slots are those of a PCI bridge.
- * Pure.
+ * Assigns PCI slots to the disks and NICs of a guest. Each has a fixed slot from the start, so that devices
+ * can be added and removed while the guest runs, and so that the target of a migration has each device in the
+ * same slot. Disks are assigned upwards from the first unreserved slot, and NICs downwards from the last
+ * slot. A NIC therefore keeps its slot, and with it its name in the guest, when disks are added or removed.
+ * NICs that were imported from Ganeti keep the slots that they had there. The root bus of q35 has no hotplug,
+ * so on q35 the slots are those of a PCI bridge. This module does no I/O.
  */
 
 import { claimedPciSlots, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
@@ -18,14 +18,20 @@ type Params = GuestSpec['hvparams'];
 type Devices = Pick<GuestSpec, 'disks' | 'nics'>;
 
 const slot_count = 32;
-/** The chipset, the display and a SCSI controller take theirs before any disk. */
-const least_reserved = 4;
+/**
+ * The minimum number of reserved slots. The chipset, the display and a SCSI controller take their slots
+ * before any disk.
+ */
+const min_reserved = 4;
 
 const kindOf = (params: Params, name: string): unknown => params[name] || 'paravirtual';
 const disksHaveSlots = (params: Params): boolean => kindOf(params, 'disk_type') === 'paravirtual';
 const nicsHaveSlots = (params: Params): boolean => kindOf(params, 'nic_type') !== 'ne2k_isa';
 const hasBridge = (params: Params): boolean => isQ35(params) && params['q35_hotplug'] === true;
-/** The other machine types have no bus of that kind, or none on which anything comes or goes. */
+/**
+ * Returns whether Skein assigns slots on this machine type. The other types have no PCI bus, or none that
+ * supports hotplug.
+ */
 const busHasSlots = (params: Params): boolean =>
   hasBridge(params) || /^pc(-i440fx-.*|-\d.*)?$/.test(String(params['machine_version'] || 'pc'));
 
@@ -37,7 +43,7 @@ const bridge_id = 'hotplug-bus';
  * The firmware reserves addresses for later devices only behind a bridge with a hotplug controller (`shpc`).
  */
 const bridge_options = 'chassis_nr=255,shpc=on,mem-reserve=8M';
-/** On the root bus of q35, whose chipset takes 0x1d and 0x1f. */
+/** The candidate slots for the bridge on the root bus of q35. The chipset occupies 0x1d and 0x1f. */
 const bridge_slots = [0x1e, 0x1c, 0x1b, 0x19, 0x18, 0x17];
 
 /**
@@ -63,8 +69,8 @@ export function pciAddress(params: Params, slot: number | undefined): Readonly<R
 }
 
 /**
- * Slots that QEMU gives out itself, from the first on, at most. Among those of disks they would be others in
- * a copy.
+ * Returns the maximum number of slots that QEMU assigns by itself, starting from the first. These must all
+ * lie below the slots of disks. Otherwise QEMU could assign them differently on the target of a migration.
  */
 function ownSlots(params: Params): number {
   const chipset_and_balloon = 3;
@@ -85,7 +91,7 @@ function ownSlots(params: Params): number {
 }
 
 function firstSlot(params: Params): number {
-  return Math.max(least_reserved, ownSlots(params), Number(params['kvm_pci_reservations'] ?? 12));
+  return Math.max(min_reserved, ownSlots(params), Number(params['kvm_pci_reservations'] ?? 12));
 }
 
 /** The slots that disks and NICs may have, in ascending order. */
@@ -96,14 +102,17 @@ function usableSlots(params: Params): number[] {
 }
 
 /**
- * Numbers a device in the names that QEMU knows it by. Without slots nothing comes or goes, and its place
- * among the others does.
+ * Returns the number in a device's QEMU names: its slot, or its index if it has no slot. The index is stable
+ * then, because without slots there is no hotplug.
  */
 export function numberOf(device: { readonly slot?: number }, index: number): number {
   return device.slot ?? index;
 }
 
-/** A guest that is about to boot, with slots; as it is where there are too few, or its machine has none. */
+/**
+ * Assigns slots to the disks and NICs of a guest that is about to boot. The guest is returned unchanged if
+ * there are too few slots, or if its machine type has none.
+ */
 export function withSlots(guest: GuestSpec): GuestSpec {
   const { hvparams } = guest;
   const disks = disksHaveSlots(hvparams) ? guest.disks.filter(({ role }) => !role).length : 0;
@@ -129,7 +138,7 @@ export function withSlots(guest: GuestSpec): GuestSpec {
   };
 }
 
-/** Slots that nothing has, for disks from the first one, for NICs from the last one. */
+/** Returns the unused slots in ascending order. Disks take them from the start, and NICs from the end. */
 export function freeSlots({ hvparams, disks, nics }: Pick<GuestSpec, 'hvparams'> & Devices): number[] {
   const taken = new Set([...(disksHaveSlots(hvparams) ? disks : []), ...nics].map(({ slot }) => slot));
   return usableSlots(hvparams).filter((slot) => !taken.has(slot));
@@ -160,7 +169,7 @@ function slotProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugC
   return null;
 }
 
-/** Why it cannot be while the guest runs; null: it can. */
+/** Returns why the change cannot be made while the guest runs, or null if it can. */
 export function plugProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugChange): string | null {
   const { hvparams } = guest;
   if (isConfined(hvparams)) return 'with use_chroot or security_model, QEMU cannot open new disks or NICs';

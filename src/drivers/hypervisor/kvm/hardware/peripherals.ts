@@ -14,7 +14,10 @@ function usb(params: Params): readonly string[] {
   return all.length === 0 ? [] : devices(['qemu-xhci,id=usb0', ...all]);
 }
 
-/** Write-protected: nothing fences, mirrors or migrates what would be written to it. */
+/**
+ * Returns the arguments for the floppy. It is write-protected, because writes to it would not be fenced,
+ * mirrored or migrated.
+ */
 export function floppy(params: Params): readonly string[] {
   const path = str(params, 'floppy_image_path');
   if (path === '') return [];
@@ -94,7 +97,10 @@ export function hostUsb(params: Params): readonly string[] {
   return devices(['qemu-xhci,id=hostusb', ...all.map((device) => `${device},bus=hostusb.0`)]);
 }
 
-/** Revision 1. Their order gives them their slots, which a copy on another host must have too. */
+/**
+ * Returns the peripherals of hardware revision 1. Their order decides their PCI slots, which must be the same
+ * on the target of a migration.
+ */
 export function peripherals(params: Params, guest_agent_socket: string): readonly string[] {
   return [...usb(params), ...floppy(params), ...sound(params), ...agents(params, guest_agent_socket)];
 }

@@ -1,8 +1,8 @@
 /**
- * Changes the vCPUs and memory of a running guest. QEMU knows best what a guest has, because an agent can die
- * in the middle of a change, and a guest can eject a vCPU or a module at any time. So the record is read back
- * from QEMU before and after each change and before a migration. A change names the wanted total, so
- * repeating it does nothing.
+ * Changes the vCPUs and memory of a running guest. Only QEMU reliably knows what a guest has, because the
+ * agent can die in the middle of a change, and a guest can eject a vCPU or a memory module at any time. The
+ * record is therefore updated from QEMU before and after each change, and before a migration. A change names
+ * the desired total, so repeating it has no effect.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -38,13 +38,13 @@ const follow_timeout_ms = 1_000;
 interface CpuSocket {
   readonly type: string;
   readonly props: Readonly<Record<string, number>>;
-  /** Undefined if it is empty. */
+  /** The path of the vCPU in this socket, or undefined if the socket is empty. */
   readonly 'qom-path'?: string;
 }
 
 const topology = ['socket-id', 'die-id', 'cluster-id', 'module-id', 'core-id', 'thread-id'];
 
-/** In the order in which `-smp` fills them. */
+/** Returns the guest's vCPU sockets, in the order in which `-smp` fills them. */
 async function cpuSockets(client: QmpClient): Promise<readonly CpuSocket[]> {
   const all = (await client.execute('query-hotpluggable-cpus', undefined, command_timeout_ms)) as CpuSocket[];
   const compare = (a: CpuSocket, b: CpuSocket): number =>
@@ -76,7 +76,10 @@ async function pluggedModules(client: QmpClient): Promise<readonly MemoryModule[
     .map(({ data }) => ({ slot: data.slot, size_mib: data.size / bytes_per_mib, address: data.addr }));
 }
 
-/** The guest with the modules that QEMU has. The host's memory behind any other module is freed. */
+/**
+ * Returns the guest with the memory modules that QEMU really has. It also frees the host memory of any module
+ * that is no longer plugged in.
+ */
 async function withModules(client: QmpClient, guest: GuestSpec): Promise<GuestSpec> {
   const modules = await pluggedModules(client);
   const objects = await client.execute('qom-list', { path: '/objects' }, command_timeout_ms);
@@ -89,7 +92,10 @@ async function withModules(client: QmpClient, guest: GuestSpec): Promise<GuestSp
   return { ...guest, memory_mib, memory_modules: modules };
 }
 
-/** The record, brought up to date with the vCPUs and memory that QEMU has. Call it in the guest's turn. */
+/**
+ * Updates the record with the vCPUs and memory that QEMU really has, and returns it. The caller must hold the
+ * guest's lock (its "turn").
+ */
 export async function settleSize(client: QmpClient, files: GuestFiles): Promise<GuestRecord> {
   const before = await needGuestRecord(files);
   let { guest } = before;
@@ -102,7 +108,10 @@ export async function settleSize(client: QmpClient, files: GuestFiles): Promise<
   return record;
 }
 
-/** Runs a change with a mark in the record, by which the next agent knows that it has to ask QEMU. */
+/**
+ * Runs a change while `resizing` is set in the record. If this agent dies, that mark tells the next agent to
+ * ask QEMU for the real size.
+ */
 async function change(
   client: QmpClient,
   files: GuestFiles,
@@ -119,7 +128,10 @@ async function change(
   return (await settleSize(client, files)).guest;
 }
 
-/** False if the guest cannot be asked, because it has not initialized ACPI's interface for it. */
+/**
+ * Asks the guest to release the vCPU with this index. Returns false if that is impossible, because the guest
+ * has not initialized ACPI's interface for CPU hotplug.
+ */
 async function askForVcpu(client: QmpClient, files: GuestFiles, index: number): Promise<boolean> {
   const record = await needGuestRecord(files);
   const id = (await cpuSockets(client))[index]?.['qom-path'];
@@ -150,7 +162,8 @@ export class KvmResize implements Resize {
       return { now: (await change(client, files, record, () => fillSockets(client, vcpus))).vcpus };
     });
     if (grown.problem !== undefined) return grown;
-    // One at a time from the last, so that a guest that keeps one leaves no gap.
+    // Remove the vCPUs one at a time, starting with the last, so that no gap is left if the guest refuses to
+    // release one.
     for (let now = grown.now; now > vcpus; now--) {
       const problem = await this.#release(name, now - 1, signal);
       if (problem !== null) return { now, problem };
@@ -158,7 +171,11 @@ export class KvmResize implements Resize {
     return { now: vcpus };
   }
 
-  /** Resolves with why the guest still has its last vCPU; null once it is gone. @param index of that vCPU */
+  /**
+   * Removes the guest's last vCPU. Resolves with null once it is gone, or with the reason why the guest still
+   * has it.
+   * @param index The index of that vCPU.
+   */
   async #release(name: string, index: number, signal: AbortSignal): Promise<string | null> {
     const deadline_ms = steadyMs() + this.#unplug_timeout_ms;
     if (!(await this.#guests.monitor(name, (client, files) => askForVcpu(client, files, index))))
@@ -194,7 +211,10 @@ export class KvmResize implements Resize {
     });
   }
 
-  /** Records a change that an agent did not live to see, or a vCPU that the guest released late. */
+  /**
+   * Updates the record after a resize that an earlier agent did not finish, or after the guest released a
+   * vCPU late.
+   */
   async follow(name: string, known: GuestRecord | null): Promise<void> {
     if (known?.resizing === undefined || this.#guests.turns.busy(name)) return;
     await this.#guests.monitor(name, settleSize, follow_timeout_ms);

@@ -1,4 +1,7 @@
-/** A guest's screen by VNC or SPICE: where it listens on this host, and who is let in. */
+/**
+ * Configures a guest's graphical console (VNC or SPICE): where it listens on this host, and how clients
+ * authenticate.
+ */
 import { once } from 'node:events';
 import { readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer, isIP } from 'node:net';
@@ -19,8 +22,9 @@ import { graphicsCard } from './kvm-arguments.ts';
 type Params = GuestSpec['hvparams'];
 
 /**
- * What the screen is bound to on this host; '': it has none.
- * @throws DriverError for an interface without an address
+ * Returns the address or socket directory to which the graphical console is bound on this host, or '' if the
+ * guest has no such console.
+ * @throws DriverError if the parameter names an interface that has no address
  */
 export function screenAddress(params: Params): string {
   const name = params['spice_bind'] ? 'spice_bind' : 'vnc_bind_address';
@@ -37,7 +41,10 @@ export function screenAddress(params: Params): string {
   );
 }
 
-/** SPICE does not look for one, as VNC does. Should another take it before QEMU, the start fails. */
+/**
+ * Finds a free TCP port, because SPICE, unlike VNC, does not search for one itself. If another process takes
+ * the port before QEMU does, the start fails.
+ */
 async function freePort(host: string): Promise<number> {
   const server = createServer((socket) => socket.destroy()).listen(0, host);
   await once(server, 'listening');
@@ -117,7 +124,10 @@ async function vnc(guest: GuestSpec, address: string, files: GuestFiles): Promis
   return ['-object', JSON.stringify(credentials), '-vnc', `${plain},tls-creds=vnctls`];
 }
 
-/** By a copy: QEMU would take the end of the line for a part of the password. */
+/**
+ * Returns the arguments for the console's password. QEMU gets a copy of the file's first line, because it
+ * would take the trailing newline for a part of the password.
+ */
 async function password(path: string, files: GuestFiles): Promise<readonly string[]> {
   if (path === '') return [];
   const text = await decodeFile(filesFor(path), path, input_limits.small_file).catch((error: Error) => {
@@ -141,8 +151,8 @@ function relayedVnc({ hvparams, helper }: GuestSpec, files: GuestFiles): readonl
 }
 
 /**
- * Writes what QEMU is to read for it, and answers its arguments.
- * @param spice_dir has `spice.pem` and `spice-ca.pem`
+ * Writes the files that QEMU needs for the graphical console, and returns the console's arguments.
+ * @param spice_dir The directory that contains `spice.pem` and `spice-ca.pem`.
  */
 export async function prepareScreen(
   guest: GuestSpec,
@@ -161,7 +171,7 @@ export async function prepareScreen(
   ];
 }
 
-/** The TCP port of a guest's screen; null: it has none. */
+/** Returns the TCP port of a guest's graphical console, or null if it has none. */
 export async function screenPort(
   client: QmpClient,
   params: Params,

@@ -1,7 +1,8 @@
 /**
  * The SCSI IDs of a guest's disks and CD-ROMs. When a guest boots, QEMU numbers them in order, disks first. A
- * hotplug breaks that order, so the first one writes the IDs into the record, which makes it hardware
- * revision 3. Until then the guest can migrate to hosts that do not know that revision. Pure.
+ * hotplug breaks that order, so the first hotplug writes the IDs into the guest's record, which raises its
+ * hardware revision to 3. Until then the guest can migrate to hosts that do not know that revision. This
+ * module does no I/O.
  */
 
 import type { GuestSpec } from '../../types.ts';
@@ -15,7 +16,10 @@ const id_count = 256;
 
 export const disksOnScsi = (params: Params): boolean => String(params['disk_type']).startsWith('scsi');
 
-/** The guest with the IDs that it has, written down. Call it only if {@link scsiProblem} finds nothing. */
+/**
+ * Returns the guest with its current SCSI IDs recorded explicitly. Call it only if {@link scsiProblem}
+ * returns null.
+ */
 export function withScsiIds(guest: GuestSpec): GuestSpec {
   if (!disksOnScsi(guest.hvparams) || guest.first_cdrom_id !== undefined) return guest;
   const attached = guest.disks.filter(({ role }) => role === undefined);
@@ -29,7 +33,7 @@ export function withScsiIds(guest: GuestSpec): GuestSpec {
   };
 }
 
-/** For a guest that {@link withScsiIds} returned. */
+/** Returns the lowest free SCSI ID. The guest must have passed through {@link withScsiIds}. */
 export function freeScsiId(guest: GuestSpec): number {
   const { hvparams, disks, first_cdrom_id = 0 } = guest;
   const on_scsi = String(hvparams['cdrom_disk_type']).startsWith('scsi');
@@ -41,7 +45,8 @@ export function freeScsiId(guest: GuestSpec): number {
 /** Why SCSI disks cannot be added or removed while the guest runs; null if they can. */
 export function scsiProblem(params: Params, older_hosts: boolean): string | null {
   const controller = params['scsi_controller_type'] || 'lsi';
-  // Such a guest would go on writing to the ID of a removed disk, which another disk may have by then.
+  // With another controller, the guest would keep writing to the ID of a removed disk, which another disk may
+  // have by then.
   if (controller !== 'virtio-scsi-pci')
     return `scsi_controller_type is ${controller}, but hotplug needs virtio-scsi-pci, which tells the guest about the change`;
   if (!params['hardware_revision']) return 'an older release started it, so it needs a restart first';

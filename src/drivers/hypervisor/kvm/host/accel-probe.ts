@@ -1,8 +1,8 @@
 /**
- * Which accelerator to use: KVM where it works, otherwise TCG. Found by trying, since /dev/kvm may exist and
- * its guests hang all the same: a boot sector must print its line under KVM within five seconds. Success is
- * remembered until the host reboots. A failure is not: the host may have been busy, or the kernel module may
- * be loaded later.
+ * Chooses the accelerator: KVM where it works, and otherwise TCG. KVM is tested, because /dev/kvm may exist
+ * although its guests hang. A boot sector must print its line under KVM within five seconds. A success is
+ * remembered until the host reboots. A failure is not remembered, because the host may have been busy, or the
+ * kernel module may be loaded later.
  */
 import { readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,15 +14,21 @@ import { bootSector } from './boot-sector.ts';
 export interface AccelProbeOptions {
   /** An absolute path of a QEMU system emulator. */
   readonly qemu: string;
-  /** Where the answer and the boot sector are kept; must exist. */
+  /** The directory for the cached result and the boot sector. It must exist. */
   readonly run_dir: string;
   readonly timeout_ms?: number;
-  /** Emulation is good enough, as in a lab: one failure settles it until the host reboots. */
+  /**
+   * True if emulation is acceptable, as in a lab. A single failure of KVM is then remembered until the host
+   * reboots.
+   */
   readonly emulation_allowed?: boolean;
 }
 
 const default_timeout_ms = 5_000;
-/** A KVM that needs longer for a boot sector is emulated itself; then the faster of the two is taken. */
+/**
+ * If KVM needs longer than this for a boot sector, it probably runs inside an emulator itself. The faster of
+ * KVM and TCG is then chosen.
+ */
 const kvm_suspicious_ms = 1_500;
 /** The firmware does not boot from a disk of a single sector. */
 const image_bytes = 1 << 20;
@@ -44,7 +50,8 @@ export function probeArguments(qemu: string, accel: 'kvm' | 'tcg', image: string
     '4',
     '-accel',
     accel,
-    // As guests get it: some hosts have a /dev/kvm that runs a plain processor at a crawl and not this one.
+    // Use the CPU type that guests get. On some hosts KVM is extremely slow with the default CPU, but not
+    // with this one.
     ...(accel === 'kvm' ? ['-cpu', 'host'] : []),
     '-serial',
     'stdio',
@@ -77,7 +84,7 @@ async function cached(path: string, key: string): Promise<Accelerator | null> {
     if (saved.key !== key || (saved.accel !== 'kvm' && saved.accel !== 'tcg')) return null;
     return { accel: saved.accel, reason: saved.reason };
   } catch {
-    // No answer yet, or a torn one: then we try again, which costs seconds and no more.
+    // The file is missing or only partly written. The probe then runs again, which costs only seconds.
     return null;
   }
 }
@@ -105,7 +112,7 @@ export async function tryAccelerator(options: AccelProbeOptions, accel: 'kvm' | 
   }
 }
 
-/** Why KVM is of no use; '' if it works. */
+/** Returns why KVM is unusable, or '' if it works. */
 async function kvmProblem(options: AccelProbeOptions): Promise<string> {
   const began_ms = performance.now();
   const problem = await tryAccelerator(options, 'kvm');

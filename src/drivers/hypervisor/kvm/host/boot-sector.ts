@@ -5,10 +5,12 @@
  */
 
 /**
- * `exit`: ends QEMU by its `isa-debug-exit` device at port 0xf4. `tick`: writes a dot at every timer
- * interrupt (18 a second). `churn`: besides, counts in each page of half a MiB between two dots, and writes
- * an X for a page that has not counted along. `write`: writes 31 KiB to its disk again and again, and a dot
- * after each write.
+ * What the boot sector does after it has printed its text:
+ * - `exit` ends QEMU through its `isa-debug-exit` device at port 0xf4.
+ * - `tick` prints a dot at every timer interrupt (18 times a second).
+ * - `churn` also prints dots. Between two dots it increments a counter in each page of half a MiB of memory,
+ *   and prints an X for a page whose counter is wrong.
+ * - `write` writes 31 KiB to its disk again and again, and prints a dot after each write.
  */
 export type BootSectorThen = 'exit' | 'tick' | 'churn' | 'write';
 

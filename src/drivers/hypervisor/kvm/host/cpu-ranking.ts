@@ -29,7 +29,10 @@ const optional_flags = [
  */
 const level_flags = ['sse4.2', 'avx2', 'avx512f'];
 
-/** Under KVM, QEMU reports the host's vendor for every model, so only the name tells. */
+/**
+ * Returns whether this is an AMD model. Only the name shows that, because under KVM, QEMU reports the host's
+ * vendor for every model.
+ */
 const isAmdModel = (name: string): boolean => /^(EPYC|Opteron|phenom|Dhyana)/.test(name);
 
 const version = (name: string): number => Number(/-v(\d+)$/.exec(name)?.[1] ?? 0);

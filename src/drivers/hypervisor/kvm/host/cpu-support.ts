@@ -46,9 +46,15 @@ async function askModels(client: QmpClient) {
 export interface CpuModels {
   /** See `HypervisorDriver.cpuSupport`. */
   support(): Promise<readonly CpuSupport[] | undefined>;
-  /** The parameters with a real model in place of `common`. Without `group`, that is this host's best. */
+  /**
+   * Returns the parameters with a real CPU model in place of `common`. Without `group`, it is the best model
+   * of this host.
+   */
   resolve(hvparams: Params, group?: readonly CpuSupport[]): Promise<Params>;
-  /** A guest that is about to boot, with its CPU decided. Its record keeps that model across migrations. */
+  /**
+   * Returns a guest that is about to boot, with its CPU model decided. Its record keeps that model across
+   * migrations.
+   */
   decide(guest: GuestSpec): Promise<GuestSpec>;
 }
 
@@ -75,7 +81,10 @@ export function createCpuModels(
     return { ...hvparams, cpu_type: str(hvparams, 'cpu_type').replace('common', () => model) };
   }
 
-  /** A kernel can be built without Hyper-V support. That must not prevent a start or a failover. */
+  /**
+   * Turns `hyperv` off, with a warning, if this host's kernel was built without Hyper-V support. Missing
+   * support must not prevent a start or a failover.
+   */
   async function withUsableHyperv(name: string, hvparams: Params): Promise<Params> {
     if (hvparams['hyperv'] !== true) return hvparams;
     const qemu = await choice.qemu(hvparams);

@@ -1,6 +1,6 @@
 /**
- * Whether this host has the CPUs, devices, address and memory directory that a guest's parameters name. It
- * claims none of them.
+ * Checks that this host has the CPUs, devices, console address and memory directory that a guest's parameters
+ * name. It reserves none of them.
  */
 import { dirname } from 'node:path';
 import { claimText, type HostClaim, hostClaims } from '../../../../config/hypervisors/host-claims.ts';
@@ -12,7 +12,10 @@ import type { GuestSpec } from '../../types.ts';
 import { checkScreenAddress } from '../hardware/screen.ts';
 import { checkNamedCpus } from '../resources/cpu-binding.ts';
 
-/** What the host has if it can give a guest this device; null if the claim needs no hardware. */
+/**
+ * Returns the path that must exist on the host for a guest to get this device, or null if the claim needs no
+ * hardware.
+ */
 function devicePath({ type, id }: HostClaim): string | null {
   if (type === 'PCI device') return `/sys/bus/pci/devices/${id}`;
   if (type === 'vsock address') return '/dev/vhost-vsock';

@@ -1,7 +1,7 @@
 /**
- * Whether this host can run a guest's machine type, accelerator and CPU. QEMU itself is asked: a running
- * guest's QEMU says what the guest has, and a QEMU without disks that never runs says what the same guest
- * would get here.
+ * Checks whether this host can run a guest's machine type, accelerator and CPU. The answers come from QEMU
+ * itself. The running guest's QEMU reports what the guest has, and a trial QEMU without disks, whose CPUs
+ * never run, reports what the same guest would get on this host.
  */
 
 import { existsSync } from 'node:fs';
@@ -20,13 +20,13 @@ type Cpu = Pick<GuestPlatform, 'cpu_vendor' | 'cpu_flags' | 'address_bits'>;
 
 const debian_bios = '/usr/share/seabios/bios-256k.bin';
 const max_flags_named = 12;
-/** These follow from the number of virtual CPUs, not from the host. */
+/** These CPU flags are ignored, because they depend on the number of virtual CPUs and not on the host. */
 const topology_flags: ReadonlySet<string> = new Set(['ht', 'cmp-legacy']);
 
 /**
- * The vendor and the enabled flags of the first virtual CPU. QEMU expands a model with the options of `-cpu`
- * and of the machine type, but does not remove what the host lacks. Asking for each flag would take seconds
- * under a busy guest.
+ * Returns the vendor and the enabled flags of the first virtual CPU. QEMU's expansion of a model includes the
+ * options of `-cpu` and of the machine type, but also the flags that the host lacks, so those are removed
+ * here. Querying each flag separately would take seconds while the guest is busy.
  */
 export async function cpuOf(client: QmpClient): Promise<Cpu> {
   const cpus = await client.execute('query-cpus-fast', undefined, command_timeout_ms);
@@ -114,10 +114,11 @@ export function createPlatformCheck(run_dir: string): PlatformCheck {
           'apt-get install --reinstall seabios',
         );
     }
-    // Every QEMU has its own default machine and CPU.
+    // There is nothing to check for the default machine type and CPU, which every QEMU supports.
     if (running === undefined && str(hvparams, 'machine_version') === '' && str(hvparams, 'cpu_type') === '')
       return;
-    // A guest that boots here can do without the enlightenments, but one that already uses them cannot.
+    // A guest that boots here can do without the Hyper-V enlightenments, but a running guest that already
+    // uses them cannot.
     const options = trialOptions(running === undefined ? { ...hvparams, hyperv: false } : hvparams, accel);
     const here = await cpuHere([qemu, ...options]);
     if (typeof here === 'string')

@@ -1,4 +1,7 @@
-/** Which QEMU a guest runs in, and under which accelerator. KVM is tried anew for as long as it fails. */
+/**
+ * Chooses the QEMU binary and the accelerator for a guest. KVM is tested again on each use for as long as it
+ * fails.
+ */
 import { mkdir } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -12,16 +15,25 @@ export interface QemuChoice {
   qemu(hvparams: GuestSpec['hvparams']): Promise<string>;
   /** Rejects with `unsupported` when the guest insists on KVM and it does not work. */
   accelerator(qemu: string, hvparams: GuestSpec['hvparams']): Promise<Accelerator>;
-  /** The last answer for the default emulator, without trying; undefined before the first. */
+  /**
+   * Returns the last result for the default emulator without running a test, or undefined if none has
+   * finished yet.
+   */
   known(): Accelerator | undefined;
 }
 
-/** Ganeti's default; a wrapper on some systems and absent on others: the emulator itself is meant. */
+/**
+ * Ganeti's default for `kvm_path`. It is a wrapper script on some systems and missing on others, so Skein
+ * uses the emulator itself instead.
+ */
 const default_kvm_path = '/usr/bin/kvm';
 const emulator = 'qemu-system-x86_64';
 
-/** How long a caller waits for a new try of KVM after one that failed. A KVM that works answers sooner. */
-const retry_patience_ms = 2_000;
+/**
+ * How long a caller waits for a new test of KVM after an earlier test failed. A KVM that works finishes the
+ * test sooner.
+ */
+const retry_timeout_ms = 2_000;
 
 export async function findQemu(hvparams: GuestSpec['hvparams']): Promise<string> {
   const configured = hvparams.kvm_path;
@@ -37,7 +49,7 @@ export async function findQemu(hvparams: GuestSpec['hvparams']): Promise<string>
   );
 }
 
-/** Creates the choice; `accel` other than `auto` is taken without trying. */
+/** Creates a {@link QemuChoice}. Any `accel` other than `auto` is used without a test. */
 export function createQemuChoice(
   run_dir: string,
   accel: 'auto' | 'kvm' | 'tcg',
@@ -63,9 +75,9 @@ export function createQemuChoice(
     const begun = running.get(qemu) ?? tryNow(qemu);
     running.set(qemu, begun);
     if (last === undefined) return await begun;
-    // Where KVM hangs, no start waits for that again. The try goes on, and its answer counts for the next
-    // one.
-    return await Promise.race([begun, setTimeout(retry_patience_ms, last, { ref: false })]);
+    // On a host where KVM hangs, a start must not wait for the whole test again. The test continues in the
+    // background, and the next start uses its result.
+    return await Promise.race([begun, setTimeout(retry_timeout_ms, last, { ref: false })]);
   }
 
   return {

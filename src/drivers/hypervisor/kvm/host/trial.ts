@@ -1,6 +1,6 @@
 /**
- * Asks questions of a QEMU that has no disks and never runs, and remembers the answers until QEMU is
- * replaced.
+ * Runs "trials": it starts a QEMU that has no disks and whose CPUs never run, and queries its monitor. The
+ * answers are cached until the QEMU binary is replaced.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdir, rm, stat } from 'node:fs/promises';
@@ -20,7 +20,10 @@ export function acceleratorOption(accel: Accelerator['accel']): readonly string[
   return ['-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=1'];
 }
 
-/** Starts QEMU with stopped CPUs and asks it. Returns what QEMU said if it refused to start. */
+/**
+ * Starts QEMU with stopped CPUs and runs `ask` on its monitor. If QEMU refuses to start, returns its error
+ * output instead.
+ */
 async function trial<T>(argv: readonly string[], run_dir: string, ask: Ask<T>): Promise<T | string> {
   await mkdir(run_dir, { recursive: true, mode: 0o700 });
   const socket = join(run_dir, `.${randomUUID().slice(0, 8)}`);
@@ -36,7 +39,7 @@ async function trial<T>(argv: readonly string[], run_dir: string, ask: Ask<T>): 
   process.catch(() => undefined);
   try {
     while (!ended) {
-      // Until QEMU is ready there is no socket, and a QEMU that gives up closes it.
+      // Connecting fails while QEMU has not created the socket yet, and also if QEMU is exiting.
       const client = await connectQmp(socket, { timeout_ms: trial_timeout_ms }).catch(() => null);
       if (client !== null) return await ask(client).finally(() => client.close());
       await pause(retry_ms);
@@ -51,8 +54,8 @@ async function trial<T>(argv: readonly string[], run_dir: string, ask: Ask<T>): 
 }
 
 /**
- * The function that it returns takes QEMU's path and options. It resolves with a string if QEMU refuses to
- * start.
+ * Returns a function that runs a cached trial, given QEMU's path and options. That function resolves with an
+ * error text if QEMU refuses to start.
  */
 export function createTrials<T extends object>(
   run_dir: string,

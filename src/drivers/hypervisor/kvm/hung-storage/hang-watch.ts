@@ -1,7 +1,7 @@
 /**
- * Notices that the storage of a mirrored guest hangs, and kills such a guest although its process cannot exit
- * (docs/internals/fencing.md, "A killed process that cannot exit"). All of it is observed, so a new agent
- * finds it again.
+ * Detects that the storage of a mirrored guest hangs, and kills such a guest even though its process cannot
+ * exit (docs/internals/fencing.md, "A killed process that cannot exit"). All state is derived from observing
+ * the processes, so a restarted agent reaches the same conclusions.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -18,7 +18,10 @@ import { pendingRequests } from './pending-requests.ts';
 import { RequestAges } from './request-ages.ts';
 
 const sample_ms = 5_000;
-/** Every process waits in the kernel briefly while it exits. */
+/**
+ * How long a killed process must be blocked in the kernel before it counts as stuck. Every process is blocked
+ * briefly while it exits.
+ */
 const stuck_after_ms = 1_000;
 const exit_timeout_ms = 10_000;
 const retry_ms = 5_000;
@@ -55,7 +58,10 @@ export class HangWatch {
     for (const pid of this.#watched.keys()) if (!pids.has(pid)) this.#watched.delete(pid);
   }
 
-  /** Call it regularly. It isolates a stuck process in the background, whoever has killed it. */
+  /**
+   * Samples a guest's process and returns its signs of a hang. Call it regularly. A process that was killed
+   * but is stuck is isolated in the background, no matter who killed it.
+   */
   observe(kept: KeptProcess, guest: GuestSpec | undefined): HangInfo {
     const paths = replicaPaths(guest);
     if (guest === undefined || paths.length === 0) return {};
@@ -73,7 +79,8 @@ export class HangWatch {
       return { state: 'killed', is_blocked: true, ...(watched.is_isolated && { is_isolated: true }) };
     }
     const is_frozen = kept.frozen || kept.held === true;
-    // The delay applies only to the first sign of a hang. Its end is noticed at once.
+    // `sample_ms` only delays the first detection of a hang. While a request is pending, every call takes a
+    // sample, so the end of a hang is noticed at once.
     if (watched.ages.oldest_ms > 0 || now_ms - watched.ages.sampled_ms >= sample_ms) {
       const is_async = (guest.hvparams['disk_aio'] ?? 'threads') !== 'threads';
       watched.ages.sample(now_ms, is_frozen ? [] : pendingRequests(pid, paths, is_async));
@@ -98,16 +105,19 @@ export class HangWatch {
     watched.isolate_at_ms = steadyMs() + retry_ms;
   }
 
-  /** Only version 2 of cgroups lets a frozen process exit. */
+  /**
+   * Returns whether the keeper can freeze the process. That needs cgroup v2, because only it lets a frozen
+   * process exit.
+   */
   async #canHold({ pid }: KeptProcess): Promise<boolean> {
     const groups = await readFile(`/proc/${pid}/cgroup`, 'latin1').catch(() => '');
     return this.#deps.keeper.hold !== undefined && /^0::.*\/skein-[0-9a-f]+\/[^/\n]+$/m.test(groups);
   }
 
   /**
-   * Kills a mirrored guest, and resolves to whether it is gone. If not, the caller asks the keeper. That is
-   * not done first, because the keeper accepts nothing less than an exit from a process that it has killed
-   * itself.
+   * Kills a mirrored guest directly, and resolves with whether its process is gone. If not, the caller asks
+   * the keeper to kill it. The keeper is not asked first, because once it has killed a process itself, it
+   * insists that the process exits and does not accept isolation instead.
    * @throws DriverError if the process is stuck
    */
   async kill(kept: KeptProcess, guest: GuestSpec | undefined): Promise<boolean> {

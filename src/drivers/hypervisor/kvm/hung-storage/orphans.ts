@@ -1,7 +1,7 @@
 /**
- * Finds the guests of an earlier keeper that still wait for their storage. The present keeper does not list
- * them, but their writes may yet arrive. They were killed before this agent started, so /proc is searched
- * only once.
+ * Finds the killed guests of an earlier keeper that are still blocked on their storage. The current keeper
+ * does not list them, but their writes may still reach the disks. They were killed before this agent started,
+ * so /proc is searched only once.
  */
 import { readdirSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
@@ -17,8 +17,8 @@ function isDying(pid: number): boolean {
 }
 
 /**
- * The result tells whether such a process has `log_file` as its standard output, even if that file was
- * removed.
+ * Returns a function that checks whether such a dying process has `log_file` as its standard output, even if
+ * that file was removed.
  */
 export function createOrphanCheck(): (log_file: string) => Promise<boolean> {
   let pids: readonly number[] | undefined;

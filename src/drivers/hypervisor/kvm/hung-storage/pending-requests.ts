@@ -1,7 +1,7 @@
 /**
- * Finds the requests that a QEMU has pending on its local replicas. It asks the kernel, because QEMU may not
- * answer, and does not tell which replica a request waits for. The secondary is behind a socket, so it never
- * shows up here.
+ * Finds the I/O requests that a QEMU has pending on its local replicas. It asks the kernel, because QEMU may
+ * not answer, and because QEMU does not report which replica a request waits for. The secondary replica is
+ * behind a socket, so its requests never show up here.
  */
 import { readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -9,10 +9,16 @@ import { readThreads, type Thread } from '../../../process/threads.ts';
 
 /** Positions in a block device's `stat` file. */
 const [reads_done, writes_done, in_flight] = [0, 4, 8];
-/** A larger argument of a system call is an address. */
+/**
+ * The first argument of a system call is taken for a file descriptor up to this value. A larger value is an
+ * address.
+ */
 const highest_descriptor = 0xffff;
 
-/** Threads end at any time, and kernels differ in the files that they have. */
+/**
+ * Returns '' if `get` throws. Threads can end at any time, and not every kernel has the same files in /proc
+ * and /sys.
+ */
 function orEmpty(get: () => string): string {
   try {
     return get();
@@ -26,7 +32,7 @@ const isVolume = (path: string): boolean => path.startsWith('/dev/');
 const countersOf = (device: string): readonly number[] => read(`${device}/stat`).split(/\s+/).map(Number);
 
 interface Replica {
-  /** What the link of a descriptor may end with. */
+  /** The base names that the link /proc/PID/fd/N may have for this replica. */
   readonly names: readonly string[];
   /** The directory of its block device in /sys. Btrfs, ZFS and FUSE have none. */
   readonly device: string;
@@ -37,7 +43,8 @@ function replicaAt(pid: number, path: string): Replica {
     const name = basename(orEmpty(() => realpathSync(path)));
     return { names: [basename(path), name].filter(Boolean), device: `/sys/class/block/${name}` };
   }
-  // The path may contain links, and following them could hang. QEMU's descriptor names the mount.
+  // Do not resolve the path, because following its symbolic links could hang. Find the mount through QEMU's
+  // open file descriptor instead.
   const name = basename(path);
   const isReplica = (fd: string): boolean =>
     basename(orEmpty(() => readlinkSync(`/proc/${pid}/fd/${fd}`))) === name;
@@ -60,20 +67,24 @@ function requestOf(
   const descriptor = Number(call.split(' ')[1]);
   const file =
     descriptor <= highest_descriptor ? orEmpty(() => readlinkSync(`${task}/fd/${descriptor}`)) : '';
-  // Asynchronous I/O names no file in its calls, and some kernels do not show calls at all.
+  // The system calls of asynchronous I/O do not name the file, and some kernels do not show a thread's system
+  // call at all.
   const is_unnamed = thread.state === 'D' && (is_async || call === '');
   if (!is_unnamed && !file.startsWith('/')) return null;
   const awaited = replicas().filter(({ names }) => is_unnamed || names.includes(basename(file)));
   if (awaited.length === 0) return null;
-  // A sync may take any time on a device that keeps writing. Without counters, each wake-up counts as
-  // progress.
+  // The text includes the device's progress, because a sync may take arbitrarily long on a healthy device
+  // that keeps writing. If the device has no counters, each wake-up of the thread counts as progress.
   const progress = awaited.map(
     ({ device }) => countersOf(device)[writes_done] || /^voluntary.*/m.exec(read(`${task}/status`))?.[0],
   );
   return [thread.id, call, read(`${task}/io`), ...progress].join(' ');
 }
 
-/** No thread waits for an asynchronous request that has reached its device. */
+/**
+ * Finds a pending request in the counters of the replica's device. An asynchronous request that has reached
+ * its device is visible only there, because no thread waits for it.
+ */
 function requestIn({ device }: Replica): string | null {
   const counters = countersOf(device);
   const is_pending = counters[in_flight] || read(`${device}/dm/suspended`) === '1';
@@ -81,9 +92,9 @@ function requestIn({ device }: Replica): string | null {
 }
 
 /**
- * Returns a text for each pending request. The text stays the same until the request ends or its storage
- * makes progress.
- * @param is_async QEMU uses Linux AIO or io_uring
+ * Returns an identifying text for each pending request. The text stays the same until the request ends or its
+ * storage makes progress.
+ * @param is_async Whether QEMU uses Linux AIO or io_uring.
  */
 export function pendingRequests(pid: number, paths: readonly string[], is_async: boolean): readonly string[] {
   let found: readonly Replica[] | undefined;

@@ -1,6 +1,9 @@
 /** Measures how long the oldest of a guest's requests has been seen pending. */
 
-/** A longer gap between samples counts only this much, because the whole host may have been frozen. */
+/**
+ * The most that one gap between samples adds to a request's age. A longer gap may mean that the whole host
+ * was frozen.
+ */
 const longest_gap_ms = 10_000;
 
 export class RequestAges {

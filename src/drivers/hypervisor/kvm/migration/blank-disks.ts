@@ -1,10 +1,12 @@
 /**
- * Keeps a thin volume thin in a migration. QEMU's mirror writes the zeros of a block device, and a thin
- * volume allocates space for them. So a paused mirror only records the guest's writes, while qemu-img copies
- * everything but the zeros. The mirror then sends what it has recorded, including new zeros.
+ * Keeps a thin volume thin in a migration. QEMU's mirror job would copy the zeros of a block device, and a
+ * thin volume allocates space for them. So the mirror job is paused and only records the guest's writes,
+ * while qemu-img copies everything but the zeros. The job then sends what it has recorded, including new
+ * zeros.
  *
- * This is correct only if nobody has written to the target before, and qemu-img has ended before the mirror
- * resumes. The target therefore calls a disk blank only once, and an interrupted copy is never continued.
+ * This is correct only if nothing has written to the target before, and if qemu-img has ended before the job
+ * resumes. The target host therefore reports a disk as blank only once, and an interrupted copy is never
+ * continued.
  */
 
 import { existsSync } from 'node:fs';
@@ -22,7 +24,7 @@ import type { QmpClient } from '../qmp.ts';
 import { jobsOf, mirrorName } from './migration-disks.ts';
 import { key_user, type ProgressWatch } from './migration-info.ts';
 
-/** Each command copies this much, so that one time limit fits every size of disk. */
+/** Each qemu-img command copies this much, so that one timeout fits disks of every size. */
 const window_mib = 1024;
 const window_timeout_ms = 300_000;
 const pause_timeout_ms = 30_000;
@@ -51,8 +53,8 @@ export async function offerBlankDisks(files: GuestFiles, uuids: readonly string[
 }
 
 /**
- * Only the first caller gets the offer, because it may have written to the disks by the time of a second
- * call.
+ * Returns the list of blank disks and deletes it. Only the first caller gets the list, because the source may
+ * have written to the disks by the time of a second call.
  */
 export async function takeOffer(files: GuestFiles): Promise<Pick<MigrationEndpoint, 'blank_disks'>> {
   if (!existsSync(offerFile(files))) return {};
@@ -113,7 +115,8 @@ async function copyWindow(copy: Copy, disk: BlankDisk, offset: number, size: num
     '-S',
     '64k',
     '-W',
-    // The guest writes past the page cache, which could therefore hold old data.
+    // Read with `-T none`, because the guest's writes bypass the page cache, which could therefore hold stale
+    // data.
     '--force-share',
     '-T',
     'none',
@@ -130,7 +133,10 @@ async function copyWindow(copy: Copy, disk: BlankDisk, offset: number, size: num
   if (code !== 0) throw new DriverError('failed', `cannot send a disk: ${outputTail(stderr, 2)}`);
 }
 
-/** Copies the data of disks whose mirrors have begun, and send only what the guest writes. */
+/**
+ * Copies the existing data of the blank disks with qemu-img. Their mirror jobs must already be running in the
+ * mode that sends only the guest's new writes.
+ */
 export async function fillBlankDisks(talk: Talk, disks: readonly BlankDisk[], copy: Copy): Promise<void> {
   if (disks.length === 0) return;
   const sizes = await talk((client) => sizesOf(client, disks));

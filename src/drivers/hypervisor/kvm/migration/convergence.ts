@@ -1,33 +1,45 @@
 /**
- * How a live migration is made to end when the guest writes faster than it is sent (docs/reference/kvm.md).
- * Pure.
+ * The rules that make a live migration end, by success or by giving up, when the guest writes faster than its
+ * data can be sent (docs/reference/kvm.md). This module does no I/O.
  */
 import { default_downtime_ms } from '../../../../config/hypervisors/kvm-values.ts';
 import type { MigrationLimits } from '../../types.ts';
 import type { MigrationInfo } from './migration-info.ts';
 
-/** A pass makes progress if it leaves less than this share of what was left before it. */
+/**
+ * A pass over the memory counts as progress if the amount left to send falls below this share of the amount
+ * before the pass.
+ */
 const progress_share = 0.95;
 /** The downtime is first raised after this many passes without progress, and then after every third one. */
 const first_raising_pass = 5;
 const passes_per_step = 3;
-const most_downtime_ms = 2_000;
+const max_downtime_ms = 2_000;
 /** QEMU's throttle reaches 99 % after about 20 passes. */
-const most_passes = 30;
-/** Passes can be very short, but QEMU adjusts its throttle at most once a second. */
-const least_trying_ms = 60_000;
-/** Disks that go along are given up when they have been sent this often. */
-const most_disk_copies = 5;
-/** Small disks get this much in any case. */
+const max_passes = 30;
+/**
+ * The minimum time before a migration is given up. Passes can be very short, but QEMU adjusts its throttle at
+ * most once a second.
+ */
+const min_duration_ms = 60_000;
+/**
+ * A migration that copies disks is given up when it has sent this many times the amount that had to be
+ * copied.
+ */
+const max_disk_copies = 5;
+/**
+ * A migration may always send this many bytes of disk data, so that it does not give up too early on small
+ * disks.
+ */
 const least_disk_bytes = 2 ** 30;
 
 type Memory = NonNullable<MigrationInfo['ram']>;
 
 /**
- * Counts the passes over the memory that made no progress. QEMU's own counter does not tell passes apart,
- * because QEMU 10 also raises it every five seconds. So a pass ends only once at least half of what was left
- * has been sent, too. The count never falls, and what is left cannot shrink for ever, so every migration
- * ends.
+ * Counts the passes over the memory that made no progress. QEMU's `dirty-sync-count` alone does not identify
+ * passes, because QEMU 10 also raises it every five seconds. A pass therefore ends only when, in addition, at
+ * least half of the remaining memory has been sent. The count never falls, and the remaining memory cannot
+ * shrink for ever, so every migration ends.
  */
 export class PassCounter {
   #start: Memory | undefined;
@@ -35,14 +47,15 @@ export class PassCounter {
   #sent_bytes = 0;
   #without_progress = 0;
 
-  /** Takes the figures of a poll, and returns the count. */
+  /** Takes the memory statistics of one poll, and returns the number of passes without progress so far. */
   update(now: Memory): number {
     this.#start ??= now;
     const last = this.#last ?? now;
     this.#last = now;
     // Empty and compressed pages take almost no bytes on the wire.
     this.#sent_bytes += Math.max(now.transferred - last.transferred, last.remaining - now.remaining);
-    // Only a synchronization adds the guest's changes to what is left.
+    // A pass can end only at a sync of the dirty bitmap, because only then does QEMU add the guest's changes
+    // to `remaining`.
     if (
       now['dirty-sync-count'] !== last['dirty-sync-count'] &&
       this.#sent_bytes >= this.#start.remaining / 2
@@ -59,21 +72,28 @@ export class PassCounter {
 export const capabilitiesFor = ({ capabilities, live }: MigrationLimits): readonly string[] =>
   live && capabilities.length === 0 ? ['auto-converge'] : capabilities;
 
-/** A downtime that the administrator has set is never exceeded. @param pass from {@link PassCounter} */
+/**
+ * Returns the allowed downtime, which grows with the passes without progress. A downtime that the
+ * administrator has set is never exceeded.
+ * @param pass The count from {@link PassCounter}.
+ */
 export function downtimeAt({ downtime_ms }: MigrationLimits, pass: number): number {
   if (downtime_ms !== default_downtime_ms || pass < first_raising_pass) return downtime_ms;
   const steps = 1 + Math.floor((pass - first_raising_pass) / passes_per_step);
-  return Math.min(most_downtime_ms, downtime_ms * 2 ** steps);
+  return Math.min(max_downtime_ms, downtime_ms * 2 ** steps);
 }
 
-/** Why the migration is given up; null if it goes on. */
+/** Returns the reason to give up the migration of the memory, or null if it should continue. */
 export function memoryDiverges(limits: MigrationLimits, pass: number, total_ms: number): string | null {
-  if (pass < most_passes || total_ms < least_trying_ms) return null;
+  if (pass < max_passes || total_ms < min_duration_ms) return null;
   return `the migration did not converge in ${pass} passes with a downtime of up to ${downtimeAt(limits, pass)} ms, because the guest changes its memory faster than it can be sent; raise migration_bandwidth or migration_downtime, or use post-copy`;
 }
 
-/** The same for disks. @param most_left_bytes the most that was ever left to send */
-export function disksDiverge(sent_bytes: number, most_left_bytes: number): string | null {
-  if (sent_bytes <= Math.max(least_disk_bytes, most_disk_copies * most_left_bytes)) return null;
+/**
+ * Returns the reason to give up copying the disks, or null if the copy should continue.
+ * @param max_left_bytes The largest amount that was ever left to send.
+ */
+export function disksDiverge(sent_bytes: number, max_left_bytes: number): string | null {
+  if (sent_bytes <= Math.max(least_disk_bytes, max_disk_copies * max_left_bytes)) return null;
   return 'the migration did not converge, because the guest writes to its disks faster than they can be sent; raise migration_bandwidth';
 }

@@ -1,6 +1,7 @@
 /**
- * RFC 7919's group `ffdhe2048` (`openssl genpkey -genparam -algorithm DH -pkeyopt group:ffdhe2048`). Without
- * it QEMU looks for a group of its own each time it is given a key, for seconds of processor time.
+ * The Diffie-Hellman group `ffdhe2048` of RFC 7919 (`openssl genpkey -genparam -algorithm DH -pkeyopt
+ * group:ffdhe2048`). Without it, QEMU generates its own group each time it is given a TLS key, which takes
+ * seconds of CPU time.
  */
 export const dh_params = `-----BEGIN DH PARAMETERS-----
 MIIBCAKCAQEA//////////+t+FRYortKmq/cViAnPTzx2LnFg84tNpWp4TZBFGQz

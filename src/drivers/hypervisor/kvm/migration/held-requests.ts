@@ -14,7 +14,7 @@ export async function usesPvscsi(files: GuestFiles): Promise<boolean> {
   return disksOnScsi(hvparams) && hvparams['scsi_controller_type'] === 'pvscsi';
 }
 
-/** @throws DriverError if sending the guest's devices now would end the guest */
+/** @throws DriverError if saving the guest's device state now would crash its QEMU */
 export async function refuseHeldRequests(client: QmpClient, files: GuestFiles): Promise<void> {
   if (!(await usesPvscsi(files))) return;
   const drives = (await client.execute('query-block', undefined, command_timeout_ms)) as {

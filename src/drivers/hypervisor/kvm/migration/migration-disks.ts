@@ -1,11 +1,11 @@
 /**
- * Disks that go along with a guest: each is mirrored to the copy's host over NBD, in the same privacy as the
- * memory, until nothing differs but what the guest writes meanwhile; the rest goes over while it stands
- * still.
+ * Copies a guest's disks during a migration. Each disk is mirrored to the target host over NBD, with the same
+ * TLS encryption as the memory, until only the guest's latest writes differ. Those are sent while the guest
+ * is paused.
  *
- * Guarantees: a disk counts as copied only when its mirror has ended without an error after the guest stood
- * still. A host that does not answer holds up neither the guest's writes (they do not wait for the mirror)
- * nor, for long, QEMU: its connection is cut (`yank`) before anything that would wait for it.
+ * A disk counts as copied only when its mirror job has ended without an error after the guest was paused. An
+ * unresponsive target never blocks the guest's writes, because they do not wait for the mirror. It blocks
+ * QEMU only briefly, because its connection is cut (`yank`) before any command that would wait for it.
  */
 
 import { readFile, rm, writeFile } from 'node:fs/promises';
@@ -20,14 +20,20 @@ import { diskName, fileName, keepsHoles } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 
 const connect_timeout_ms = 5_000;
-/** Ganeti's hypervisors take one port; several guests may be on their way to one host. */
+/**
+ * How many consecutive ports are tried. Ganeti configures a single migration port, but several guests may be
+ * migrating to one host at the same time.
+ */
 export const ports_tried = 64;
 const job_poll_ms = 20;
-/** For the last of it, while the guest stands still. */
+/** How long sending the last disk changes may take, while the guest is paused. */
 const finish_timeout_ms = 10_000;
 const end_timeout_ms = 20_000;
-/** What the guest wrote during a long flush must not be left for the time when it is paused. */
-const most_backlog_bytes = 64 << 20;
+/**
+ * A job counts as ready only with at most this much left to send. Otherwise the data that the guest wrote
+ * during a long flush would have to be sent while the guest is paused.
+ */
+const max_backlog_bytes = 64 << 20;
 const job_name = /^mirror(\d+)$/;
 
 interface Job {
@@ -45,13 +51,18 @@ export interface Copied {
 
 export interface MirrorsState extends Copied {
   readonly ready: boolean;
-  /** QEMU reports no progress while it zeroes a target before the copy, or flushes it afterwards. */
+  /**
+   * True while a job waits for the target's storage. QEMU reports no progress while it zeroes a target before
+   * the copy, or flushes it afterwards.
+   */
   readonly awaits_storage: boolean;
 }
 
 const portFile = (files: GuestFiles): string => join(files.migration_key, 'disks-port');
 
-/** Port on which a copy takes its disks in; null: it does not. */
+/**
+ * Returns the port on which the migration's target receives the disks, or null if it does not receive any.
+ */
 export async function disksPort(files: GuestFiles): Promise<number | null> {
   const text = await readFile(portFile(files), 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return '';
@@ -71,7 +82,7 @@ export function freePort(host: string): Promise<number> {
   });
 }
 
-/** The block nodes of the files whose holes are kept, by the names of their disks' nodes. */
+/** Maps the node name of each disk whose holes are preserved to the name of its file node. */
 async function sparseFiles(files: GuestFiles): Promise<ReadonlyMap<string, string>> {
   const disks = (await readGuestRecord(files))?.guest.disks ?? [];
   return new Map(
@@ -80,9 +91,10 @@ async function sparseFiles(files: GuestFiles): Promise<ReadonlyMap<string, strin
 }
 
 /**
- * Lets disks of a copy be written from outside. Once more: nothing.
- * @param disks names of their block nodes, which are the same on both hosts
- * @param first the first port that is tried; 0: any
+ * Exports the disks of the migration's target over NBD, so that the source can write them. A repeated call
+ * does nothing.
+ * @param disks The names of their block nodes, which are the same on both hosts.
+ * @param first The first port to try, or 0 for any free port.
  */
 export async function takeDisksIn(
   client: QmpClient,
@@ -102,7 +114,7 @@ export async function takeDisksIn(
       port = candidate;
     } catch (error) {
       const { message } = error as Error;
-      // By an agent that died before it could say on which port.
+      // An earlier agent started the server, but died before it recorded the port.
       if (/already running/.test(message))
         await client.execute('nbd-server-stop', undefined, command_timeout_ms);
       else if (!/in use/.test(message) || tried + 1 >= ports_tried) throw error;
@@ -112,14 +124,18 @@ export async function takeDisksIn(
   for (const [at, name] of disks.entries()) {
     const node = sparse.get(name) ?? name;
     const wanted = { type: 'nbd', id: `export${at}`, 'node-name': node, name, writable: true };
-    // Data in this host's page cache would have to be flushed while the guest is paused, and would delay the
-    // Raft log. QEMU may skip some of these syncs. Only the flush at the end of the copy makes it durable.
+    // Use writethrough, because data left in this host's page cache would have to be flushed while the guest
+    // is paused, and that flush would delay writes to the Raft log. QEMU may skip some of these syncs, so
+    // only the flush at the end of the copy makes the data durable.
     await client.execute('block-export-add', { ...wanted, writethrough: true }, command_timeout_ms);
   }
   await writeFile(portFile(files), String(port), { mode: 0o600 });
 }
 
-/** All is there, or nothing will come: nobody writes to them from outside any more. */
+/**
+ * Stops the NBD server that receives the disks, after the copy has finished or was abandoned. The source can
+ * then no longer write to them.
+ */
 export async function closeDisks(client: QmpClient, files: GuestFiles): Promise<void> {
   if ((await disksPort(files)) === null) return;
   await client.execute('nbd-server-stop', undefined, command_timeout_ms);
@@ -133,7 +149,10 @@ export const jobsOf = async (client: QmpClient): Promise<readonly Job[]> =>
     job_name.test(id),
   );
 
-/** QEMU would stand still while it tries to reach a host that is not there. */
+/**
+ * Rejects unless a TCP connection to the target succeeds. It is tested from here first, because QEMU would
+ * hang while it tries to connect to an unreachable host.
+ */
 export function reachable(host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port });
@@ -152,8 +171,9 @@ export function reachable(host: string, port: number): Promise<void> {
 }
 
 /**
- * Begins to mirror those that are not mirrored yet.
- * @param only_writes the disks whose present data is copied in another way
+ * Starts a mirror job to the target for each disk that has none yet.
+ * @param only_writes The disks whose existing data is copied in another way, so that their jobs send only new
+ * writes.
  */
 export async function beginMirrors(
   talk: Talk,
@@ -191,8 +211,8 @@ export async function beginMirrors(
 const leftBytes = (job: Job): number => job['total-progress'] - job['current-progress'];
 
 /**
- * How far they are, and whether nothing is left but what the guest writes.
- * @throws DriverError when one has ended
+ * Returns the progress of the mirror jobs, and whether only the guest's latest writes are left to send.
+ * @throws DriverError if a job has ended or is missing
  */
 export async function pollMirrors(client: QmpClient, disks: number): Promise<MirrorsState> {
   const jobs = await jobsOf(client);
@@ -202,7 +222,7 @@ export async function pollMirrors(client: QmpClient, disks: number): Promise<Mir
   return {
     done_bytes: jobs.reduce((sum, job) => sum + job['current-progress'], 0),
     total_bytes: jobs.reduce((sum, job) => sum + job['total-progress'], 0),
-    ready: jobs.every((job) => job.status === 'ready' && leftBytes(job) <= most_backlog_bytes),
+    ready: jobs.every((job) => job.status === 'ready' && leftBytes(job) <= max_backlog_bytes),
     awaits_storage: jobs.some((job) => job.status === 'running' && leftBytes(job) === 0),
   };
 }
@@ -210,11 +230,14 @@ export async function pollMirrors(client: QmpClient, disks: number): Promise<Mir
 const cut = (client: QmpClient, node: string): Promise<unknown> =>
   client.executeNow('yank', { instances: [{ type: 'block-node', 'node-name': node }] }, command_timeout_ms);
 
-/** Sends the rest while the guest stands still. @throws DriverError unless all of every disk is there */
+/**
+ * Sends the last disk changes while the guest is paused, and ends the mirror jobs.
+ * @throws DriverError unless every disk has arrived completely
+ */
 export async function finishMirrors(client: QmpClient): Promise<void> {
   const jobs = await jobsOf(client);
   const cuts = setTimeout(() => {
-    // Whoever waits for an answer below hears that it failed.
+    // Cutting the connections makes the commands below fail instead of waiting.
     for (const { id } of jobs) cut(client, id).catch(() => client.close());
   }, finish_timeout_ms);
   try {
@@ -230,7 +253,7 @@ export async function finishMirrors(client: QmpClient): Promise<void> {
   }
 }
 
-/** Mirrors that are of no use any more, whatever became of them. */
+/** Cancels and removes the mirror jobs of an abandoned migration, whatever state they are in. */
 export async function dropMirrors(client: QmpClient): Promise<void> {
   const jobs = await jobsOf(client);
   for (const { id, status } of jobs) {
@@ -239,7 +262,8 @@ export async function dropMirrors(client: QmpClient): Promise<void> {
     await client
       .execute('block-job-cancel', { device: id, force: true }, end_timeout_ms)
       .catch((error: Error) => {
-        // The cut itself ends a job that was waiting for the target.
+        // The job may have ended already, because cutting its connection ends a job that was waiting for the
+        // target.
         if (!/cannot accept command verb/.test(error.message)) throw error;
       });
   }

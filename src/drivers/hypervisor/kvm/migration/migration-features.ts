@@ -32,13 +32,16 @@ export interface MigrationDeps {
   readonly starter: Pick<GuestStarter, 'incoming'>;
   readonly rescue: RescueMonitors;
   readonly networks: Networks;
-  /** For the monitor to answer before mirroring begins. */
+  /** How long to wait for QEMU's monitor before disk mirroring is started on the target. */
   readonly mirror_timeout_ms: number;
-  /** Emulated guests migrate live too. For tests. */
+  /** For tests: also migrate emulated guests live, instead of pausing them for the migration. */
   readonly live_emulated: boolean;
 }
 
-/** What an identical guest on another host must be started with. */
+/**
+ * Returns the specification with which the target of a migration must start its QEMU to match the running
+ * guest.
+ */
 export function describeGuest(guests: GuestProcesses, name: string): Promise<GuestSpec> {
   return guests.monitor(name, async (client, files) => {
     const { guest, moves, capture } = await settleSize(client, files);
@@ -52,16 +55,20 @@ export function describeGuest(guests: GuestProcesses, name: string): Promise<Gue
       throw new DriverError('unsupported', `the disks of ${name} are still being read`, 'try again later');
     if (guest.helper)
       throw new DriverError('unsupported', `${name} is running a helper image and cannot be migrated`);
-    // The alias "pc" means a different machine in each version of QEMU.
+    // Use the exact machine type, because the alias "pc" means a different machine in each version of QEMU.
     const type = await client.execute('qom-get', { path: '/machine', property: 'type' }, command_timeout_ms);
     const machine_version = String(type).replace(/-machine$/, '');
-    // The target decides this for itself. An older release would record it without obeying it.
+    // Omit `pauses_on_error`, which the target decides for itself. An older release would record the flag
+    // without obeying it.
     const disks = guest.disks.map(({ pauses_on_error: _here, ...disk }) => disk);
     return { ...guest, disks, hvparams: { ...guest.hvparams, machine_version } };
   });
 }
 
-/** Turns a migrated guest that has just resumed into an ordinary one, and tells the switches where it is. */
+/**
+ * Completes the arrival of a migrated guest that has just resumed here. It connects the NICs, announces the
+ * guest's new location to the switches, and clears `incoming` in the record.
+ */
 export async function finishArrival(
   { rescue, networks }: MigrationDeps,
   client: QmpClient,
@@ -82,8 +89,8 @@ export async function finishArrival(
 }
 
 /**
- * QEMU exits when it cannot load the state. The sender has reported success by then, unless it uses a return
- * path.
+ * Returns why the target's QEMU failed to load the migrated state, or null if no failure was seen in time.
+ * QEMU exits in that case. The source has already reported success by then, unless it uses a return path.
  */
 async function loadProblem(guests: GuestProcesses, name: string, timeout_ms: number): Promise<string | null> {
   for (const deadline_ms = steadyMs() + timeout_ms; steadyMs() < deadline_ms; await pause(arrival_poll_ms)) {
@@ -105,7 +112,8 @@ export function createMigration(deps: MigrationDeps): Migration {
         const multifd = String(guest.hvparams['migration_caps']).includes('multifd');
         const refusal = await openEndpoint(client, files, disks, host, port, postcopy, multifd);
         if (blank_disks.length > 0) await offerBlankDisks(files, blank_disks);
-        // Disks that are copied would count as changed from end to end.
+        // Changes are not tracked across a migration that copies the disks, because the copy would mark every
+        // block as changed.
         if (!with_disks)
           await deps.changes.arriving(guest.name, client, async () => (await endpointOf(client, files)).key);
         if (postcopy && refusal === null) await rescue.hold(files);
@@ -167,7 +175,8 @@ export function createPostcopy({ guests, rescue }: MigrationDeps): Postcopy {
     sendRest: (name, ...given) => sendRest(guests.talkTo(name), guests.files(name), ...given),
     listenAgain(name) {
       const files = guests.files(name);
-      // This is out of turn, because whoever holds the turn may be waiting for QEMU's main loop.
+      // Bypass the guest's queue of operations, because the operation at its head may be waiting for QEMU's
+      // main loop.
       return listenAgain(async (act) => await act(await rescue.hold(files)), files);
     },
     async isWhole(name, timeout_ms) {

@@ -1,4 +1,7 @@
-/** What QEMU says of a migration, on either side of it, and where the guest is sent to. */
+/**
+ * Helpers for both ends of a migration: QEMU's migration status and capabilities, and the record of where the
+ * guest is being sent.
+ */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -66,27 +69,30 @@ export const unknownStatus = ({ status }: MigrationInfo): DriverError =>
     'this version of QEMU may need a newer version of Skein',
   );
 
-/** A figure that QEMU must report in this status. */
+/** Returns a value that QEMU must report in the current migration status, or throws if it is missing. */
 export function reported(field: string, value: number | undefined): number {
   if (value !== undefined) return value;
   throw new DriverError('unsupported', `QEMU's answer to query-migrate lacks the field "${field}"`);
 }
 
-/** The name under which both ends know the key of a migration. */
+/** The TLS-PSK user name under which both ends look up the key of a migration. */
 export const key_user = 'skein';
 
 export const uriHost = (host: string): string => (host.includes(':') ? `[${host}]` : host);
 
 export interface SentTo {
   readonly host: string;
-  /** For memory, and for disks if they go along. */
+  /** The port for the memory, and the port for the disks if they are copied too. */
   readonly ports: readonly number[];
 }
 
-/** For whoever has to cut that off, or to connect once more. */
+/**
+ * The file that records the migration's target ({@link SentTo}). It is needed to cut the connections, and to
+ * reconnect.
+ */
 export const sentToFile = (files: GuestFiles): string => join(files.migration_key, 'sent-to.json');
 
-/** Rejects with ENOENT where nothing is sent. */
+/** Reads the migration's target. Rejects with ENOENT if this guest is not being sent anywhere. */
 export const readSentTo = async (files: GuestFiles): Promise<SentTo> =>
   JSON.parse(await readFile(sentToFile(files), 'utf8')) as SentTo;
 
@@ -116,7 +122,7 @@ export async function setCapabilities(
   await client.execute('migrate-set-capabilities', { capabilities }, command_timeout_ms);
 }
 
-/** Passes on changes in the number of bytes sent, and tells for how long there has been none. */
+/** Reports each change in the number of bytes sent, and measures how long that number has not changed. */
 export class ProgressWatch {
   readonly #what: MigrationProgress['what'];
   readonly #onProgress: (progress: MigrationProgress) => void;

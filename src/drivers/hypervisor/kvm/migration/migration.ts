@@ -1,10 +1,11 @@
 /**
- * Live migration as QEMU does it: the state goes from process to process over TLS with a key of its own for
- * each migration (TLS-PSK), and the copy starts with stopped CPUs and untouched disks.
+ * Live migration with QEMU. The guest's state goes directly from one QEMU process to the other over TLS, with
+ * a new pre-shared key for each migration (TLS-PSK). The target's QEMU starts with its CPUs stopped and does
+ * not touch the disks.
  *
- * Guarantees: a guest counts as sent only when QEMU says `completed` *and* that it stands still for that
- * reason (`postmigrate`): from there nothing but a `cont` of ours lets it go on. QEMU starts a guest again by
- * itself when a migration fails before that, which is why nobody else may be given it before.
+ * A guest counts as sent only when the migration status is `completed` *and* the run state is `postmigrate`.
+ * From then on, only a `cont` from Skein resumes the guest on the source. If a migration fails before that
+ * point, QEMU resumes the guest by itself, so the guest must not be handed to another host any earlier.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -58,16 +59,19 @@ import { isHandedOver, isPostcopy, isTimeForPostcopy, postcopyRefusal, preparePo
 
 const credentials = 'migration-tls';
 const key_pattern = /^[0-9a-f]{64}$/;
-/** Between two polls of a migration; shorter near its end, where the guest is paused. */
-const most_poll_ms = 250;
-const least_poll_ms = 5;
 /**
- * Without a byte of memory sent for so long it is given up: the other host is gone. The guest may stand still
- * for it.
+ * The longest and the shortest interval between two polls of a migration. Polls get more frequent near the
+ * end, when the guest is paused.
+ */
+const max_poll_ms = 250;
+const min_poll_ms = 5;
+/**
+ * If no memory is sent for this long, the target is presumed gone and the migration is given up. The guest
+ * may be paused during this time.
  */
 const stalled_ms = 10_000;
 const end_timeout_ms = 30_000;
-/** For QEMU to end a migration by itself; then its connections are cut. */
+/** How long QEMU gets to cancel a migration by itself. After that, its connections are cut. */
 const cancel_timeout_ms = 1_000;
 const unlimited_mib_s = 1_000_000;
 
@@ -83,9 +87,10 @@ const isUnderWay = (info: MigrationInfo): boolean => !hasEnded(info) && info.sta
 const keyFile = (files: GuestFiles): string => join(files.migration_key, 'keys.psk');
 
 /**
- * Cuts the connections to the other host from outside QEMU. It shakes hands and sends the last of the state
- * in its main loop: should the other host fall silent then, the guest stands still and no monitor answers,
- * for as long as TCP waits; `yank` does not know of a connection before its handshake is over.
+ * Cuts the connections to the target from outside QEMU. QEMU does the TLS handshake and sends the last of the
+ * state in its main loop. If the target stops responding at that point, the guest hangs and no monitor
+ * answers until TCP times out. QEMU's own `yank` does not help, because it does not know a connection until
+ * its handshake is over.
  */
 async function cutConnections(files: GuestFiles): Promise<void> {
   const sent_to = await readSentTo(files).catch((error: NodeJS.ErrnoException) => {
@@ -110,13 +115,13 @@ async function readKey(files: GuestFiles): Promise<string | null> {
   return key_pattern.test(key) ? key : null;
 }
 
-/** Once a migration is over, one way or the other. */
+/** Deletes the migration's key. Call it when the migration has succeeded or failed. */
 export async function forgetKey(files: GuestFiles): Promise<void> {
   await takeBack(files);
   await rm(files.migration_key, { recursive: true, force: true });
 }
 
-/** Gives QEMU the key, from a file of its own that nobody else may read. */
+/** Gives QEMU the migration's key, through a file that no other user can read. */
 async function useKey(
   client: QmpClient,
   files: GuestFiles,
@@ -148,10 +153,11 @@ async function useKey(
 }
 
 /**
- * Opens the endpoint of a copy that was just started; once more: nothing.
- * @param disks names of those that come along
- * @param postcopy its memory may come after it. Resolves with why that is impossible; null: it is not, or not
- * asked for
+ * Makes a target QEMU that was just started listen for the migration. A repeated call changes nothing.
+ * Resolves with the reason why post-copy is impossible, or with null if it is possible or was not requested.
+ * @param disks The node names of the disks that are copied with the guest.
+ * @param postcopy Whether to prepare for post-copy, in which the guest resumes before all of its memory has
+ * arrived.
  */
 export async function openEndpoint(
   client: QmpClient,
@@ -165,8 +171,8 @@ export async function openEndpoint(
   if ((await query(client))['socket-address'] !== undefined)
     return postcopy ? await postcopyRefusal(client) : null;
   await useKey(client, files, randomBytes(32).toString('hex'), 'server', postcopy);
-  // What the copy's disks hold is looked at when it goes on, not before: until then they are the other
-  // host's.
+  // With `late-block-activate`, the target does not access the disks until the guest resumes here. Until then
+  // they belong to the source host.
   await setCapabilities(client, { 'late-block-activate': true, multifd: multifd && !postcopy });
   const refusal = postcopy ? await preparePostcopy(client, files, host, port) : null;
   const first_for_disks = port === 0 ? 0 : port + ports_tried;
@@ -176,7 +182,10 @@ export async function openEndpoint(
   return refusal;
 }
 
-/** @throws DriverError when nothing waits there */
+/**
+ * Returns the address and the key with which the target's QEMU waits for the migration.
+ * @throws DriverError if it is not waiting for one
+ */
 export async function endpointOf(client: QmpClient, files: GuestFiles): Promise<MigrationEndpoint> {
   const [address] = (await query(client))['socket-address'] ?? [];
   const key = await readKey(files);
@@ -194,15 +203,17 @@ async function begin(
   limits: MigrationLimits,
 ): Promise<void> {
   const known = await capabilitiesOf(client);
-  // Not every QEMU has all of them: that is an error only for one that is asked for.
+  // Not every QEMU has all of these capabilities. A missing capability is an error only if it was requested.
   const wanted = send_capabilities
     .map((name) => [name, capabilitiesFor(limits).includes(name)] as const)
     .filter(([name, asked]) => asked || known.has(name));
-  // Between the guest's standing still and its end there the last of the disks is sent.
+  // Make QEMU wait after it has paused the guest and before it sends the device state. In that gap the last
+  // disk changes are sent, the TPM's export is closed, and pvscsi is checked for held requests.
   const pause_before = {
     'pause-before-switchover': endpoint.disks_port !== null || hasTpm(files) || (await usesPvscsi(files)),
   };
-  // Both ends must agree, whatever is configured by now.
+  // Follow the target's choice of multifd, because both ends must agree even if the configuration has changed
+  // since.
   const multifd = endpoint.multifd === true;
   await setCapabilities(client, { ...Object.fromEntries(wanted), ...pause_before, multifd });
   const bytes_s = (limits.bandwidth_mib_s || unlimited_mib_s) * 1024 * 1024;
@@ -210,7 +221,8 @@ async function begin(
     'migrate-set-parameters',
     {
       'max-bandwidth': bytes_s,
-      // What the guest waits for is sent at once all the same.
+      // This limit applies only to the background transfer. Pages that the guest waits for are still sent at
+      // once.
       'max-postcopy-bandwidth': bytes_s,
       'downtime-limit': limits.downtime_ms,
     },
@@ -238,17 +250,18 @@ const isSent = ({ info, status }: Snapshot): boolean =>
   info.status === 'completed' && status === 'postmigrate';
 
 /**
- * Half of what is left to send, at the speed of now. But empty pages count as left and take no time, and the
- * guest stands still until the end is seen: so never more than a tenth of the time so far.
+ * Returns the delay until the next poll: half of the time that the remaining memory needs at the current
+ * speed. That estimate can be too high, because empty pages count as remaining but take no time, and the
+ * guest stays paused until a poll sees the end. The delay is therefore at most a tenth of the time so far.
  */
 function untilNextPoll(info: MigrationInfo): number {
   const { remaining = 0, mbps = 0 } = info.ram ?? {};
-  const left_ms = mbps > 0 ? (remaining * 8) / (mbps * 1000) : most_poll_ms;
+  const left_ms = mbps > 0 ? (remaining * 8) / (mbps * 1000) : max_poll_ms;
   const soon_ms = Math.min(left_ms / 2, (info['total-time'] ?? 0) / 10);
-  return Math.min(most_poll_ms, Math.max(least_poll_ms, soon_ms));
+  return Math.min(max_poll_ms, Math.max(min_poll_ms, soon_ms));
 }
 
-/** Until nothing is left but what the guest writes meanwhile. */
+/** Copies the disks to the target, until only the guest's latest writes are left to send. */
 async function sendDisks(
   talk: Talk,
   files: GuestFiles,
@@ -266,33 +279,34 @@ async function sendDisks(
   await beginMirrors(talk, files, disks, endpoint, limits, credentials, only_writes);
   const progress = new ProgressWatch('disks', onProgress);
   await fillBlankDisks(talk, blank, { files, endpoint, limits, progress, signal });
-  // An agent that died may have begun the copy, and what it has sent does not count.
+  // An earlier agent may have begun the copy and died. The bytes that it sent do not count towards giving up.
   let first_bytes: number | null = null;
-  let most_left_bytes = 0;
+  let max_left_bytes = 0;
   for (;;) {
     const state = await talk((client) => pollMirrors(client, disks.length));
     const { ready, done_bytes, total_bytes } = state;
     if (ready) return;
     first_bytes ??= done_bytes;
-    most_left_bytes = Math.max(most_left_bytes, total_bytes - done_bytes);
+    max_left_bytes = Math.max(max_left_bytes, total_bytes - done_bytes);
     progress.update(done_bytes, total_bytes - done_bytes);
     const problem = signal.aborted
       ? 'the migration was canceled'
-      : ((await watch.problem(state)) ?? disksDiverge(done_bytes - first_bytes, most_left_bytes));
+      : ((await watch.problem(state)) ?? disksDiverge(done_bytes - first_bytes, max_left_bytes));
     if (problem !== null) {
       await abort(talk, files);
       throw new DriverError('failed', problem);
     }
-    await pause(most_poll_ms);
+    await pause(max_poll_ms);
   }
 }
 
-/** As {@link import('../../types.ts').Migration.send}. */
+/** Implements {@link import('../../types.ts').Migration.send}. */
 export async function send(...given: Parameters<typeof sendAll>): Promise<MigrationResult> {
   try {
     return await sendAll(...given);
   } catch (error) {
-    // At once, not when somebody comes to take it back: the guest may stand still for it.
+    // Cut the connections at once instead of leaving that to a later abort, because they may be keeping the
+    // guest hung.
     if (isTimeout(error)) await cutConnections(given[1]);
     throw error;
   }
@@ -307,7 +321,8 @@ async function sendAll(
   onProgress: (progress: MigrationProgress) => void,
   signal: AbortSignal,
 ): Promise<MigrationResult> {
-  // An agent that died may have begun this one, or an earlier one that is of no use any more.
+  // An earlier agent may have begun a migration and died. If it has the same key, it is continued. Otherwise
+  // it is obsolete and is aborted.
   const same = (await readKey(files)) === endpoint.key;
   if (!same) await abort(talk, files);
   const first = await talk(snapshot);
@@ -323,7 +338,7 @@ async function sendAll(
     await talk((client) => begin(client, files, endpoint, limits));
   }
   const progress = new ProgressWatch('memory', onProgress);
-  let ends_ahead_ms: number | null = null;
+  let postcopy_requested_ms: number | null = null;
   const passes = new PassCounter();
   let continued = false;
   let { downtime_ms } = limits;
@@ -331,8 +346,9 @@ async function sendAll(
     const now = await talk(snapshot);
     if (isHandedOver(now.info, now.status)) {
       const total_ms = reported('total-time', now.info['total-time']);
-      // Since it was asked to stand still, at most; an agent that died had asked.
-      const stood_ms = limits.live ? steadyMs() - (ends_ahead_ms ?? steadyMs()) : total_ms;
+      // The downtime is at most the time since post-copy was requested. It is reported as 0 if an earlier
+      // agent made that request.
+      const stood_ms = limits.live ? steadyMs() - (postcopy_requested_ms ?? steadyMs()) : total_ms;
       return { total_ms, stood_ms, sent_bytes: reported('ram', now.info.ram?.transferred), postcopy: true };
     }
     if (isSent(now)) {
@@ -342,8 +358,10 @@ async function sendAll(
     }
     // Giving up once post-copy may have begun could cost the guest, so then an unknown status counts as under
     // way.
-    if (!isKnown(now.info) && ends_ahead_ms === null && !isPostcopy(now.info)) throw unknownStatus(now.info);
-    // "completed" a moment before the guest's own state says so is seen again with the next poll.
+    if (!isKnown(now.info) && postcopy_requested_ms === null && !isPostcopy(now.info))
+      throw unknownStatus(now.info);
+    // The migration can be "completed" a moment before the run state is "postmigrate". The next poll handles
+    // that case.
     if (!isUnderWay(now.info) && now.info.status !== 'completed')
       throw migrationFailure('migration', now.info);
     const { transferred = 0, remaining = 0 } = now.info.ram ?? {};
@@ -364,11 +382,11 @@ async function sendAll(
       throw new DriverError('failed', 'the migration was canceled');
     }
     const may_follow = limits.capabilities.includes(postcopy_capability);
-    if (may_follow && ends_ahead_ms === null && isTimeForPostcopy(now.info, limits.live)) {
+    if (may_follow && postcopy_requested_ms === null && isTimeForPostcopy(now.info, limits.live)) {
       await talk((client) => client.execute('migrate-start-postcopy', undefined, command_timeout_ms));
-      ends_ahead_ms = steadyMs();
+      postcopy_requested_ms = steadyMs();
     }
-    if (now.info.status === 'active' && ends_ahead_ms === null) {
+    if (now.info.status === 'active' && postcopy_requested_ms === null) {
       const pass = now.info.ram ? passes.update(now.info.ram) : 0;
       const problem = memoryDiverges(limits, pass, now.info['total-time'] ?? 0);
       if (problem !== null) {
@@ -393,9 +411,9 @@ async function sendAll(
 }
 
 /**
- * False if QEMU refuses, as QEMU 10 does in post-copy. Cutting the connection would then cost the guest. So
- * the rest is sent at full speed: the copy has not run, and the guest can continue here once the migration
- * has completed.
+ * Cancels the migration. Returns false if QEMU refuses, as QEMU 10 does in post-copy. Cutting the connection
+ * would then lose the guest, so the rest is sent at full speed instead. The guest has not run on the target,
+ * so it can continue here once the migration has completed.
  */
 async function cancel(client: QmpClient): Promise<boolean> {
   try {
@@ -410,11 +428,11 @@ async function cancel(client: QmpClient): Promise<boolean> {
   }
 }
 
-/** As {@link import('../../types.ts').Migration.abort}. */
+/** Implements {@link import('../../types.ts').Migration.abort}. */
 export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 'paused' | 'lost'> {
   let begun_ms = steadyMs();
   let asked = false;
-  /** Bytes sent so far by a post-copy that QEMU refused to cancel; null: it has not refused. */
+  /** The bytes sent so far by a post-copy that QEMU refused to cancel, or null if QEMU has not refused. */
   let finishing: number | null = null;
   let cut = false;
   let postcopy = false;
@@ -433,7 +451,8 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
       if (info.status === 'postcopy-paused') return 'lost';
       if (!isUnderWay(info)) {
         await talk(dropMirrors);
-        // QEMU has resumed the guest by itself. A paused one gets the export when it is resumed.
+        // QEMU has resumed the guest by itself, so export the TPM's disk again. A guest that is still paused
+        // gets the export when it is resumed.
         if (status === 'running' && hasTpm(files)) await talk((client) => exportTpmDisk(client, files));
         await forgetKey(files);
         return status === 'running' ? 'running' : 'paused';
@@ -447,7 +466,7 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
       await cutConnections(files);
       cut = true;
     }
-    // QEMU ends no post-copy whose connection broke in the meantime.
+    // QEMU never ends a post-copy whose connection has broken in the meantime.
     if (waited_ms > end_timeout_ms && postcopy) return 'lost';
     if (waited_ms > end_timeout_ms)
       throw new DriverError('timeout', `QEMU did not cancel the migration within ${end_timeout_ms / 1000} s`);

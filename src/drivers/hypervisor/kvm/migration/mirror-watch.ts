@@ -1,11 +1,19 @@
-/** Tells a copy of disks that has stalled from one that waits for slow storage on the target. */
+/**
+ * Distinguishes a disk copy that has stalled from a copy that is only waiting for slow storage on the target.
+ */
 
 import { steadyMs } from '../../../process/steady-clock.ts';
 import type { MirrorsState } from './migration-disks.ts';
 
-/** QEMU sends up to 16 MiB at a time. The guest runs meanwhile. */
+/**
+ * How long a copy may go without progress. It is generous, because QEMU sends up to 16 MiB at a time and the
+ * guest keeps running meanwhile.
+ */
 const stalled_ms = 30_000;
-/** The target's page cache may hold a fifth of its memory. This is enough for 100 GiB at 30 MiB/s. */
+/**
+ * How long the target may take to flush. Its page cache may hold a fifth of its memory. This time is enough
+ * for 100 GiB at 30 MiB/s.
+ */
 const storage_timeout_ms = 3_600_000;
 
 export class MirrorWatch {
@@ -19,7 +27,7 @@ export class MirrorWatch {
     this.#probe = probe;
   }
 
-  /** Why the copy is given up; null if it goes on. */
+  /** Returns the reason to give up the copy, or null if it should continue. */
   async problem(state: MirrorsState): Promise<string | null> {
     const now_ms = steadyMs();
     if (state.done_bytes !== this.#last?.done_bytes || state.awaits_storage !== this.#last.awaits_storage) {

@@ -1,10 +1,11 @@
 /**
- * Post-copy: a guest goes on elsewhere before all of its memory is there. What it touches first is fetched
- * first, from the process that it came from, which stands still and stays until the copy has everything.
+ * Post-copy migration, in which a guest resumes on the target before all of its memory has arrived. Pages
+ * that the guest touches are fetched on demand from the source's QEMU, which stays paused until the target
+ * has everything.
  *
- * Guarantees: a guest counts as handed over only when QEMU has begun to send it as post-copy does. From there
- * on it does not start the guest here again, whatever fails. A lost connection is made anew for as long as
- * there is hope; the guest waits.
+ * A guest counts as handed over only when QEMU has begun to send memory in post-copy mode. From then on, QEMU
+ * never resumes the guest on the source by itself, whatever fails. A lost connection is re-established until
+ * a timeout expires, and the guest waits meanwhile.
  */
 
 import { readFile, writeFile } from 'node:fs/promises';
@@ -34,38 +35,45 @@ import {
 
 const poll_ms = 100;
 const retry_ms = 1_000;
-/** A connection over which nothing comes for so long is taken for lost. */
+/** A connection that carries no data for this long is considered lost. */
 const stalled_ms = 10_000;
-/** The guest waits meanwhile. Longer than T: a host that is lost is known to be by then. */
+/**
+ * Post-copy is given up after this long without progress. The guest waits meanwhile. It is longer than the
+ * failover timeout, so that a lost host has been recognized as lost by then.
+ */
 const give_up_ms = 30_000;
 
-/** By the prefix, because QEMU keeps adding phases. */
+/** Returns whether the migration is in post-copy. It matches the prefix, because QEMU keeps adding phases. */
 export const isPostcopy = ({ status }: MigrationInfo): boolean => status?.startsWith('postcopy-') === true;
 
 /**
- * Whether a guest need not wait any longer for its memory to be sent ahead. One that runs meanwhile: once all
- * was sent, and what it has written since is too much for a short stop. QEMU sends the rest ahead all the
- * same where that has become little by then. One that stands still: at once.
+ * Returns whether to switch to post-copy now. For a live migration, that is after the first full pass over
+ * the memory, if the guest has meanwhile written too much for a short pause. If little is left by the time of
+ * the switch, QEMU still finishes without post-copy. For a paused guest, the switch happens at once.
  */
 export function isTimeForPostcopy({ status, ram }: MigrationInfo, live: boolean): boolean {
   return status === 'active' && (ram?.['dirty-sync-count'] ?? 0) >= (live ? 2 : 1);
 }
 
 /**
- * Whether all is sent but memory that can follow, and this guest stands still for good. QEMU says
- * `postcopy-active` before it has stopped the guest, and lets it go on again if sending what it needs first
- * fails; memory is sent after that only.
- * @param run_state QEMU's own name of it
+ * Returns whether only memory is left to send, and the guest is paused on the source for good. The status
+ * `postcopy-active` is not enough. QEMU reports it before it has stopped the guest, and resumes the guest if
+ * sending the device state fails. Post-copy memory is sent only after that step.
+ * @param run_state The guest's run state, as QEMU names it.
  */
 export function isHandedOver({ status, ram }: MigrationInfo, run_state: string): boolean {
   return status === 'postcopy-active' && run_state === 'finish-migrate' && (ram?.['postcopy-bytes'] ?? 0) > 0;
 }
 
-/** Where a copy listens, for when it has to do so again. */
+/**
+ * The file that records the host and first port on which the target listens, in case it must listen again
+ * after a lost connection.
+ */
 const listenFile = (files: GuestFiles): string => join(files.migration_key, 'listens.json');
 
 /**
- * Prepares a copy that does not listen yet. Resolves with why it cannot get its memory later; null: it can.
+ * Enables post-copy in a target QEMU that is not listening yet. Resolves with the reason why post-copy is
+ * impossible, or with null if it is possible.
  */
 export async function preparePostcopy(
   client: QmpClient,
@@ -83,21 +91,21 @@ export async function preparePostcopy(
   }
 }
 
-/** What {@link preparePostcopy} found, of a copy that listens already. */
+/** Returns the outcome of an earlier {@link preparePostcopy}, for a target QEMU that is already listening. */
 export async function postcopyRefusal(client: QmpClient): Promise<string | null> {
   return (await capabilitiesOf(client)).get(postcopy_capability) === true
     ? null
     : 'QEMU on the target node refused it';
 }
 
-/** null: it does not answer now. */
+/** Queries the migration status. Resolves with null if QEMU does not answer in time. */
 const ask = (talk: Talk): Promise<MigrationInfo | null> =>
   talk(query).catch((error: unknown) => {
     if (isTimeout(error)) return null;
     throw error;
   });
 
-/** As {@link import('../../types.ts').Postcopy.sendRest}. */
+/** Implements {@link import('../../types.ts').Postcopy.sendRest}. */
 export async function sendRest(
   talk: Talk,
   files: GuestFiles,
@@ -131,14 +139,17 @@ export async function sendRest(
   }
 }
 
-/** Has QEMU take its connection for lost; it may know by itself. */
+/**
+ * Makes QEMU treat its post-copy connection as lost. A refusal is ignored, because QEMU may have noticed the
+ * loss already.
+ */
 async function pausePostcopy(client: QmpClient): Promise<void> {
   await client.executeNow('migrate-pause', undefined, command_timeout_ms).catch((error: unknown) => {
     if (!(error instanceof DriverError) || error.code === 'timeout') throw error;
   });
 }
 
-/** As {@link import('../../types.ts').Postcopy.listenAgain}. */
+/** Implements {@link import('../../types.ts').Postcopy.listenAgain}. */
 export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number> {
   const { host, first_port } = JSON.parse(await readFile(listenFile(files), 'utf8')) as {
     readonly host: string;
@@ -160,14 +171,14 @@ export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number
   });
 }
 
-/** As {@link import('../../types.ts').Postcopy.isWhole}. */
+/** Implements {@link import('../../types.ts').Postcopy.isWhole}. */
 export async function isWhole(talk: Talk, timeout_ms: number): Promise<boolean> {
   for (const until_ms = steadyMs() + timeout_ms; ; ) {
     const info = await ask(talk);
     if (info !== null && hasEnded(info)) return info.status !== 'failed';
-    // An answer of false would have the guest restarted.
+    // Throw for an unknown status instead of returning false, which would cause the guest to be restarted.
     if (info !== null && !isKnown(info) && steadyMs() >= until_ms) throw unknownStatus(info);
-    // Nobody connects any more.
+    // A paused post-copy cannot complete, because the source no longer tries to reconnect at this point.
     if (info?.status === 'postcopy-paused' || steadyMs() >= until_ms) return false;
     await pause(poll_ms);
   }

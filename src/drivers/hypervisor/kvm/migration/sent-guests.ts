@@ -9,10 +9,13 @@ import { command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 
 export interface SentGuests {
-  /** All of the guest's state was sent, and it is paused. */
+  /** Records that all of the guest's state was sent, and that the guest is paused here. */
   note(name: string): Promise<void>;
   forget(name: string): void;
-  /** Never rejects. The caller must kill the guest afterwards. */
+  /**
+   * Asks the QEMU of a noted guest to exit cleanly, and waits briefly for that. It never rejects. The caller
+   * must still kill the guest afterwards.
+   */
   quit(name: string): Promise<void>;
 }
 
@@ -47,7 +50,8 @@ export function createSentGuests(guests: GuestProcesses): SentGuests {
     async quit(name) {
       const pid = pids.get(name);
       if (pid === undefined) return;
-      // The guard and the migration's own clean-up stop the guest at the same time, and both must wait.
+      // Two callers may stop the guest at the same time: the node's guard and the migration's own clean-up.
+      // The entry is deleted only after the wait, so that both of them wait.
       await Promise.race([quit(name, pid).catch(() => undefined), pause(quit_timeout_ms)]);
       pids.delete(name);
     },

@@ -1,7 +1,7 @@
 /**
- * The balloon of a QEMU guest. QEMU cannot be asked for its target, so the guest's record has it too. The
- * record is written first, and {@link AutomaticBalloon.inspect} repeats a request that an agent did not live
- * to send.
+ * Controls the memory balloon of a QEMU guest. QEMU cannot report the balloon's target, so the target is also
+ * kept in the guest's record. The record is written first, and {@link AutomaticBalloon.inspect} sends the
+ * target again in case an agent died before sending it.
  */
 
 import { bytes_per_mib } from '../../../../text/quantities.ts';
@@ -17,7 +17,7 @@ import type { QmpClient } from '../qmp.ts';
 
 const follow_timeout_ms = 5_000;
 const poll_ms = 100;
-/** A pause for fencing may be waiting for the monitor. */
+/** This timeout is short, because a pause for fencing may be waiting for the monitor. */
 const inspect_timeout_ms = 1_000;
 const statistics_interval_s = 2;
 const device_path = '/machine/peripheral/balloon0';
@@ -28,11 +28,14 @@ const overhead_mib = 48;
 export async function memoryOf(client: QmpClient, guest: GuestSpec, timeout_ms: number): Promise<number> {
   if (!guest.balloon) return guest.memory_mib;
   const { actual } = (await client.execute('query-balloon', undefined, timeout_ms)) as { actual: number };
-  // It is the guest's own word, and may be any number.
+  // The guest reports this value itself, so it may be any number.
   return actual > 0 ? Math.min(guest.memory_mib, Math.ceil(actual / bytes_per_mib)) : guest.memory_mib;
 }
 
-/** Tells QEMU the guest's balloon target, if it has one. A guest that boots follows when its driver loads. */
+/**
+ * Sends the guest's balloon target to QEMU, if it has one. A booting guest adjusts its memory once its
+ * balloon driver has loaded.
+ */
 export async function sendTarget(client: QmpClient, guest: GuestSpec, timeout_ms: number): Promise<void> {
   if (guest.balloon_setting === undefined) return;
   const value = (guest.memory_mib - guest.balloon_setting.withheld_mib) * bytes_per_mib;
@@ -75,7 +78,7 @@ function setTarget(
 }
 
 interface Statistics {
-  /** Unix time on this host; 0 if the guest has never reported. */
+  /** When the guest last reported, as Unix time on this host, or 0 if it has never reported. */
   readonly 'last-update': number;
   readonly stats: Readonly<Record<string, number>>;
 }
@@ -88,7 +91,7 @@ async function readReport(client: QmpClient, guest: GuestSpec): Promise<BalloonR
   await sendTarget(client, guest, inspect_timeout_ms);
   const { 'last-update': updated_s, stats } = (await execute('qom-get', 'guest-stats')) as Statistics;
   if (updated_s === 0) return undefined;
-  // A figure that the guest has left out is 2^64 - 1, and the others can be anything.
+  // A value that the guest has omitted is 2^64 - 1, and the other values are not trusted either.
   const available_mib = [stats['stat-available-memory'], stats['stat-free-memory']]
     .map((bytes = -1) => Math.floor(bytes / bytes_per_mib))
     .find((mib) => mib >= 0 && mib <= guest.memory_mib);
@@ -110,7 +113,7 @@ async function inspect(guests: GuestProcesses, name: string): Promise<BalloonRea
   if (process === undefined || record === null) throw notRunning(name);
   const { guest } = record;
   const may_ask = guest.balloon && !record.incoming && !process.frozen && !guests.turns.busy(name);
-  // The record is read again in the guest's turn, so that an old target is never sent.
+  // The record is read again while the guest's lock is held, so that a stale target is never sent.
   const read = () =>
     guests.monitor(
       name,
@@ -126,7 +129,10 @@ async function inspect(guests: GuestProcesses, name: string): Promise<BalloonRea
   };
 }
 
-/** The monitor hangs, or the balloon device comes from `kvm_extra` and has another name. */
+/**
+ * Ignores a failure to read the statistics. Either the monitor hangs, or the balloon device comes from
+ * `kvm_extra` and has another name.
+ */
 function noReport(error: unknown): undefined {
   if (!(error instanceof DriverError)) throw error;
 }

@@ -1,5 +1,6 @@
 /**
- * Binds the threads of a QEMU process to CPUs, with `taskset`, until the kernel says that all of them are.
+ * Pins the threads of a QEMU process to CPUs with `taskset`, and repeats that until the kernel reports all of
+ * them as pinned.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { type CpuSet, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';
@@ -10,15 +11,20 @@ import { DriverError } from '../../../types.ts';
 
 export interface ThreadBinding {
   readonly all: CpuSet;
-  /** By virtual CPU, where they have CPUs of their own. */
+  /** The CPUs of each vCPU, by its index. It is empty unless the vCPUs are pinned separately. */
   readonly vcpus: readonly CpuSet[];
 }
 
 const taskset_timeout_ms = 5_000;
-/** A thread that is made by one which is not bound yet is found by the next look. */
-const most_attempts = 5;
+/**
+ * Several attempts may be needed, because a thread that is not pinned yet can create new threads, which only
+ * the next attempt finds.
+ */
+const max_attempts = 5;
 
-/** null: it has ended. */
+/**
+ * Resolves with null if the file does not exist, as happens in /proc and in cgroups when a process has ended.
+ */
 export async function ifThere<T>(read: Promise<T>): Promise<T | null> {
   try {
     return await read;
@@ -28,7 +34,7 @@ export async function ifThere<T>(read: Promise<T>): Promise<T | null> {
   }
 }
 
-/** Where a process may run; nowhere once it has ended. */
+/** Returns the CPUs on which a process may run, or an empty list if it has ended. */
 export async function cpusOfProcess(pid: number): Promise<CpuSet> {
   const status = await ifThere(readFile(`/proc/${pid}/status`, 'latin1'));
   return status === null ? [] : allowedCpus(status);
@@ -61,15 +67,15 @@ async function wrongThreads(
 
 /** Resolves when each thread is bound, or the process has ended. @param online CPUs that are switched on */
 export async function bindThreads(pid: number, binding: ThreadBinding, online: CpuSet): Promise<void> {
-  let said = '';
-  for (let look = 0; ; look++) {
+  let last_error = '';
+  for (let attempt = 0; ; attempt++) {
     const wrong = await wrongThreads(pid, binding, online);
     const [first] = wrong;
     if (first === undefined) return;
-    if (look === most_attempts) {
+    if (attempt === max_attempts) {
       const text = `thread ${first.thread} of process ${pid} cannot be pinned to CPUs ${first.wanted}; it is on CPUs ${first.now}`;
       const hint = 'check whether a cpuset cgroup excludes these CPUs';
-      throw new DriverError('failed', said === '' ? text : `${text}: ${said}`, hint);
+      throw new DriverError('failed', last_error === '' ? text : `${text}: ${last_error}`, hint);
     }
     const taskset = await requireProgram('taskset');
     const calls =
@@ -77,9 +83,9 @@ export async function bindThreads(pid: number, binding: ThreadBinding, online: C
         ? [['-a', '-c', '-p', first.wanted, `${pid}`]]
         : wrong.map(({ thread, wanted }) => ['-c', '-p', wanted, thread]);
     for (const call of calls) {
-      // Judged by the next look: threads come and go.
+      // A failure is ignored here, because threads can end at any time. The next attempt checks the result.
       const options = { timeout_ms: taskset_timeout_ms, allow_failure: true };
-      said = (await runCommand([taskset, ...call], options)).stderr.trim();
+      last_error = (await runCommand([taskset, ...call], options)).stderr.trim();
     }
   }
 }

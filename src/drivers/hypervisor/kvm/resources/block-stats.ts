@@ -8,9 +8,12 @@ import type { DiskCounters } from '../../usage-types.ts';
 import { deviceId, diskNames } from '../hardware/guest-devices.ts';
 import { connectQmp, type QmpClient } from '../qmp.ts';
 
-/** After this, a sample goes on without the guest's disks. */
-const patience_ms = 500;
-/** After this, the connection is closed and the next sample opens another. */
+/** How long a sample waits for QEMU. After that, the sample is taken without the guest's disk counters. */
+const sample_timeout_ms = 500;
+/**
+ * How long a query may stay unanswered. After that, the connection is closed and the next sample opens a new
+ * one.
+ */
 const give_up_ms = 60_000;
 
 interface BlockStats {
@@ -75,7 +78,7 @@ export class StatsMonitor {
   blockStats(): Promise<unknown> {
     if (this.#waiting) return Promise.resolve(null);
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, patience_ms, null);
+      const timer = setTimeout(resolve, sample_timeout_ms, null);
       void this.#ask()
         .then(resolve)
         .finally(() => clearTimeout(timer));

@@ -1,9 +1,9 @@
 /**
- * Binds the guests of this host to CPUs: by their `cpu_mask`, or to whole cores that no other guest runs on
- * (`cpu-plan.ts`). Nothing is written down: what an exclusive guest has is what its process is bound to,
- * which outlives the agent and ends with the guest. A guest is bound before its CPUs run, and others have
- * left its cores by then. The affinity of its threads binds it on every host, and its cpuset does too where
- * the keeper provides one.
+ * Pins the guests of this host to CPUs, either by their `cpu_mask` or to whole cores that no other guest runs
+ * on (`cpu-plan.ts`). No assignment is stored. An exclusive guest owns the CPUs to which its process is
+ * pinned, so the assignment survives a restart of the agent and ends with the guest. A guest is pinned before
+ * its CPUs run, and other guests have been moved off its cores by then. Thread affinity does the pinning on
+ * every host, and a cpuset adds to it where the keeper provides one.
  */
 
 import {
@@ -37,7 +37,7 @@ export type BoundGuest = Pick<
 >;
 
 export interface CpuBindingOptions {
-  /** Every guest that has a process here. */
+  /** Returns every guest that has a process on this host. */
   readonly running: () => Promise<readonly { readonly pid: number; readonly guest: BoundGuest }[]>;
   readonly onWarning: (text: string) => void;
   readonly topology?: () => CpuTopology;
@@ -45,19 +45,22 @@ export interface CpuBindingOptions {
 
 export interface CpuBinding {
   /**
-   * Chooses CPUs for a guest that is about to start, and keeps them for it until {@link unclaim}.
-   * @returns what its command line has to begin with, and its first cpuset
-   * @throws DriverError when this host cannot give it what it is to have
+   * Chooses CPUs for a guest that is about to start, and reserves them until {@link unclaim}.
+   * @returns the prefix for the guest's command line, and its initial cpuset
+   * @throws DriverError if this host cannot give the guest the CPUs that it needs
    */
   claim(guest: BoundGuest): Promise<{ readonly prefix: readonly string[]; readonly cpuset: Cpuset }>;
-  /** It is bound, or there is no process of it. */
+  /** Ends the reservation. Call it when the guest has been pinned, or when its start has failed. */
   unclaim(name: string): void;
   /**
-   * Before a guest's CPUs run: binds all guests.
-   * @throws DriverError unless this one has what it is to have
+   * Pins all guests. Call it before this guest's CPUs run.
+   * @throws DriverError if this guest did not get the CPUs that it needs
    */
   bind(guest: BoundGuest): Promise<void>;
-  /** Somebody has listed the guests: binds them anew, in the background, if one has come or gone. */
+  /**
+   * Call it whenever the guests have been listed. If a guest has started or ended, all guests are pinned
+   * again in the background.
+   */
   follow(processes: readonly { readonly pid: number }[]): void;
 }
 
@@ -82,21 +85,23 @@ function allowedBy(guest: BoundGuest, { online, cores }: CpuTopology): ThreadBin
   const everywhere = cores.flatMap(({ cpus }) => cpus).sort((a, b) => a - b);
   const entries = maskOf(guest).map((entry) => {
     const cpus = entry === 'all' ? everywhere : entry.filter((cpu) => online.includes(cpu));
-    // As the kernel does when the last CPU that a process may use is switched off.
+    // If none of the mask's CPUs is online, allow all CPUs. The kernel does the same when the last CPU that a
+    // process may use is switched off.
     return cpus.length === 0 ? everywhere : cpus;
   });
   return entries.length === 1 ? { all: entries[0]!, vcpus: [] } : { all: everywhere, vcpus: entries };
 }
 
 /**
- * The kind of pages that a guest takes from the NUMA nodes of its cores; undefined if its memory may be
- * anywhere.
+ * Returns the kind of pages that a guest takes from the NUMA nodes of its cores, or undefined if its memory
+ * may be on any NUMA node.
  */
 function boundMemory(guest: BoundGuest, { cores }: CpuTopology): Assignment['memory'] {
   if (guest.exclusive === undefined) return undefined;
   const pages = hugePageKib(guest.hvparams) > 0 ? 'huge' : guest.exclusive_memory && 'normal';
   if (pages === undefined || guest.exclusive === 'numa') return pages;
-  // Such an instance cannot be configured any more, but one that exists must still start.
+  // An instance that fits into no single NUMA node can no longer be configured, but an existing one must
+  // still start.
   const is_too_large = [...Map.groupBy(cores, ({ numa }) => numa)].every(
     ([numa, own]) =>
       own.flatMap(({ cpus }) => cpus).length < guest.vcpus || numaMemory(numa).total < guest.memory_mib,
@@ -105,7 +110,8 @@ function boundMemory(guest: BoundGuest, { cores }: CpuTopology): Assignment['mem
 }
 
 /**
- * What a running guest has to itself, according to the kernel; undefined if it shares its CPUs or has ended.
+ * Returns the CPUs and NUMA nodes that a running guest has exclusively, according to the kernel. It is
+ * undefined if the guest shares its CPUs or has ended.
  */
 export async function assignmentOf(pid: number, guest: BoundGuest): Promise<Assignment | undefined> {
   const cpus = guest.exclusive === undefined ? [] : await cpusOfProcess(pid);
@@ -142,7 +148,10 @@ function cpuGuest(guest: BoundGuest, held: CpuSet, topology: CpuTopology): CpuGu
   };
 }
 
-/** What is left of its mask once some CPUs belong to somebody alone, be it the guest itself. */
+/**
+ * Returns the CPUs to which a guest is pinned. An exclusive guest's mask is narrowed to its own CPUs. Any
+ * other guest's mask loses the CPUs of the exclusive guests.
+ */
 function bindingOf(guest: BoundGuest, own: OwnCpus, topology: CpuTopology): ThreadBinding {
   const mine = own.get(guest.name);
   const given = new Set([...own.values()].flat());
@@ -158,7 +167,10 @@ function bindingOf(guest: BoundGuest, own: OwnCpus, topology: CpuTopology): Thre
 /** A guest that is being started, and the memory that it has yet to allocate. */
 type Starting = CpuGuest & { readonly unallocated_mib: number };
 
-/** Free memory, without what other guests that start at the same time are about to take. */
+/**
+ * Returns a function that gives the memory of a NUMA node. Its free memory excludes what other starting
+ * guests are about to allocate.
+ */
 function memoryBeside(starting: readonly Starting[], topology: CpuTopology): NumaMemory {
   return (numa, { name, huge_page_kib }) => {
     const { total, free } = numaMemory(numa);
@@ -179,9 +191,9 @@ export function createCpuBinding({
   topology: topologyNow = readCpuTopology,
 }: CpuBindingOptions): CpuBinding {
   const turns = createTurns();
-  /** Guests that are being started, and what was chosen for them. */
+  /** The guests that are being started, with the CPUs reserved for each. */
   const claims = new Map<string, { readonly guest: BoundGuest; readonly held: CpuSet }>();
-  /** By process, what all of its threads were bound to. */
+  /** The pinning that was last applied to all threads of each process, by PID. */
   let bound = new Map<number, string>();
   let followed = '';
   let retry_at_ms = Number.POSITIVE_INFINITY;
@@ -209,7 +221,7 @@ export function createCpuBinding({
     return own;
   }
 
-  /** Who could not be bound, and why. */
+  /** Pins all guests. Resolves with the errors of the guests that could not be pinned, by guest name. */
   function bindAll(): Promise<ReadonlyMap<string, unknown>> {
     return turns.take(queue, async () => {
       const topology = topologyNow();
@@ -275,7 +287,8 @@ export function createCpuBinding({
 
     async bind({ name, exclusive }) {
       const failed = await bindAll();
-      // One that cannot be bound is in the way of an exclusive one only.
+      // A failure to pin another guest matters only if this guest is exclusive, because the other guest may
+      // still run on its cores.
       const [error] = failed.has(name) ? [failed.get(name)] : exclusive === undefined ? [] : failed.values();
       if (error !== undefined) throw error;
     },

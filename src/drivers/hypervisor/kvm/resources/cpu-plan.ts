@@ -1,8 +1,8 @@
 /**
- * Which CPUs of a host belong to which of its guests: a pure function of what runs there. An exclusive guest
- * has whole cores or whole NUMA nodes, and all others share what is left. A guest whose memory is bound never
- * moves. One that has only cores keeps them, unless another guest needs their whole NUMA node. Placement
- * predicts these choices in `src/placement/rules/numa-fit.ts`.
+ * Assigns the CPUs of a host to its guests, as a pure function of the guests that run there. An exclusive
+ * guest gets whole cores or whole NUMA nodes, and all other guests share the rest. A guest whose memory is
+ * bound to a NUMA node never moves. A guest that has only exclusive cores keeps them, unless another guest
+ * needs their whole NUMA node. Placement predicts these choices in `src/placement/rules/numa-fit.ts`.
  */
 import { type CpuSet, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';
 import { counted } from '../../../../text/quantities.ts';
@@ -14,23 +14,26 @@ export interface CpuGuest {
   readonly vcpus: number;
   readonly memory_mib: number;
   readonly exclusive: 'cpu' | 'numa' | null;
-  /** Its memory comes from the NUMA nodes of its cores. */
+  /** True if the guest's memory must come from the NUMA nodes of its cores. */
   readonly bound?: boolean;
   /** The size of its huge pages; 0 or undefined for ordinary memory. */
   readonly huge_page_kib?: number;
-  /** Where it may run, or each part of it. */
+  /**
+   * The CPUs that `cpu_mask` allows: one set for the whole guest, and one for each vCPU that is pinned
+   * separately.
+   */
   readonly masks: readonly CpuSet[];
-  /** What an exclusive one is bound to by now. */
+  /** The CPUs to which an exclusive guest is currently pinned. */
   readonly held: CpuSet;
 }
 
-/** By name of the guest, what it has alone. */
+/** The exclusive CPUs of each guest, by guest name. */
 export type OwnCpus = ReadonlyMap<string, CpuSet>;
 
-/** MiB of a NUMA node. Only pages of the kind that the guest uses count as free. */
+/** Returns the memory of a NUMA node in MiB. Only pages of the kind that the guest uses count as free. */
 export type NumaMemory = (numa: number, guest: CpuGuest) => { readonly total: number; readonly free: number };
 
-/** What is given away as a whole: a core, or a NUMA node. */
+/** A set of CPUs that is assigned only as a whole: a core or a NUMA node. */
 interface Unit {
   readonly cpus: CpuSet;
   readonly numa: number;
@@ -38,7 +41,10 @@ interface Unit {
 
 const cpusOf = (units: readonly Unit[]): CpuSet => units.flatMap(({ cpus }) => cpus).sort((a, b) => a - b);
 
-/** @throws DriverError when not every guest can have what it is promised; says who has what */
+/**
+ * @throws DriverError if a guest cannot get the CPUs that it needs. The message lists the exclusive CPUs
+ * assigned so far.
+ */
 export function planCpus({ cores }: CpuTopology, guests: readonly CpuGuest[], memory: NumaMemory): OwnCpus {
   const byName = [...guests].sort((a, b) => (a.name < b.name ? -1 : 1));
   const shared = byName.filter(({ exclusive }) => exclusive === null);
@@ -79,11 +85,13 @@ class Plan {
     this.#memory = memory;
   }
 
-  /** Gives a guest what it holds already, if that is still right for it. */
+  /**
+   * Lets a guest keep the CPUs that it holds, if they still match its needs. Returns whether it keeps them.
+   */
   keep(guest: CpuGuest): boolean {
     const units = guest.exclusive === 'numa' ? this.#nodes : this.#cores;
     const held = units.filter(({ cpus }) => cpus.every((cpu) => guest.held.includes(cpu)));
-    // One that is bound to nothing yet seems to hold all there are.
+    // The guest must hold enough, but no more. A guest that is not pinned yet appears to hold all CPUs.
     const is_right = this.#isEnough(guest, held) && !this.#isEnough(guest, held.slice(1));
     if (!is_right || this.#free(held).length < held.length) return false;
     this.#give(guest, held);
@@ -102,7 +110,7 @@ class Plan {
     this.#give(guest, chosen);
   }
 
-  /** It takes cores of several NUMA nodes only if no single one has enough. */
+  /** Assigns whole cores to a guest. They come from several NUMA nodes only if no single node has enough. */
   giveCores(guest: CpuGuest): void {
     const free = this.#free(this.#cores);
     const chosen = this.#choose(guest, free.toSorted(packed(guest, free)));
@@ -138,7 +146,8 @@ class Plan {
   }
 
   /**
-   * The first units that suffice and that leave every shared guest a CPU; too few if there are no such units.
+   * Returns the first units that are enough for the guest and still leave every shared guest a CPU. If that
+   * is impossible, the result has too few units.
    */
   #choose(guest: CpuGuest, free: readonly Unit[]): readonly Unit[] {
     const chosen: Unit[] = [];
@@ -181,14 +190,14 @@ const onlyCpus = (units: readonly Unit[], more = ''): string =>
   units.length === 0 ? 'none' : `only CPUs ${showCpuList(cpusOf(units))}${more}`;
 
 /**
- * In one NUMA node if one has room, the fullest of these; from its end, since the first CPUs have the host's
- * own work.
+ * Returns a comparator that orders free cores by preference. The fullest NUMA node that still fits the guest
+ * comes first. Within a node, the highest CPUs come first, because the lowest CPUs do the host's own work.
  */
 function packed({ vcpus }: CpuGuest, free: readonly Unit[]): (a: Unit, b: Unit) => number {
-  const room = new Map<number, number>();
-  for (const { numa, cpus } of free) room.set(numa, (room.get(numa) ?? 0) + cpus.length);
+  const free_cpus = new Map<number, number>();
+  for (const { numa, cpus } of free) free_cpus.set(numa, (free_cpus.get(numa) ?? 0) + cpus.length);
   const rank = ({ numa }: Unit): number => {
-    const cpus = room.get(numa)!;
+    const cpus = free_cpus.get(numa)!;
     return cpus >= vcpus ? cpus : Number.MAX_SAFE_INTEGER - cpus;
   };
   return (a, b) => rank(a) - rank(b) || b.numa - a.numa || b.cpus[0]! - a.cpus[0]!;

@@ -1,7 +1,8 @@
 /**
- * The memory of exclusive guests: allocated in full at the start, and on the NUMA nodes of their cores if
- * they have cores of their own. The cpuset binds it, not a memory backend, so the RAM blocks are those of any
- * guest and it can migrate between hosts with and without exclusive resources.
+ * The memory of exclusive guests. It is allocated in full at the start, and on the NUMA nodes of their cores
+ * if they have exclusive cores. It is bound through the cpuset and not through a QEMU memory backend. The
+ * guest's RAM blocks are therefore the same as any other guest's, so it can migrate between hosts with and
+ * without exclusive resources.
  */
 import { readFile } from 'node:fs/promises';
 import { hugeMounts } from '../../../process/cpu-topology.ts';
@@ -25,7 +26,10 @@ export function allocationMs({ memory_mib, hvparams, exclusive_memory }: Guest):
   return exclusive_memory || hvparams['mem_path'] ? memory_mib * allocation_ms_per_mib : 0;
 }
 
-/** What a starting guest has not allocated yet. @param pid undefined if it has no process yet */
+/**
+ * Returns the MiB that a starting guest has not allocated yet.
+ * @param pid The PID of its QEMU, or undefined if it has no process yet.
+ */
 export async function unallocatedMib({ memory_mib }: Guest, pid: number | undefined): Promise<number> {
   const status = pid === undefined ? null : await ifThere(readFile(`/proc/${pid}/status`, 'latin1'));
   const sizes = [...(status ?? '').matchAll(/^(?:RssAnon|RssShmem|HugetlbPages):\s+(\d+) kB/gm)];

@@ -1,4 +1,7 @@
-/** What QEMU guests use, from /proc and from their statistics monitors. It never takes a guest's turn. */
+/**
+ * Measures the resource usage of QEMU guests, from /proc and from their statistics monitors. It never takes a
+ * guest's lock, so it neither delays nor waits for other operations.
+ */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { guestTraffic, parseInterfaces, readProc, ticks_per_s } from '../../../host/host-counters.ts';
@@ -10,7 +13,10 @@ import { type GuestProcesses, guestName } from '../guest-processes.ts';
 import { residentMib } from './balloon.ts';
 import { diskCounters, StatsMonitor } from './block-stats.ts';
 
-/** QEMU names them `CPU 0/KVM`, or `ALL CPUs/TCG` if one thread emulates all. */
+/**
+ * Returns the IDs of the vCPU threads. QEMU names them `CPU 0/KVM`, or `ALL CPUs/TCG` if one thread emulates
+ * all vCPUs.
+ */
 function vcpuThreads(pid: number): readonly string[] {
   try {
     return readdirSync(`/proc/${pid}/task`).filter((id) =>
@@ -21,10 +27,10 @@ function vcpuThreads(pid: number): readonly string[] {
   }
 }
 
-/** Null if the process has ended. */
+/** Returns the CPU time that the process has used, or null if it has ended. */
 function cpuSeconds(pid: number): number | null {
   const stat = readProc(`${pid}/stat`);
-  // The name of the program may contain spaces, so the fields are counted from its end.
+  // The program's name may contain spaces, so the fields are counted from the parenthesis that ends the name.
   const [user, system] = stat
     .slice(stat.lastIndexOf(')') + 2)
     .split(' ', 13)
@@ -78,8 +84,8 @@ class GuestUsage {
 
   async #disks(guest: GuestSpec): Promise<readonly DiskCounters[]> {
     if (this.#monitor) return diskCounters(await this.#monitor.blockStats(), guest.disks);
-    // QEMU creates its sockets before its vCPUs. So if those exist, an older release has started it without
-    // this monitor.
+    // QEMU creates its sockets before its vCPU threads. If the threads exist but the statistics monitor does
+    // not, an older release started this guest.
     return this.#threads.length > 0 ? processIo(this.#pid) : [];
   }
 
@@ -114,7 +120,7 @@ class GuestUsage {
 
 export class KvmUsage {
   readonly #guests: GuestProcesses;
-  /** By the ID and the name of the process. */
+  /** The reader of each guest, keyed by the PID and the name of its process. */
   #followed = new Map<string, GuestUsage>();
 
   constructor(guests: GuestProcesses) {

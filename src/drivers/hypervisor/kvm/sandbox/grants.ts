@@ -1,6 +1,6 @@
 /**
- * The host's paths that a sandboxed QEMU may use. To let it open another one, add that to {@link grantsOf}.
- * Pure.
+ * The paths on the host that a sandboxed QEMU may use. To let QEMU open another path, add it to
+ * {@link grantsOf}. This module does no I/O.
  */
 import { join } from 'node:path';
 import { cdrom_images, isUrl } from '../../../../config/hypervisors/kvm-values.ts';
@@ -21,13 +21,18 @@ export type SandboxFiles = Readonly<
   Record<'directory' | 'jail' | 'password' | 'console_log' | 'reset_log', string>
 >;
 
-/** QEMU finds it at the same path as the host does. One that does not exist is left out. */
+/**
+ * A path that is made available in the sandbox, under the same name as on the host. A path that does not
+ * exist is skipped.
+ */
 export interface Grant {
   readonly path: string;
   /**
-   * `read`: a file or directory. `write`: a file, device, socket or directory, which is not another guest's
-   * too. `scratch`: a new, empty directory on the file system of `path`. `uri`: what QEMU needs to open a
-   * disk URI.
+   * The kind of access:
+   * - `read`: a file or directory, read-only.
+   * - `write`: a file, device, socket or directory that no other guest uses.
+   * - `scratch`: a new, empty directory on the file system of `path`.
+   * - `uri`: the files that QEMU needs to open the disk URI in `path`.
    */
   readonly access: 'read' | 'write' | 'scratch' | 'uri';
 }
@@ -50,8 +55,8 @@ const diskGrants = ({ path, mirror }: GuestDisk): readonly Grant[] => [
 ];
 
 /**
- * What the record of a guest entitles it to. A running guest gains and loses these whenever its record is
- * written.
+ * Returns the paths that a guest may use according to its record. The sandbox of a running guest is updated
+ * to match whenever its record is written.
  */
 export function grantsOf({ guest, moves = {}, capture, accel, incoming }: GrantedGuest): readonly Grant[] {
   const { hvparams, helper } = guest;

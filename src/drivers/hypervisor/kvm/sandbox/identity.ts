@@ -15,8 +15,8 @@ export interface SandboxUser {
 /** Every sandboxed QEMU is in this group. It may read large images that were readable only by root. */
 export const image_readers = 2_100_000_000;
 /**
- * The IDs above that group and below 2^31 are used neither by systemd's containers nor by SSSD's default
- * mapping.
+ * The number of IDs for instances. The IDs between `image_readers` and 2^31 are used neither by systemd's
+ * containers nor by SSSD's default mapping.
  */
 const id_count = 47_000_000;
 const lookup_timeout_ms = 10_000;
@@ -29,14 +29,18 @@ const lookup_timeout_ms = 10_000;
 export const instanceId = (uuid: string): number =>
   image_readers + 1 + (createHash('sha256').update(uuid).digest().readUInt32BE() % id_count);
 
-/** Root in a user namespace has no other users to become, and cannot create device files. */
+/**
+ * Returns whether the agent is the host's real root. Root in a user namespace cannot switch to other users or
+ * create device files.
+ */
 function isHostRoot(): boolean {
   const map = '/proc/self/uid_map';
   return process.getuid?.() === 0 && (!existsSync(map) || /\b4294967295\b/.test(readFileSync(map, 'latin1')));
 }
 
 /**
- * Under an agent without root, QEMU has no privileges to drop, and its sandbox is only the seccomp filter.
+ * Returns whether the guest's QEMU runs as an unprivileged user in a sandbox. If the agent is not root, QEMU
+ * has no privileges to drop, and its sandbox is only the seccomp filter.
  */
 export const dropsPrivileges = ({ hvparams }: Pick<GuestSpec, 'hvparams'>): boolean =>
   isSandboxed(hvparams) && isHostRoot();
@@ -61,8 +65,8 @@ export async function checkAccount(hvparams: GuestSpec['hvparams']): Promise<voi
 }
 
 /**
- * Resolves with null if QEMU is started as the agent's user.
- * @param pool_uid for `security_model=pool`
+ * Returns the user and groups for a guest's QEMU, or null if QEMU is started as the agent's user.
+ * @param pool_uid The UID from the pool, for `security_model=pool`.
  */
 export async function sandboxUser(guest: GuestSpec, pool_uid: number | null): Promise<SandboxUser | null> {
   const { hvparams } = guest;

@@ -1,8 +1,8 @@
 /**
- * Runs QEMU without privileges, under its seccomp filter, and in a root directory of its own
- * (docs/internals/sandbox.md). That root exists only in QEMU's mount namespace, so it ends with the process.
- * A list in the guest's directory says what was put into it, so that any later agent can add paths and take
- * them away.
+ * Runs QEMU without privileges, under its seccomp filter, and in its own root directory
+ * (docs/internals/sandbox.md). That root exists only in QEMU's mount namespace, so it disappears with the
+ * process. A list in the guest's directory records which paths were put into the root, so that any later
+ * agent can add and remove paths.
  */
 import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, open, realpath, rename, rm, writeFile } from 'node:fs/promises';
@@ -21,12 +21,12 @@ import { change_script, launch_script, type Step, sandbox_sign } from './scripts
 import { destination, isSystemPath, type Placement, place, statOrNull } from './steps.ts';
 
 interface Entry extends Grant, Omit<Placement, 'steps'> {
-  /** A change of it was begun, and may not have been finished. */
+  /** True if adding or removing this path was begun and may not have been finished. */
   readonly unsure?: true;
 }
 
 const change_timeout_ms = 20_000;
-/** By guest directory. */
+/** Serializes the changes to each sandbox, keyed by the guest's directory. */
 const turns = createTurns();
 
 const listFile = (files: SandboxFiles): string => join(files.directory, 'sandbox.json');
@@ -36,7 +36,7 @@ const rootOf = async (files: SandboxFiles): Promise<string> => join(await realpa
 const readList = async (files: SandboxFiles): Promise<readonly Entry[]> =>
   ((await readJson(listFile(files))) ?? []) as readonly Entry[];
 
-/** It is not synced, because no sandbox outlives its host. */
+/** The list is not synced to disk, because no sandbox survives a reboot of its host. */
 async function writeList(files: SandboxFiles, entries: readonly Entry[]): Promise<void> {
   await writeFile(`${listFile(files)}.new`, JSON.stringify(entries), { mode: 0o600 });
   await rename(`${listFile(files)}.new`, listFile(files));
@@ -96,8 +96,8 @@ export function checkVisible(qemu: string): void {
 }
 
 /**
- * Resolves with the words that go before QEMU's command line.
- * @param more what QEMU needs only while it starts
+ * Prepares the sandbox, and resolves with the arguments that go before QEMU's command line.
+ * @param more Additional paths that QEMU needs only while it starts.
  */
 export async function prepareSandbox(
   record: GrantedGuest,
@@ -108,7 +108,8 @@ export async function prepareSandbox(
   const unshare = await requireProgram('unshare');
   const grants = grantsOf(record);
   const isScratch = ({ access }: Grant): boolean => access === 'scratch';
-  // A directory would hide what was put below it earlier.
+  // Scratch directories are mounted first, because mounting a directory would hide whatever was placed below
+  // it earlier.
   const first = await placeAll(grants.filter(isScratch), gid);
   await writeList(files, first.entries);
   const own = await destination(files.directory);
@@ -140,10 +141,11 @@ export async function prepareSandbox(
   ];
 }
 
-/** The process in the guest's sandbox; null if there is none. */
+/** Returns the PID of the process in the guest's sandbox, or null if there is none. */
 async function sandboxPid(files: SandboxFiles): Promise<number | null> {
   const pid = (await readJson(pidFile(files)).catch(() => null)) as number | null;
-  // The ID may belong to another process by now, also to another guest.
+  // The PID may have been reused by another process, even by another guest. So check that its root is this
+  // guest's sandbox.
   const signs = [`/${sandbox_sign}`, pidFile(files)];
   return pid !== null && signs.every((path) => existsSync(`/proc/${pid}/root${path}`)) ? pid : null;
 }
@@ -152,7 +154,10 @@ async function isCurrent({ path, inode, unsure }: Entry): Promise<boolean> {
   return !unsure && (inode === undefined || ((await statOrNull(path))?.ino ?? inode) === inode);
 }
 
-/** @param choose returns what the guest is to have, given what it has */
+/**
+ * Adds paths to the sandbox of a running guest and removes others.
+ * @param choose Returns the desired paths, given the current ones.
+ */
 function change(
   files: SandboxFiles,
   guest: GuestSpec,
@@ -178,7 +183,8 @@ function change(
 }
 
 async function runSteps(files: SandboxFiles, pid: number, steps: readonly Step[]): Promise<void> {
-  // Where the host does not share its mounts, a path may mean another file in QEMU's namespace.
+  // First check that each source is the same file in QEMU's namespace as on the host. It may differ if the
+  // host does not propagate its mounts.
   const checks = steps.flatMap(([verb, from]): Step[] =>
     verb === 'bind' ? [['same', `/proc/${process.pid}/root`, from]] : [],
   );
@@ -201,7 +207,10 @@ async function runSteps(files: SandboxFiles, pid: number, steps: readonly Step[]
   throw new DriverError('failed', message, 'make this change while the instance is stopped');
 }
 
-/** Gives a running guest the paths of this record, and takes away all others that it may write. */
+/**
+ * Gives a running guest access to the paths of this record, and removes all other paths except the read-only
+ * ones.
+ */
 export async function followRecord(files: SandboxFiles, record: GrantedGuest): Promise<void> {
   if (!dropsPrivileges(record.guest)) return;
   await change(files, record.guest, (has) => [
@@ -210,7 +219,10 @@ export async function followRecord(files: SandboxFiles, record: GrantedGuest): P
   ]);
 }
 
-/** A disk gate that starts again may create its sockets again, and QEMU must be able to reconnect. */
+/**
+ * Updates the disk gate's sockets in the sandbox. A gate that restarts may re-create them, and QEMU must be
+ * able to reconnect.
+ */
 export async function followSockets(files: SandboxFiles, { guest }: GrantedGuest): Promise<void> {
   const sockets = guest.disks.flatMap(({ mirror }): Grant[] =>
     [mirror?.socket, mirror?.flush_socket].flatMap((path) => (path ? [{ path, access: 'write' }] : [])),

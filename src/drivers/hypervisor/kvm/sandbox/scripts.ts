@@ -6,8 +6,8 @@
 import { launch_marker } from '../../../process/launch-marker.ts';
 
 /**
- * A verb of {@link run_steps} and its two operands. Most take something of the host, and a path in the
- * sandbox.
+ * One step of {@link run_steps}: a verb and its two operands. For most verbs, `from` is a path or device on
+ * the host, and `to` is a path in the sandbox.
  */
 export type Step = readonly [
   verb:
@@ -31,9 +31,9 @@ export type Step = readonly [
 export const system_directories = ['/usr', '/etc', '/opt', '/sys', '/bin', '/sbin', '/lib', '/lib64'];
 
 /**
- * Runs the steps up to `--`. `view` is a `bind` that is read-only. A mount point is never deleted, because
- * below a system directory it is the host's own file. Copies and device files are open to all users, since no
- * other process has this root.
+ * A shell loop that runs the steps in its arguments, up to `--`. `view` is a read-only `bind`. A mount point
+ * is never deleted, because below a system directory it is the host's own file. Copies and device files are
+ * accessible to all users, which is safe because no other process has this root directory.
  */
 const run_steps = `
 while [ "$1" != -- ]; do

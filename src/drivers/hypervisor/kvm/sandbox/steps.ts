@@ -12,15 +12,24 @@ import { type Step, system_directories } from './scripts.ts';
 
 export interface Placement {
   readonly steps: readonly Step[];
-  /** These take it away again. They are safe to repeat, and to run after a part of `steps`. */
+  /**
+   * The steps that remove the path from the sandbox again. They are safe to repeat, and safe to run when only
+   * some of `steps` were done.
+   */
   readonly undo: readonly Step[];
-  /** Of a socket. Its server may replace it, and the sandbox would keep the old one. */
+  /**
+   * The inode number, if the path is a socket. It shows when the server has replaced the socket, because the
+   * sandbox would keep the old one.
+   */
   readonly inode?: number;
   /** A directory to delete when the guest has ended. */
   readonly scratch?: string;
 }
 
-/** A copy stays in memory while the guest runs. */
+/**
+ * The size limit for files that are copied into the sandbox. A copy occupies memory for as long as the guest
+ * runs.
+ */
 const max_copy_bytes = 64 << 20;
 const ceph_timeout_ms = 10_000;
 const gluster_tls_files = [
@@ -40,8 +49,9 @@ export function statOrNull(path: string): Promise<FileStats | null> {
 }
 
 /**
- * Where a path leads in the sandbox. The host's symbolic links and permissions apply below a system
- * directory, so a directory there that QEMU could not enter is covered with an empty one.
+ * Returns where a path must be mounted in the sandbox, and the steps that must come first. Below a system
+ * directory, the host's symbolic links and permissions apply. A parent directory there that QEMU could not
+ * enter is therefore covered with an empty tmpfs.
  */
 export async function destination(path: string): Promise<{ to: string; before: readonly Step[] }> {
   const to = isSystemPath(path) ? await filesFor(path).realpath(path) : resolve(path);
@@ -60,11 +70,15 @@ function share(path: string, stats: FileStats, gid: number, bits: number): reado
   ];
 }
 
-/** The sandbox gets a device file of its own, so the host's keeps its owner and udev has nothing to reset. */
+/**
+ * Creates a separate device file in the sandbox, so that the host's device file keeps its owner and udev has
+ * nothing to reset.
+ */
 async function device(path: string, { rdev, is_block_device }: FileStats): Promise<Placement> {
   const major = (rdev >>> 8) & 0xfff;
   const minor = (rdev & 0xff) | ((rdev >>> 12) & 0xfff00);
-  // Whoever looks for the users of a device searches /proc for its real name.
+  // The device file gets the device's real name, because tools that look for the users of a device search
+  // /proc for that name.
   const real = await filesFor(path).realpath(path);
   const linked = real !== resolve(path) && !isSystemPath(path);
   const steps: readonly Step[] = [
@@ -85,7 +99,10 @@ async function mounted(
   return { steps: [...prepare, ...before, [verb, from, to]], undo: [['unbind', '', to]] };
 }
 
-/** Such a file may be a secret or belong to several guests, so it does not get the group of one of them. */
+/**
+ * Places a file or directory read-only. It may be a secret or be shared by several guests, so it is never
+ * given to the group of one guest.
+ */
 function readable(path: string, stats: FileStats): Promise<Placement> {
   if (stats.is_directory || (stats.mode & 0o004) !== 0) return mounted('view', path, path);
   if (stats.size <= max_copy_bytes) return mounted('copy', path, path);
@@ -135,7 +152,7 @@ async function glusterSteps(
   const mount = mounts.find(
     ([, at, type]) => type === 'fuse.glusterfs' && at?.endsWith(`/${host}_${port}_${options['volume']}`),
   );
-  // The library keeps the volume's description in /tmp.
+  // The Gluster client library stores the volume's description in /tmp, so the sandbox needs that directory.
   const tmp: Step = ['tmp', '', ''];
   if (mount === undefined) return [tmp];
   const image = join(mount[1]!.replaceAll('\\040', ' '), String(options['path']));
@@ -143,7 +160,10 @@ async function glusterSteps(
   return [tmp, ['chmod', 'go+x', dirname(image)], ...share(image, stats, gid, 0o060)];
 }
 
-/** Nothing is undone, because other disks may need the same files. */
+/**
+ * Places the files that QEMU needs to open a Ceph or Gluster URI. There are no undo steps, because other
+ * disks may need the same files.
+ */
 async function uri(path: string, gid: number): Promise<Placement> {
   const options = uriBlockOptions(path);
   const is_ceph = 'pool' in options;

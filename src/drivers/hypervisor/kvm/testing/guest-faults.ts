@@ -1,6 +1,6 @@
 /**
- * Does to QEMU's devices what a guest would do, through the I/O ports. Use the monitor for resets, which the
- * agent leaves free.
+ * Test helpers that simulate a guest's crash, suspend, power-off or watchdog by writing to QEMU's I/O ports.
+ * Pass them the socket of the reset monitor, which the agent leaves free.
  */
 import { connectQmp } from '../qmp.ts';
 
@@ -19,11 +19,14 @@ export async function askMonitor(
   }
 }
 
-/** A command as an administrator types it. */
+/** Runs a command of QEMU's human monitor, as an administrator would type it. */
 export const typeInMonitor = (socket: string, line: string): Promise<unknown> =>
   askMonitor(socket, 'human-monitor-command', { 'command-line': line });
 
-/** The firmware must have set up the ACPI ports for the last two. */
+/**
+ * The monitor commands that trigger each event. `suspend` and `power_off` work only after the firmware has
+ * set up the ACPI ports.
+ */
 export const port_writes = {
   panic: 'o /b 0x505 1',
   crash_dump: 'o /b 0x505 2',

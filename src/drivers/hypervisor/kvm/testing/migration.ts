@@ -1,6 +1,6 @@
 /**
- * For tests of migration: two hosts in one, real QEMUs, and a guest on a shared disk that tells on its
- * console that it runs.
+ * A test rig for migrations. It simulates two hosts on one machine with real QEMUs, and runs a guest on a
+ * shared disk that keeps printing to its console while it runs.
  */
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -28,7 +28,7 @@ export interface Side {
 export interface Rig {
   readonly source: Side;
   readonly target: Side;
-  /** As the source runs it; and as its copy is started. */
+  /** `guest` is the specification that runs on the source. `copy` is the specification for the target. */
   readonly guest: GuestSpec;
   readonly copy: GuestSpec;
 }
@@ -41,9 +41,9 @@ export interface Rig {
 export const trackedMemory = (memory_mib: number): string => `-m size=${memory_mib * 1024 + 8}K`;
 
 /**
- * The guest runs on the first.
- * @param live_emulated false: as on a real host, it stands still while its memory is sent
- * @param ballast_mib memory that is not empty, and so takes time to send
+ * Creates the rig, with the guest running on the source.
+ * @param live_emulated If false, the emulated guest is paused while its memory is sent, as on a real host.
+ * @param ballast_mib The amount of memory to fill with data, so that sending it takes time.
  */
 export async function setUp(
   t: TestContext,

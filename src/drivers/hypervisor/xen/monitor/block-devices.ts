@@ -9,8 +9,9 @@ import type { GuestDisk } from '../../types.ts';
 import { runTool } from '../xl.ts';
 
 /**
- * A file gets a loop device, which disappears when the monitor and the backend have both closed it. The one
- * that Xen would set up writes through the page cache.
+ * Returns a block device for the disk. A file gets a loop device, which disappears when the monitor and the
+ * backend have both closed it. Xen's own loop devices are not used, because they write through the page
+ * cache.
  */
 export async function blockDevice({ path, mode, shared }: GuestDisk): Promise<string> {
   if ((await stat(path)).isBlockDevice()) return path;

@@ -5,7 +5,9 @@ import { ReadStream } from 'node:tty';
 import type { XenFiles } from '../guest-files.ts';
 
 const max_log_bytes = 4 << 20;
-/** A client that does not read misses the output beyond this. */
+/**
+ * The limit on output that is buffered for a client that does not read. The client misses any further output.
+ */
 const max_unread_bytes = 1 << 20;
 
 export class ConsoleRelay {
@@ -36,7 +38,8 @@ export class ConsoleRelay {
     }
     const fd = openSync(path, constants.O_RDWR | constants.O_NOCTTY | constants.O_NONBLOCK);
     this.#input_fd = fd;
-    // Node reads through a descriptor of its own, so this one stays ours to close.
+    // Node's TTY stream reads through its own copy of the descriptor, so this class must still close `fd`
+    // itself.
     const terminal = new ReadStream(fd);
     this.#terminal = terminal
       .on('data', (data: Buffer) => this.#output(data))
@@ -48,7 +51,7 @@ export class ConsoleRelay {
     try {
       if (this.#input_fd !== undefined) writeSync(this.#input_fd, data);
     } catch {
-      // Like a serial line, the console loses what the guest does not take.
+      // Like a serial line, the console drops input that the guest does not read.
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * The domain of one guest, through all of its reboots. Changes take turns. A new domain is always created
- * paused.
+ * Manages the Xen domain of one guest, across all of the guest's reboots. Changes are serialized. A new
+ * domain is always created paused.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -21,7 +21,7 @@ import { blockDevice } from './block-devices.ts';
 import { ConsoleRelay } from './console-relay.ts';
 import { migration_timeout_ms } from './incoming.ts';
 
-/** It includes the boot loader, and the scrubbing of memory. */
+/** The timeout for creating a domain, which includes running the boot loader and scrubbing the memory. */
 export const create_timeout_ms = 300_000;
 const poll_ms = 200;
 
@@ -34,12 +34,18 @@ export class GuestDomain {
   readonly #devices: string[] = [];
   #guest: GuestSpec;
   #status: XenStatus = { state: 'starting' };
-  /** Xen counts pauses, and one of them may be the keeper's. So the monitor undoes only its own. */
+  /**
+   * Whether this monitor has paused the domain. Xen counts pauses, and the keeper may have added its own, so
+   * the monitor undoes only the pause that it made.
+   */
   #paused = true;
-  /** NICs that would draw the guest's traffic to this host before it runs here. */
+  /**
+   * The NICs of a migrated guest that are connected only when it resumes, because they would attract its
+   * traffic to this host too early.
+   */
   #unconnected: readonly NicSpec[] = [];
   #reset_key: string | undefined;
-  #look_waits = false;
+  #check_pending = false;
 
   constructor(files: XenFiles, record: XenRecord, networks: Networks) {
     this.#files = files;
@@ -62,14 +68,17 @@ export class GuestDomain {
     return this.#inTurn(() => this.#create());
   }
 
-  /** The configuration is this host's, not the one in the stream, because the devices differ. */
+  /**
+   * Creates a paused domain from a migration stream. It uses this host's configuration instead of the one in
+   * the stream, because the devices differ between hosts.
+   */
   restore(stream: Readable): Promise<void> {
     return this.#inTurn(async () => {
       const { config, stream: path } = this.#files;
       await this.#writeConfig();
       await rm(path, { force: true });
       execFileSync('mkfifo', ['--mode=600', path], { timeout: command_timeout_ms });
-      // Opened for reading too, so that this does not wait for xl.
+      // The pipe is opened for reading too, so that the open does not block until xl opens the other end.
       const fd = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
       const pipe = new Socket({ fd, readable: false });
       stream.on('close', () => pipe.destroy()).pipe(pipe);
@@ -79,7 +88,7 @@ export class GuestDomain {
     });
   }
 
-  /** Resolves with warnings. */
+  /** Connects the remaining NICs and unpauses the domain. Resolves with any warnings. */
   resume(): Promise<readonly string[]> {
     return this.#inTurn(async () => {
       const warnings: string[] = [];
@@ -93,7 +102,9 @@ export class GuestDomain {
     });
   }
 
-  /** Keeps a domain that a migration has suspended from running when `xl` gives it back. */
+  /**
+   * Pauses a domain that a migration has suspended, so that it does not run when `xl` cancels the suspension.
+   */
   pauseSuspended(id: number): Promise<void> {
     return this.#inTurn(async () => {
       if (id !== this.id) throw new Error('the guest rebooted during the migration');
@@ -105,7 +116,9 @@ export class GuestDomain {
     });
   }
 
-  /** `xl save -p` has paused the domain, and that pause is now the monitor's to undo. */
+  /**
+   * Records that `xl save -p` has paused the domain. The monitor is now responsible for undoing that pause.
+   */
   notePaused(): Promise<void> {
     return this.#inTurn(async () => {
       const domain = await this.#find();
@@ -130,14 +143,14 @@ export class GuestDomain {
     });
   }
 
-  /** Reboots the guest or exits, if its domain has shut down. */
+  /** If the domain has shut down, reboots the guest or exits the monitor. */
   async followShutdown(): Promise<void> {
-    if (this.#look_waits) return;
-    this.#look_waits = true;
+    if (this.#check_pending) return;
+    this.#check_pending = true;
     await this.#inTurn(async () => {
-      this.#look_waits = false;
+      this.#check_pending = false;
       if (this.#status.id === undefined) return;
-      // An xl that fails is no reason to end a running guest.
+      // A failure of xl is no reason to end a running guest.
       const domain = await this.#find().catch((error: Error) => {
         console.error(error.message);
         return null;
@@ -219,7 +232,10 @@ export class GuestDomain {
   }
 }
 
-/** A value that one of Xen's daemons stores shortly after the domain is created; '' if it does not. */
+/**
+ * Waits for a xenstore value that one of Xen's daemons writes shortly after the domain is created. Returns ''
+ * if it does not appear.
+ */
 async function storedValue(id: number, key: string): Promise<string> {
   for (let tries = 0; tries < 25; tries += 1) {
     const value = await runTool(['xenstore-read', `/local/domain/${id}/${key}`]).catch(() => '');
@@ -231,7 +247,8 @@ async function storedValue(id: number, key: string): Promise<string> {
 
 async function readVncPassword(path: string): Promise<string> {
   try {
-    // A guest whose file is in Latin-1 has always started, and must do so after a failover too.
+    // Decode leniently. Guests with a password file in Latin-1 have always been able to start, and must also
+    // start after a failover.
     return decodeText(await readFile(path), { lenient: true }).trim();
   } catch (error) {
     throw new Error(`vnc_password_file ${path}: ${(error as Error).message}`);

@@ -1,6 +1,6 @@
 /**
- * The target's side of a migration: it accepts one connection that knows the key, and says when the domain is
- * complete.
+ * The target's side of a Xen migration. It accepts one connection that has the key, and answers when the
+ * domain has been restored completely.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -10,14 +10,14 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { MigrationEndpoint } from '../../types.ts';
 
 /**
- * The only cipher needs the shared key on both sides. TLS 1.3 would let a server present a certificate
- * instead.
+ * The only allowed cipher requires the pre-shared key on both sides. TLS 1.3 is disabled, because it would
+ * let a server present a certificate instead.
  */
 export const tls_options = { ciphers: 'ECDHE-PSK-CHACHA20-POLY1305', maxVersion: 'TLSv1.2' } as const;
 export const migration_timeout_ms = 23 * 3_600_000;
-/** Longer than Xen waits for a guest to suspend. */
+/** The timeout for an idle connection. It is longer than Xen waits for a guest to suspend. */
 export const silence_timeout_ms = 120_000;
-/** The target's answer if all went well. Anything else is an error message. */
+/** The target's answer after a success. Any other answer is an error message. */
 export const complete = 'complete';
 const ports_to_try = 64;
 
@@ -38,7 +38,7 @@ async function listen(server: Server, host: string, first: number): Promise<numb
   }
 }
 
-/** @param restore resolves when it has made a paused domain from the stream */
+/** @param restore Creates a paused domain from the stream, and resolves when that is done. */
 export async function listenForGuest(
   { host, port }: { readonly host: string; readonly port: number },
   restore: (stream: Readable) => Promise<void>,

@@ -1,8 +1,8 @@
 /**
- * The source's side of a migration. Left to itself, `xl migrate` would start the copy and destroy the source,
- * but only the Raft log may decide that. So xl sends the guest's state and never gets its answer. The monitor
- * pauses the suspended domain and hangs up. xl then takes the suspension back, which leaves an ordinary
- * paused domain.
+ * The source's side of a Xen migration. By default, `xl migrate` would start the guest on the target and
+ * destroy it on the source, but only an entry in the Raft log may decide that. So xl sends the guest's state,
+ * but never receives the target's answer. The monitor pauses the suspended domain and closes the stream. xl
+ * then cancels the suspension, which leaves an ordinary paused domain.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,8 +17,8 @@ import type { GuestDomain } from './guest-domain.ts';
 import { complete, silence_timeout_ms, tls_options } from './incoming.ts';
 
 /**
- * Takes the place of ssh: it greets xl as a receiver does, and copies the stream to descriptor 3 until that
- * is closed.
+ * The shell script that `xl migrate` runs instead of ssh. It greets xl as a receiver would, and copies the
+ * stream to descriptor 3 until that is closed.
  */
 const transport = `echo 'xl migration receiver ready, send binary domain data.'
 exec 4<&0
@@ -26,8 +26,8 @@ cat <&4 >&3 &
 read -r _ <&3
 kill $!`;
 /**
- * For a migration that is not live: `xl save -p` leaves the domain paused by itself, unless a broken pipe
- * kills it.
+ * The shell script for a migration that is not live. `xl save -p` leaves the domain paused. SIGPIPE is
+ * ignored, because xl would not do so if a broken pipe killed it.
  */
 const save = `trap '' PIPE; xl save -p "$0" /dev/stdout | cat >&3; exit "$PIPESTATUS"`;
 
@@ -51,7 +51,7 @@ async function drain(id: number): Promise<void> {
 
 export class Outgoing {
   readonly key: string;
-  /** When it resolves, the domain is paused and its writes are complete. */
+  /** The outcome of the migration. When it resolves, the domain is paused and its writes are complete. */
   readonly result: Promise<MigrationResult>;
   active = true;
   sent_bytes = 0;
@@ -72,7 +72,7 @@ export class Outgoing {
     });
   }
 
-  /** Resolves when xl has exited. */
+  /** Cancels the migration, and resolves when xl has exited. */
   async abort(): Promise<void> {
     this.#socket.destroy(new Error('the migration was canceled'));
     await this.result.catch(() => undefined);
@@ -88,9 +88,9 @@ export class Outgoing {
       ? (['xl', 'migrate', '-s', '', String(id), transport] as const)
       : (['bash', '-c', save, String(id)] as const);
     const xl = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe', 'pipe'] });
-    let said = '';
+    let stderr_tail = '';
     xl.stderr?.on('data', (data: Buffer) => {
-      said = `${said}${data}`.slice(-4_000);
+      stderr_tail = `${stderr_tail}${data}`.slice(-4_000);
     });
     const exited = once(xl, 'exit');
     const stream = (xl.stdio[3] as Socket).on('error', () => stream.destroy());
@@ -101,7 +101,7 @@ export class Outgoing {
     });
     const answer = targetAnswer(this.#socket);
     const succeeded = exited.then(([code]) => {
-      if (live || code !== 0) throw new Error(`xl could not send the guest: ${outputTail(said, 6)}`);
+      if (live || code !== 0) throw new Error(`xl could not send the guest: ${outputTail(stderr_tail, 6)}`);
     });
     try {
       await (live ? Promise.race([answer, succeeded]) : Promise.all([answer, succeeded]));
@@ -111,10 +111,11 @@ export class Outgoing {
       const [code] = await exited;
       if (!live && code === 0) await domain.notePaused();
     }
-    // The copy repeats the requests that were open, so none of them may still complete here afterwards.
+    // The guest repeats its pending disk requests on the target, so none of them may complete on this host
+    // afterwards.
     await drain(id);
     const now_ms = performance.now();
-    // Xen does not say when it suspended the guest, so the last round of copying is not counted.
+    // Xen does not report when it suspended the guest, so this downtime omits the last round of copying.
     const stood_ms = Math.round(now_ms - (live ? this.#last_data_ms : begun_ms));
     return { total_ms: Math.round(now_ms - begun_ms), stood_ms, sent_bytes: this.sent_bytes };
   }

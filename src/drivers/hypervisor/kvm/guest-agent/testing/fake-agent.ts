@@ -9,11 +9,13 @@ import type { TestContext } from 'node:test';
 
 export class FakeAgent {
   readonly files: { readonly directory: string; readonly guest_agent: string };
-  /** Every command but the sync, in order. */
+  /** The commands received so far, in order, except `guest-sync-delimited`. */
   readonly commands: string[] = [];
-  /** By command: gives the bytes to send instead of carrying it out. */
+  /**
+   * Replacement handlers by command name. Each returns the bytes to send, and the command is not carried out.
+   */
   readonly overrides = new Map<string, () => string>();
-  /** Sent before each sync reply. */
+  /** Stale bytes that are sent before each reply to `guest-sync-delimited`. */
   leftovers = '';
   addresses = ['192.0.2.9'];
   frozen = false;
