@@ -1,11 +1,12 @@
 /**
- * What all drivers share; each kind has its interface in KIND/types.ts. Drivers take plain parameters and
- * return plain results, and know nothing of Raft, jobs or the mesh. Every external program runs from an
- * argument list with a timeout, and its standard error goes into the error. All operations are idempotent.
+ * The types that all drivers share. Each kind of driver has its interface in KIND/types.ts. Drivers take
+ * plain parameters and return plain results, and know nothing of Raft, jobs or the mesh. Every external
+ * program runs from an argument list with a timeout, and its standard error is included in the error. All
+ * operations are idempotent.
  */
 import { type ErrorInfo, withInfo } from '../errors/error-info.ts';
 
-/** What a driver says when something is wrong. `hint` ends in something to try. */
+/** The error that drivers throw. `hint` suggests what the administrator can try. */
 export class DriverError extends Error {
   readonly code:
     | 'missing-program'
@@ -28,7 +29,7 @@ export class DriverError extends Error {
 
 export interface Capabilities {
   readonly available: boolean;
-  /** Why not, and what would make it so. */
+  /** Why the driver is not available, and how to fix that. */
   readonly reason: string;
   readonly details: Readonly<Record<string, unknown>>;
 }

@@ -1,17 +1,20 @@
-/** Ganeti's NIC parameter `vlan`. Pure. */
+/** Parses Ganeti's NIC parameter `vlan`. */
 
 /** The VLANs of one port. */
 export interface Vlans {
-  /** What frames without a tag belong to; null: none is named. */
+  /** The VLAN of untagged frames, or null if none is named. */
   readonly untagged: number | null;
   readonly tagged: readonly number[];
 }
 
-/** For errors: what was expected. */
+/** The expected format, for error messages. */
 export const vlan_grammar =
   '10 or .10 (untagged), :20:30 (tagged) or .10:20:30 (both), each once, from 1 to 4094';
 
-/** '' names none. null: it is not of {@link vlan_grammar}. */
+/**
+ * Parses a `vlan` value. An empty text names no VLAN. Returns null if the text does not match
+ * {@link vlan_grammar}.
+ */
 export function parseVlans(text: string): Vlans | null {
   if (!/^(\.?\d+)?(:\d+)*$/.test(text)) return null;
   const [first = '', ...rest] = text.replace('.', '').split(':');
@@ -23,6 +26,6 @@ export function parseVlans(text: string): Vlans | null {
     : null;
 }
 
-/** Tagged or not. */
+/** Returns the IDs of all VLANs of a port, both untagged and tagged. */
 export const vlanIds = ({ untagged, tagged }: Vlans): readonly number[] =>
   untagged === null ? tagged : [untagged, ...tagged];

@@ -7,17 +7,20 @@ interface Answer {
   readonly headers: Readonly<Record<string, unknown>>;
 }
 
-const most_retries = 5;
-const least_pause_ms = 1_000;
-/** A rate limit can last for days. The order then fails at once, with the CA's explanation. */
-const most_waiting_ms = 5 * 60_000;
+const max_retries = 5;
+const min_pause_ms = 1_000;
+/**
+ * The limit on the total wait. A rate limit can last for days, and the order then fails at once with the CA's
+ * explanation.
+ */
+const max_wait_ms = 5 * 60_000;
 
 /** `Retry-After` has either seconds or a date. */
 function pauseMs({ headers }: Answer, retries: number): number {
   const text = String(headers['retry-after'] ?? '');
   const asked_ms = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - Date.now();
-  if (Number.isNaN(asked_ms)) return backoffDelay(least_pause_ms, Infinity, retries);
-  return Math.max(least_pause_ms, asked_ms);
+  if (Number.isNaN(asked_ms)) return backoffDelay(min_pause_ms, Infinity, retries);
+  return Math.max(min_pause_ms, asked_ms);
 }
 
 /**
@@ -30,10 +33,10 @@ export async function retryWhileBusy<T extends Answer>(
 ): Promise<T> {
   for (let retries = 0, waited_ms = 0; ; retries++) {
     const answer = await send();
-    if (![429, 503].includes(answer.status) || retries === most_retries) return answer;
+    if (![429, 503].includes(answer.status) || retries === max_retries) return answer;
     const pause_ms = pauseMs(answer, retries);
     waited_ms += pause_ms;
-    if (waited_ms > most_waiting_ms) return answer;
+    if (waited_ms > max_wait_ms) return answer;
     await pause(pause_ms);
   }
 }

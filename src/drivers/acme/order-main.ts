@@ -80,7 +80,7 @@ async function authorize(client: Client, order: Order, authorization: Authorizat
     await runScript('add');
     await validate();
   } finally {
-    // A record that stays behind is no reason to do without the certificate.
+    // Only warn if the DNS record cannot be removed, because that is no reason to give up the certificate.
     await runScript('remove').catch((error: Error) => process.stderr.write(`${error.message}\n`));
   }
 }

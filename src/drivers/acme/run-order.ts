@@ -1,6 +1,6 @@
 /**
- * Orders a certificate in a process of its own, which ends with the agent and takes the operator's script
- * with it.
+ * Orders a certificate in a separate process. That process, and the operator's script that it runs, end with
+ * the agent.
  */
 import { X509Certificate } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
@@ -12,14 +12,17 @@ import { outputTail, runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 import type { Order } from './order-main.ts';
 
-/** The source when this file runs as source, and otherwise the bundle (scripts/build.mjs). */
+/**
+ * The program that orders the certificate. It is TypeScript when Skein runs from source, and a bundle in a
+ * build (scripts/build.mjs).
+ */
 const entry = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? './order-main.ts' : './acme-order.cjs', import.meta.url),
 );
 
 export const order_timeout_ms: number = 30 * 60_000;
 
-/** The `pem` of the result is not sealed yet. */
+/** Orders a certificate. The result's `pem` includes the private key and is not encrypted ("sealed") yet. */
 export async function runOrder(
   order: Order,
   signal: AbortSignal,

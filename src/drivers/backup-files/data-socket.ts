@@ -1,6 +1,6 @@
 /**
- * Passes extracted data to the command line, which writes the file. The agent must not, because that may be
- * on a share.
+ * Passes extracted data over a Unix socket to the command line, which writes the output file. The agent must
+ * not write it, because the file may be on a network share that hangs.
  */
 
 import { randomBytes } from 'node:crypto';

@@ -34,10 +34,13 @@ const busy = (text: string): DriverError =>
 export function createBackupFilesDriver(options: FilesDriverOptions): BackupFilesDriver {
   const { scratch_dir, socket_dir, onError } = options;
   const swept = existsSync(scratch_dir) && removeTrees(scratch_dir, socket_dir).catch(onError);
-  /** The one that was used last comes last. */
+  /** The open backups by key, from the least to the most recently used. */
   const open = new Map<string, OpenBackup>();
 
-  /** The backup that must be gone before this key can be used. */
+  /**
+   * Returns an open backup that must be closed before the backup with this key can be used, or undefined if
+   * there is none.
+   */
   function obstacle(key: string): OpenBackup | undefined {
     const closing = open.values().find((each) => each.signal.aborted);
     if (closing !== undefined) return closing;

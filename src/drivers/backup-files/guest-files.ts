@@ -117,7 +117,10 @@ export class GuestFiles {
     return line.subarray(0, -1);
   }
 
-  /** One damaged file must not hide the rest of its directory. */
+  /**
+   * Returns a file's entry. A file that cannot be read gets the type `unreadable`, so that it does not hide
+   * the rest of its directory.
+   */
   async #stat(path: Buffer): Promise<FileEntry> {
     const name = escapeName(path.subarray(path.lastIndexOf('/') + 1));
     try {

@@ -24,7 +24,7 @@ export function unescapeName(text: string): Buffer {
   return Buffer.concat(parts.map((part, at) => Buffer.from(part, at % 2 === 1 ? 'hex' : 'utf8')));
 }
 
-/** One argument of a guestfish command. No character in it has a meaning to guestfish. */
+/** Quotes one argument of a guestfish command, so that guestfish interprets none of its characters. */
 export function guestfishWord(word: string | Buffer): string {
   const bytes = Buffer.from(word);
   if (bytes.includes(0) || bytes.length > max_path_bytes)

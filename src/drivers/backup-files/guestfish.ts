@@ -13,7 +13,7 @@ import { guestfishWord } from './guest-names.ts';
 export type Sink = (bytes: Buffer) => Promise<void> | void;
 type Words = readonly [command: string, ...args: (string | Buffer)[]];
 
-const silence_ms = 300_000;
+const stall_timeout_ms = 300_000;
 const lifetime_ms = 7 * 86_400_000;
 const max_answer_bytes = 16 << 20;
 const max_error_chars = 1_000;
@@ -31,7 +31,7 @@ export class Guestfish {
   #errors = '';
   #errors_ended = Promise.withResolvers<void>();
 
-  /** @param stop ends the process, and is aborted if that ends or hangs */
+  /** @param stop Aborting it ends the process. It is also aborted when the process ends or hangs. */
   constructor(argv: readonly string[], stop: AbortController) {
     const output = new PassThrough();
     this.#stop = stop;
@@ -55,11 +55,13 @@ export class Guestfish {
     this.#stop.signal.throwIfAborted();
     this.#errors = '';
     this.#errors_ended = Promise.withResolvers();
-    // With the dash, guestfish survives an error. It reports the unknown command on its standard error.
+    // A leading dash makes guestfish continue after an error. The last line runs the marker as an unknown
+    // command, which makes guestfish print the marker on its standard error.
     this.#input.write(`-${line}\necho ${this.#marker}\n-${this.#marker}\n`);
     const timer = setTimeout(
-      () => this.#stop.abort(new Error(`reading the backup made no progress for ${silence_ms / 1000} s`)),
-      silence_ms,
+      () =>
+        this.#stop.abort(new Error(`reading the backup made no progress for ${stall_timeout_ms / 1000} s`)),
+      stall_timeout_ms,
     );
     try {
       await this.#readAnswer(sink, timer);

@@ -15,10 +15,16 @@ import type { FileRequest } from './types.ts';
 
 const idle_ms = 600_000;
 const space_poll_ms = 100;
-/** libguestfs builds its root disk anew for each backup, so that one guest's data cannot affect another's. */
+/**
+ * The space for libguestfs's own root disk. It is built again for each backup, so that one guest's data
+ * cannot affect another's.
+ */
 const appliance_bytes = 512 * bytes_per_mib;
 
-/** In a process of its own, because deleting large files would occupy the threads that write the Raft log. */
+/**
+ * Removes directory trees with `rm`, because deleting large files in this process would occupy the threads
+ * that write the Raft log.
+ */
 export async function removeTrees(...paths: string[]): Promise<void> {
   await runCommand(['rm', '-rf', '--one-file-system', '--', ...paths], { timeout_ms: 600_000 });
 }
@@ -58,7 +64,10 @@ export class OpenBackup {
     this.#stop.abort(reason);
   }
 
-  /** guestfish cannot abandon a command, so a canceled request closes the backup. */
+  /**
+   * Runs `act` on the backup's files, after loading them if necessary. guestfish cannot abandon a command, so
+   * canceling the request closes the backup.
+   */
   async use<T>(request: FileRequest, act: (files: GuestFiles) => Promise<T>): Promise<T> {
     const cancel = (): void => this.close(new Error('the command was canceled'));
     request.signal.addEventListener('abort', cancel);
@@ -84,7 +93,8 @@ export class OpenBackup {
     const [directory, work] = [this.#directory, join(this.#directory, 'work')];
     await mkdir(work, { recursive: true, mode: 0o700 });
     await chown(work, parser_uid, parser_uid);
-    // Its parent is open to root only. The parser gets here through a mount.
+    // The directory can be readable for all users, because only root can enter its parent. The unprivileged
+    // guestfish reaches it through a bind mount.
     await chmod(directory, 0o755);
     await needSpace(
       dirname(directory),

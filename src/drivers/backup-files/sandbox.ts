@@ -31,7 +31,7 @@ export async function sandboxedGuestfish(directory: string, use_kvm: boolean): P
     groups,
     '--no-new-privs',
     '--',
-    // If memory runs out, the kernel ends this before any guest.
+    // If memory runs out, the kernel kills this process before any guest.
     'choom',
     '-n',
     '1000',

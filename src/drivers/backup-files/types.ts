@@ -19,7 +19,10 @@ export interface Extracted {
   readonly size_bytes: number;
 }
 
-/** What is known before the first byte. The size of an archive is not. */
+/**
+ * The information that is available before the first byte is extracted. The size of a tar archive is not
+ * known then, and is null.
+ */
 export interface Announced {
   readonly format: Extracted['format'];
   readonly size_bytes: number | null;
@@ -39,7 +42,7 @@ export interface FileRequest {
   /** Requests with the same key share one loaded copy. */
   readonly key: string;
   readonly disks: readonly BackupDisk[];
-  /** Its first part names a file system. */
+  /** The path in the backup. Its first component names a file system. */
   readonly path: string;
   readonly use_kvm: boolean;
   readonly signal: AbortSignal;

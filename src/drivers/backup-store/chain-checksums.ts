@@ -8,7 +8,10 @@ import type { BackupStoreDriver, HashedFile, Layer, Series, TransferTask } from 
 /** The name of the checksum file that is written together with a qcow2 file. */
 export const checksumsName = (name: string): string => `${name}.sums`;
 
-/** Nothing is downloaded until the transfer process opens a source. */
+/**
+ * Runs `use` with a source for each checksum file. Nothing is downloaded until the transfer process opens a
+ * source.
+ */
 export function withChecksumSources<T>(
   series: Series,
   [file, ...rest]: readonly HashedFile[],
@@ -21,7 +24,8 @@ export function withChecksumSources<T>(
 }
 
 /**
- * Returns an error for which a file may be to blame, and throws one that would also stop any other transfer.
+ * Returns the error if it may be the fault of this one file. Rethrows a cancellation or a timeout, which
+ * would also stop any other transfer.
  */
 function faultOfFile(error: Error, task: TransferTask): Error {
   if (task.signal.aborted || (error instanceof DriverError && error.code === 'timeout')) throw error;

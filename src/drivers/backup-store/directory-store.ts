@@ -33,7 +33,8 @@ export function createDirectoryStore(root: string, timeout_s: number): Directory
   const pathOf = (folder: string, name = ''): string => join(root, ...pathParts(folder, name));
 
   /**
-   * Links are not followed, because whoever can write to a share must not direct this host to its own files.
+   * Returns whether the folder exists. Symbolic links are refused, because anybody who can write to the share
+   * could use them to point this host at its own files.
    */
   async function hasFolder(folder: string): Promise<boolean> {
     if ((await fs.stat(root).catch(except('ENOENT'))) === null)

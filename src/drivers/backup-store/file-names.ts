@@ -1,8 +1,14 @@
-/** The names in a target come from users, from peers and from manifests. None may lead out of its folder. */
+/**
+ * Validates the file and folder names in a backup target. They come from users, from peers and from
+ * manifests, and none may lead out of its folder.
+ */
 
 import { DriverError } from '../types.ts';
 
-/** The parts that are not empty. @throws DriverError for one that is not a plain name */
+/**
+ * Returns the names that are not empty.
+ * @throws DriverError if a name is not a plain file name
+ */
 export function pathParts(...names: readonly string[]): readonly string[] {
   const parts = names.filter((name) => name !== '');
   const wrong = parts.find((name) => !/^\w[\w.-]*$/.test(name));

@@ -1,6 +1,6 @@
 /**
- * Where the blocks of an unfinished transfer are held: in sparse files, each block at its offset on the disk.
- * Pure.
+ * The layout of the "held" blocks, which are the blocks received so far in an unfinished transfer. They are
+ * stored in sparse files, each at its offset on the disk. This module does no I/O.
  */
 
 import { cluster_bytes } from './transfer/cluster-map.ts';
@@ -10,11 +10,11 @@ export const clusters_per_file = 2 ** 24;
 
 /** Blocks that follow each other in one file. */
 export interface HeldRun {
-  /** It ends the file's name, after a dot. */
+  /** The number of the file. It is appended to the file's name, after a dot. */
   readonly file: number;
   readonly offset: number;
   readonly length: number;
-  /** Where it begins in a buffer that has all the given clusters. */
+  /** The run's offset in a buffer that holds all the given clusters one after the other. */
   readonly at: number;
 }
 
@@ -32,7 +32,7 @@ export function heldRuns(clusters: readonly number[]): readonly HeldRun[] {
 }
 
 /**
- * What a transfer leaves free. The target may share its file system with a node's state and with guests'
- * disks.
+ * Returns the space that a transfer must leave free. The target may share its file system with a node's state
+ * and with guests' disks.
  */
 export const reserveOf = (total_bytes: number): number => Math.min(2 * 2 ** 30, total_bytes / 10);

@@ -8,11 +8,14 @@ export const rcloneSaid = (stderr: string): string =>
   outputTail(stderr.split(/^\d{4}\/\d\d\/\d\d [\d:]{8} /m).at(-1) ?? '', 3).replace(/\s+/g, ' ');
 
 const pause_ms = 1_000;
-/** The service has answered, or its certificate is wrong, so waiting does not help. */
+/**
+ * Matches the errors for which a retry does not help: the service has refused the request, or its certificate
+ * is wrong.
+ */
 const refusal =
   /status code: 4(?!08|29)\d\d|\b40[0-4] [A-Z]|not found|does not exist|x509|gave HTTP response/;
 
-/** A connection that is silent for this long is replaced, well before the target's timeout expires. */
+/** Returns the time after which an idle connection is replaced. It is well below the target's timeout. */
 export const silenceLimitS = (timeout_s: number): number => Math.max(20, Math.floor(timeout_s / 3));
 
 /**

@@ -17,8 +17,8 @@ const pieces_in_flight = 3;
 const sync_bytes = 128 << 20;
 
 /**
- * Runs `serve` for the one connection that the transfer process makes. An error of the target is the one
- * reported.
+ * Runs `serve` for the one connection that the transfer process makes. If both sides fail, the error of
+ * `serve`, which comes from the target, is reported.
  */
 export async function withSocket<T>(
   serve: (socket: Socket) => Promise<void>,

@@ -9,11 +9,17 @@ import { DriverError } from '../types.ts';
 import type { TransferJob, TransferLine } from './transfer/main.ts';
 import type { TransferTask } from './types.ts';
 
-/** Beside this file: its source as source, its bundle as bundle (scripts/build.mjs). */
+/**
+ * The transfer program. It is TypeScript when Skein runs from source, and a bundle in a build
+ * (scripts/build.mjs).
+ */
 const entry = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? './transfer/main.ts' : './backup-transfer.mjs', import.meta.url),
 );
-/** A timer cannot be longer. At 20 Mbit/s it is enough for 4.7 TiB. */
+/**
+ * The maximum duration of a transfer, which is about the longest timer that Node supports. At 20 Mbit/s it is
+ * enough for 4.7 TiB.
+ */
 const lifetime_ms = 24 * 86_400_000;
 
 export async function runTransfer(job: TransferJob, task: TransferTask): Promise<unknown> {
@@ -23,9 +29,9 @@ export async function runTransfer(job: TransferJob, task: TransferTask): Promise
   let last: TransferLine | undefined;
   const failure = await runCommand(argv, {
     timeout_ms: lifetime_ms,
-    // It checks the certificate of an https proxy.
+    // The process needs the CA settings to check the certificate of an https proxy.
     env: { PATH: process.env.PATH ?? default_path, LC_ALL: 'C', ...caVariables() },
-    // It may contain credentials, so it is not an argument.
+    // The job may contain credentials, so it is passed on standard input and not as an argument.
     input: JSON.stringify(job),
     signal: AbortSignal.any([task.signal, stall.signal]),
     max_output_bytes: 4_096,

@@ -19,8 +19,8 @@ import type { BackupStore, Endpoint, S3Settings } from './types.ts';
 const listing_bytes = 32 << 20;
 
 /**
- * If the path has no bucket, the first label of the host is taken for it. rclone puts that back, so it asks
- * the same host.
+ * Splits a target's URL into the endpoint and the bucket. If the path has no bucket, the first label of the
+ * host name is the bucket. rclone prepends that label again, so it contacts the original host.
  */
 function addressOf(url: string): { endpoint: string; bucket_and_prefix: string; is_path_style: boolean } {
   const { origin, protocol, host, pathname } = new URL(url);
@@ -39,15 +39,16 @@ function environmentOf(
   timeout_s: number,
 ): Record<string, string> {
   const { endpoint, is_path_style } = addressOf(url);
-  // rclone has other rules than curl for these variables, so it only gets the result.
+  // rclone interprets the proxy variables differently from curl, so the proxy is chosen here and rclone gets
+  // only the result.
   const proxy = proxyFor(new URL(url));
   return {
     PATH: default_path,
     ...caVariables(),
     ...(proxy && { HTTP_PROXY: proxyUrl(proxy), HTTPS_PROXY: proxyUrl(proxy) }),
     RCLONE_CONFIG: '/dev/null',
-    // With the provider Other, rclone always puts the bucket into the path. The list options are those of
-    // Other.
+    // With the provider `Other`, rclone always puts the bucket into the path, so a bucket in the host name
+    // needs the provider `AWS`. The list options below then restore the settings of `Other`.
     RCLONE_S3_PROVIDER: is_path_style ? 'Other' : 'AWS',
     ...(!is_path_style && {
       RCLONE_S3_FORCE_PATH_STYLE: 'false',
@@ -108,7 +109,7 @@ export function createS3Store(settings: S3Settings, timeout_s: number, until?: A
     throw new DriverError('failed', `cannot use ${settings.url}: ${why}`, '', info);
   }
 
-  /** Each of these commands can be repeated. */
+  /** Runs rclone, and retries after a failure. All commands that are used here are safe to repeat. */
   async function rclone(args: readonly string[], input?: string): Promise<string> {
     const pauseAfter = retryPauses(until ? timeout_s : 0);
     for (;;) {
@@ -143,7 +144,7 @@ export function createS3Store(settings: S3Settings, timeout_s: number, until?: A
       (await list(folder, '--files-only')).map(({ Name, Size }) => ({ name: Name, size_bytes: Size })),
     async readTexts(folder, names) {
       if (names.length === 0) return [];
-      // One process fetches them all.
+      // A single rclone process copies all of the files into a temporary directory.
       const directory = await mkdtemp(join(tmpdir(), 'skein-s3-'));
       try {
         await forFiles(names, 'copy', '--transfers=16', `${remote(folder)}/`, directory);

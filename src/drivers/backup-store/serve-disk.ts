@@ -26,14 +26,18 @@ function fileNameOf(access: DiskAccess): string {
   return `json:${JSON.stringify({ driver: 'raw', file })}`;
 }
 
-/** qemu-nbd has ended when this settles. `use` must have flushed what it wrote. */
+/**
+ * Serves the disk with qemu-nbd while `use` runs. qemu-nbd has ended when the promise settles. `use` must
+ * flush what it writes.
+ */
 export async function withServedDisk<T>(
   access: DiskAccess,
   { writable, signal, admit }: ServeOptions,
   use: (served: NbdExport) => Promise<T>,
 ): Promise<T> {
-  // No write may wait in this host's page cache and land after a successor's. Nor may a read come from it if
-  // another host, or a process that bypasses the cache, has written a block device since.
+  // Bypass the page cache for disks that another host can take over, because a cached write could land after
+  // that host's writes. Also bypass it for block devices, whose cache is stale if another host, or a process
+  // that bypasses the cache, has written to them.
   const cache = admit !== undefined || access.kind !== 'file' ? 'none' : 'writeback';
   const mode = writable ? '--discard=unmap' : '--read-only';
   const file = fileNameOf(access);
@@ -61,7 +65,7 @@ export async function withServedDisk<T>(
   try {
     await tool.within(open_timeout_ms, untilReady());
     const value = await use({ socket, name: '' });
-    // A qemu-nbd that is killed leaves its lock and its watch on an RBD image.
+    // Stop qemu-nbd with SIGTERM. If it were killed, it would leave its lock and its watch on an RBD image.
     const pid = tool.isRunning() ? Number(readFileSync(ready, 'utf8')) : 0;
     if (pid > 0) process.kill(pid, 'SIGTERM');
     await tool.within(close_timeout_ms, tool.ended);

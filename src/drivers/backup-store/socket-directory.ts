@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * An agent uses its run directory, so that what a crash leaves there ends with the host's boot or with its
- * lab.
+ * Creates a temporary directory for sockets. An agent creates it in its run directory, so that anything that
+ * a crash leaves behind is removed at the next reboot, or with the lab.
  */
 export function makeSocketDirectory(): Promise<string> {
   return mkdtemp(join(process.env['SKEIN_RUN_DIR'] || tmpdir(), 'backup-'));

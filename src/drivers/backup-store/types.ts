@@ -7,24 +7,27 @@ import type { Encoding, FileSuffix, Filters, StoredAs } from './encoding/types.t
 /** A backup as it is listed. Times are in seconds since 1970. */
 export interface BackupEntry {
   readonly id: string;
-  /** The name that the instance had. */
+  /** The name that the instance had when the backup was made. */
   readonly instance: string;
   /** '' if the manifest is unreadable. */
   readonly instance_uuid: string;
-  /** The uuid that the instance had first, if it had been re-created from a backup. */
+  /** The instance's first UUID, if the instance had itself been re-created from a backup. */
   readonly original_uuid?: string;
   /** The UUID of the project that the instance belonged to. */
   readonly project?: string;
   readonly time: number;
-  /** How far the Raft log of a cluster was when it made the backup. Earlier releases did not record that. */
+  /**
+   * The cluster that made the backup, and the index of its Raft log at that time. Earlier releases did not
+   * record this.
+   */
   readonly log?: { readonly cluster_uuid: string; readonly index: number };
   /**
-   * Present if its place among the other backups is only inferred: the latest date of it and those that it
-   * builds on.
+   * Present if the backup's position among the other backups could only be inferred. It is the latest of the
+   * times of this backup and of the backups that it builds on.
    */
   readonly inferred_time?: number;
   readonly kind: 'full' | 'incremental';
-  /** Of its own files, without those that it builds on. */
+  /** The size of the backup's own files, without the backups that it builds on. */
   readonly size_bytes: number;
   /** Why it is not incremental. */
   readonly full_reason: string | null;
@@ -36,7 +39,7 @@ export interface BackupEntry {
 
 export interface Verification {
   readonly time: number;
-  /** A restored copy was booted. */
+  /** True if the verification also booted a restored copy. */
   readonly booted: boolean;
   readonly error: string | null;
 }
@@ -65,20 +68,20 @@ export type Endpoint = { readonly filters?: Filters } & (
 
 /** A target. It has one folder for each instance. Every call ends in bounded time. */
 export interface BackupStore {
-  /** Of the large files that it writes. */
+  /** The suffix of the large files that this store writes, which shows their compression and encryption. */
   readonly suffix?: FileSuffix;
   /** Rejects if the key is not valid, or if this host lacks a program for writing. */
   checkEncoding?(): Promise<void>;
   folders(): Promise<readonly string[]>;
   /** Empty if the folder does not exist. */
   files(folder: string): Promise<readonly StoredFile[]>;
-  /** Of small files, in the same order. */
+  /** Returns the contents of small files in the order of `names`, with null for a missing file. */
   readTexts(folder: string, names: readonly string[]): Promise<readonly (string | null)[]>;
   /** The file appears whole or not at all, and is durable. */
   writeText(folder: string, name: string, text: string): Promise<void>;
-  /** A file that does not exist is no error. */
+  /** Removes the files. A file that does not exist is not an error. */
   remove(folder: string, names: readonly string[]): Promise<void>;
-  /** @param suffix that the file was written with; by default the present one */
+  /** @param suffix The suffix with which the file was written. The default is the store's current suffix. */
   withReader<T>(
     folder: string,
     name: string,
@@ -99,9 +102,9 @@ export interface DirectoryStore extends BackupStore {
   /** The first piece creates the file, and must be complete before others are written. */
   writePiece(folder: string, name: string, offset: number, bytes: Uint8Array): Promise<void>;
   sync(folder: string, name: string): Promise<void>;
-  /** It is durable when this resolves. */
+  /** Renames a file. The change is durable when the promise resolves. */
   rename(folder: string, from: string, to: string): Promise<void>;
-  /** Of the target's file system. */
+  /** Returns the free and total space of the target's file system. */
   space(): Promise<{ readonly free_bytes: number; readonly total_bytes: number }>;
 }
 
@@ -131,7 +134,10 @@ export interface HashedFile extends StoredFile {
 export interface Layer extends HashedFile {
   /** The checksums of its clusters. A restore does not need them, and earlier releases wrote none. */
   readonly checksums?: HashedFile;
-  /** The other fields describe the file before it was compressed or encrypted. */
+  /**
+   * The stored form of a compressed or encrypted file. The other fields describe the file before it was
+   * compressed or encrypted.
+   */
   readonly stored?: StoredAs;
   /**
    * The size of the disk when the file was written, if it has grown since. Only recovery points have such
@@ -147,20 +153,21 @@ export interface TransferTask {
   progress(done_bytes: number, total_bytes: number): void;
 }
 
-/** Selects what is written, as a file on top of `backing`. */
+/** Selects the clusters for an incremental file, which is written on top of the file `backing`. */
 export interface Changes {
   readonly backing: string;
   /** The dirty bitmap that marks the changes. */
   readonly bitmap?: string;
-  /** The changes themselves, in bytes. */
+  /** The changed ranges, in bytes. */
   readonly ranges?: readonly (readonly [offset: number, length: number])[];
   /**
-   * Without a bitmap or ranges, the disk is compared with these: one for each file of the chain, in its
-   * order.
+   * The checksum file of each file of the chain, in the chain's order. Without a bitmap or ranges, the
+   * changes are found by comparing the disk with them.
    */
   readonly checksums?: readonly HashedFile[];
   /**
-   * Nothing is compared. Every cluster that `checksums` name is written, so the file can replace their files.
+   * If true, nothing is compared. Every cluster that is listed in `checksums` is written, so that the new
+   * file can replace the files that those checksums belong to.
    */
   readonly merge?: boolean;
 }
@@ -176,13 +183,18 @@ export interface DiskSource {
 export interface DiskDestination {
   readonly access: DiskAccess;
   readonly size_bytes: number;
-  /** It was just created, and reads as zeros. */
+  /** True if the disk was just created and reads as zeros. */
   readonly is_new: boolean;
-  /** What `StorageDriver.isThin` says of it. */
+  /** The result of `StorageDriver.isThin` for the disk. */
   readonly is_thin?: boolean;
-  /** The index of the first file to write, if it has those before it already. */
+  /**
+   * The index of the first file of the chain to write, if the disk already has the data of the files before
+   * it.
+   */
   readonly first?: number;
-  /** Fences the process that writes it. */
+  /**
+   * Registers the process that writes the disk for fencing. The process writes nothing until this resolves.
+   */
   readonly admit?: (pid: number) => Promise<void>;
   /** Runs when the disk is open, before the first write. */
   readonly opened?: () => Promise<void>;
@@ -202,15 +214,15 @@ export interface Block extends BlockChecksum {
 /** Takes blocks in the order of the disk, and resolves when all are stored. */
 export type BlockConsumer = (blocks: AsyncIterable<Block>) => Promise<void>;
 
-/** How to make a file that was saved as blocks. */
+/** The inputs for assembling a qcow2 file whose data was transferred as single blocks. */
 export interface Assembly {
   readonly layer: Layer;
   readonly backing: string | null;
-  /** Of the disk. */
+  /** The size of the disk. */
   readonly size_bytes: number;
   /**
-   * On this host. `held` begins the paths of the files with the blocks (held-layout.ts). The last two are
-   * created.
+   * Paths on this host. `metadata` is the file's qcow2 metadata, and `held` is the path prefix of the files
+   * with the blocks (held-layout.ts). `file` and `checksums` are the files to create.
    */
   readonly paths: Readonly<Record<'metadata' | 'held' | 'file' | 'checksums', string>>;
 }
@@ -218,8 +230,8 @@ export interface Assembly {
 export interface BackupStoreDriver {
   directory(path: string, timeout_s: number): DirectoryStore;
   /**
-   * @param until with it, every call outlasts an outage, and not only the transfers. The signal ends all
-   * calls.
+   * @param until If it is given, all calls are retried during an outage of the service. Otherwise only
+   * transfers are. Aborting the signal ends all calls.
    */
   s3(settings: S3Settings, timeout_s: number, until?: AbortSignal): BackupStore;
   /** Makes a store of another node's directory. */
@@ -228,8 +240,8 @@ export interface BackupStoreDriver {
   encoded(store: BackupStore, encoding: Encoding): BackupStore;
   save(disk: DiskSource, to: Series, name: string, task: TransferTask): Promise<Layer>;
   /**
-   * Describes the same files as `save`, but writes only the qcow2 metadata. The data goes to `consume`,
-   * except for that from `end_cluster` on.
+   * Like `save`, and with the same result, but it writes only the qcow2 metadata to the store. The data of
+   * the clusters before `end_cluster` goes to `consume`.
    */
   saveBlocks(
     disk: DiskSource,
@@ -238,7 +250,10 @@ export interface BackupStoreDriver {
     blocks: { readonly consume: BlockConsumer; readonly end_cluster: number | null },
     task: TransferTask,
   ): Promise<Layer>;
-  /** Passes on the data from a cluster on, without most of its zeros. It cannot find changes by checksums. */
+  /**
+   * Passes the disk's blocks from `first_cluster` on to `consume`, skipping most zero blocks. It cannot find
+   * changes by comparing checksums.
+   */
   sendRest(
     disk: DiskSource,
     first_cluster: number,
@@ -248,9 +263,9 @@ export interface BackupStoreDriver {
   /** Rejects unless the new files have the layer's checksums. Their data is durable afterwards. */
   assemble(assembly: Assembly, task: TransferTask): Promise<void>;
   /**
-   * Checks the chain's checksum files, and computes those that are missing or damaged from the data.
-   * @param prefix begins the names of new files
-   * @returns the chain with checksums for every file, or why they cannot be had
+   * Checks the chain's checksum files, and computes any that are missing or damaged from the data.
+   * @param prefix The prefix for the names of new checksum files.
+   * @returns the chain with checksums for every file, or the reason why they cannot be computed
    */
   completeChecksums(
     series: Series,
@@ -259,7 +274,7 @@ export interface BackupStoreDriver {
     prefix: string,
     task: TransferTask,
   ): Promise<readonly Layer[] | string>;
-  /** From the checksum files of a chain. It is equal for chains that have the same data. */
+  /** Computes a digest from the checksum files of a chain. Chains with the same data have the same digest. */
   digest(
     from: Series,
     checksums: readonly HashedFile[],
@@ -267,8 +282,8 @@ export interface BackupStoreDriver {
     task: TransferTask,
   ): Promise<string>;
   /**
-   * How many bytes of a part of a disk differ from the chain's checksums, at least. Beyond the chain's end it
-   * expects zeros.
+   * Returns a lower bound on the number of bytes in a part of a disk that differ from the chain's checksums.
+   * Beyond the end of the chain's data, zeros are expected.
    */
   differences(
     from: Series,
@@ -289,8 +304,8 @@ export interface BackupStoreDriver {
     first?: number,
   ): Promise<void>;
   /**
-   * Checks the files as it reads them, so a failure leaves the disk partly written. The data is durable
-   * afterwards.
+   * Restores a chain to a disk. The files are checked while they are read, so a failure leaves the disk
+   * partly written. After a success the data is durable.
    */
   load(
     from: Series,

@@ -1,8 +1,9 @@
 /**
- * What an operator has done on this host from another one: a command line, a restricted command, a file that
- * is put here.
+ * Carries out on this host what an operator requests from another node: running a shell command, running a
+ * restricted command, or copying a file.
  *
- * Every run has a time limit, and of its output the end is kept. A file appears whole or not at all.
+ * Every command has a timeout, and only the end of its output is kept. A copied file appears completely or
+ * not at all.
  */
 import { constants } from 'node:fs';
 import { lstat, open, rename, stat, utimes } from 'node:fs/promises';
@@ -14,11 +15,11 @@ import { DriverError } from '../types.ts';
 import type { CommandDriver } from './types.ts';
 
 export interface CommandDriverOptions {
-  /** Ganeti's `/etc/ganeti/restricted-commands`. */
+  /** The directory of the restricted commands, like Ganeti's `/etc/ganeti/restricted-commands`. */
   readonly restricted_dir: string;
 }
 
-/** Of stdout and of stderr. */
+/** The limit for each of stdout and stderr. */
 const max_output_bytes = 256 << 10;
 const restricted_output_bytes = 16 << 10;
 const restricted_timeout_ms = 60_000;
@@ -31,7 +32,10 @@ function needAbsolute(path: string): void {
     throw new DriverError('invalid', `file ${JSON.stringify(path)}: expected an absolute path`);
 }
 
-/** Nobody but this program's user may have put it there, or may change it. */
+/**
+ * Rejects unless the path is owned by the agent's user and is not writable by anybody else. A file must also
+ * be executable.
+ */
 async function needOwn(path: string, kind: 'directory' | 'file'): Promise<void> {
   const found = await lstat(path).catch(() => null);
   const refuse = (why: string): never => {
@@ -44,7 +48,6 @@ async function needOwn(path: string, kind: 'directory' | 'file'): Promise<void> 
   if (kind === 'file' && (found.mode & constants.S_IXUSR) === 0) refuse('is not executable');
 }
 
-/** Creates the driver of commands from elsewhere. */
 export function createCommandDriver({ restricted_dir }: CommandDriverOptions): CommandDriver {
   return {
     async shell(command, timeout_ms, signal) {
@@ -93,7 +96,8 @@ export function createCommandDriver({ restricted_dir }: CommandDriverOptions): C
 
     async writePart({ path, offset, bytes, end }) {
       needAbsolute(path);
-      // The same name each time: what a copy that was cut off has left is written over by the next.
+      // The temporary name is always the same, so that the next copy overwrites whatever an interrupted copy
+      // has left.
       const temporary = `${path}.skein-copy`;
       const flags =
         constants.O_WRONLY |
@@ -109,7 +113,8 @@ export function createCommandDriver({ restricted_dir }: CommandDriverOptions): C
             `${temporary} has ${size} bytes, not ${offset}: another copy of the same file may be in progress`,
           );
         const { bytesWritten } = await file.write(bytes, 0, bytes.byteLength, offset);
-        // A disk that is nearly full takes a piece: the last part must not make that the file.
+        // A nearly full disk may accept only some of the bytes. Fail then, so that a truncated file never
+        // gets its final name.
         if (bytesWritten < bytes.byteLength)
           throw new DriverError(
             'failed',

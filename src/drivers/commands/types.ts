@@ -1,6 +1,9 @@
 /** The driver interface for running commands on hosts and copying files to them. */
 
-/** A piece of a file on its way to another host; `end`: the last one, and what the file is to be. */
+/**
+ * A part of a file that is being copied to another host. `end` is null except in the last part, where it
+ * gives the file's mode and modification time.
+ */
 export interface FilePart {
   readonly path: string;
   readonly offset: number;
@@ -10,8 +13,8 @@ export interface FilePart {
 
 export interface CommandDriver {
   /**
-   * Runs a command line in a shell. A status other than 0 is a result; rejects when it had none (killed, too
-   * long).
+   * Runs a command line in a shell. A nonzero exit status is returned as a result. The call rejects if there
+   * is no status, because the command was killed or timed out.
    */
   shell(
     command: string,
@@ -19,11 +22,15 @@ export interface CommandDriver {
     signal: AbortSignal,
   ): Promise<{ readonly code: number; readonly output: string }>;
   /**
-   * Runs one of the operator's restricted commands, without arguments: what it says.
-   * @throws DriverError `invalid` when there is none of that name that only root can have put there
+   * Runs one of the operator's restricted commands, without arguments, and resolves with its output.
+   * @throws DriverError `invalid` if there is no such command, or if somebody other than root could have
+   * changed it
    */
   restricted(name: string, signal: AbortSignal): Promise<string>;
   readPart(path: string, offset: number): Promise<FilePart>;
-  /** In their order, from the first. The file is there, whole and synced, once the last one is written. */
+  /**
+   * Writes one part of a file. The parts must arrive in order, starting with the first. The file appears,
+   * complete and synced, once the last part is written.
+   */
   writePart(part: FilePart): Promise<void>;
 }

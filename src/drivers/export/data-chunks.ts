@@ -15,8 +15,8 @@ const zeros = Buffer.alloc(chunk_bytes);
 export const isZero = (bytes: Uint8Array): boolean => zeros.subarray(0, bytes.length).equals(bytes);
 
 /**
- * Storage that knows no holes reports everything as data. A part that QEMU does not report counts as data,
- * too.
+ * Returns the offsets of the chunks between `start` and `end` that may hold data. Storage without holes
+ * reports everything as data. A range that QEMU does not report also counts as data.
  */
 async function mapWindow(source: DiskAccess, start: number, end: number): Promise<readonly number[]> {
   const found = new Set<number>();

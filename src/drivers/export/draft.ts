@@ -10,7 +10,8 @@ import { isZero } from './data-chunks.ts';
 import type { Draft } from './types.ts';
 
 /**
- * Gigabytes of unwritten data would delay the writes of the Raft log, which may be on the same file system.
+ * A file is synced after this many bytes. Gigabytes of unwritten data would delay the writes of the Raft log,
+ * which may be on the same file system.
  */
 const sync_every_bytes = 64 << 20;
 const most_reserve_bytes = 512 << 20;

@@ -1,7 +1,7 @@
 /**
- * Backups of instances on this host: for each a directory, DIR/NAME, with an image of every disk and a
- * description. One that is being written is in DIR/.NAME.new; complete, it takes the place of the former one,
- * which is there until then.
+ * Stores the exports (local backups) of instances on this host. Each is a directory DIR/NAME with an image of
+ * every disk and a description. A new export is written to DIR/.NAME.new, and replaces the previous export
+ * only when it is complete.
  */
 import { join } from 'node:path';
 import { decodeFile } from '../../text/decode.ts';
@@ -34,7 +34,7 @@ async function dumpSize(path: string): Promise<number | null> {
   return found?.is_file ? found.size : null;
 }
 
-/** @param dir is made when the first backup is */
+/** @param dir The directory of the exports. It is created with the first export. */
 export function createExportDriver(dir: string): BackupDriver {
   const files = filesIn(dir);
   const { mkdir, readdir, rename, rm, stat, syncDirectory, withFile } = files;
@@ -72,7 +72,10 @@ export function createExportDriver(dir: string): BackupDriver {
     return { path: join(dir, name), fresh: join(dir, `.${name}.new`), former: join(dir, `.${name}.old`) };
   }
 
-  /** Whoever died between the two steps of a replacement had the former one aside. */
+  /**
+   * Cleans up after an interrupted replacement. If the agent died between the two renames, the previous
+   * export is still under its `.old` name.
+   */
   async function settle(name: string): Promise<void> {
     const { path, former } = placeOf(name);
     if (!(await isComplete(former))) return;
@@ -80,7 +83,10 @@ export function createExportDriver(dir: string): BackupDriver {
     else await rename(former, path);
   }
 
-  /** Every backup that comes or goes changes the directory. null: there is none. */
+  /**
+   * Returns the directory's modification time, which changes whenever an export is added or removed. Returns
+   * null if the directory does not exist.
+   */
   async function changedAt(): Promise<number | null> {
     try {
       return (await stat(dir)).mtime_ms;
@@ -90,7 +96,10 @@ export function createExportDriver(dir: string): BackupDriver {
     }
   }
 
-  /** A host may keep thousands, and is asked every few seconds. */
+  /**
+   * The cached list of exports. A host may keep thousands of them, and is asked for the list every few
+   * seconds.
+   */
   let listed: { readonly changed_ms: number; readonly names: readonly string[] } | null = null;
 
   const images = createImageStore(dir);
@@ -127,8 +136,9 @@ export function createExportDriver(dir: string): BackupDriver {
         if (await isComplete(placeOf(name).path)) found.push(name);
       }
       found.sort();
-      // What changes within a tick of the file system's clock may have been missed. A directory that is still
-      // being copied here becomes complete without a change to its parent.
+      // Cache the list only if it cannot be stale. A change within the same tick of the file system's clock
+      // could have been missed. And an export that is still being copied here becomes complete without
+      // changing its parent directory.
       const is_final = Date.now() - changed_ms > settled_ms && found.length === names.length;
       listed = is_final ? { changed_ms, names: found } : null;
       return found;
@@ -172,7 +182,7 @@ export function createExportDriver(dir: string): BackupDriver {
       await writeText(join(fresh, description_file), description);
       await syncDirectory(fresh);
       if (await isComplete(path)) await rename(path, former);
-      // Not a complete one.
+      // Anything at this path is an incomplete export, so remove it.
       else await rm(path, { recursive: true, force: true });
       await rename(fresh, path);
       await syncDirectory(dir);
@@ -184,7 +194,8 @@ export function createExportDriver(dir: string): BackupDriver {
       const { path, fresh } = placeOf(name);
       await settle(name);
       const was_there = await isComplete(path);
-      // From here on it is none, however long the rest takes.
+      // Remove the descriptions first, so that the export no longer counts as complete, however long the rest
+      // of the removal takes.
       for (const file of [config_file, description_file]) await rm(join(path, file), { force: true });
       for (const each of [path, fresh]) await rm(each, { recursive: true, force: true });
       changes += 1;

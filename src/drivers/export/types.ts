@@ -20,19 +20,25 @@ export interface Draft {
   finish(file: string, size_bytes: number): Promise<void>;
 }
 
-/** Backups of instances on this host, by the instance's name. One that is not complete is none. */
+/**
+ * The backups (exports) of instances on this host, by instance name. An incomplete backup is treated as if it
+ * did not exist.
+ */
 export interface BackupDriver {
-  /** Reads and writes their images. */
+  /** The storage driver that reads and writes the disk images of the backups. */
   readonly images: StorageDriver;
-  /** `logical_id` of a disk's image, in a backup that is `complete` or in the one that is being written. */
+  /**
+   * Returns the `logical_id` of a disk's image. If `complete` is true, it is in the finished backup.
+   * Otherwise it is in the backup that is being written.
+   */
   imageOf(name: string, disk_uuid: string, complete: boolean): DiskSpec['logical_id'];
   list(): Promise<readonly string[]>;
-  /** Grows whenever this driver has completed or removed a backup. */
+  /** Returns a counter that increases whenever this driver completes or removes a backup. */
   changes(): number;
   directoryOf(name: string): string;
   /** Reads a description in any directory; null if the file does not exist. */
   readText(path: string): Promise<string | null>;
-  /** In bytes; null unless it is a regular file. */
+  /** Returns the size of a disk dump in bytes, or null unless it is a regular file. */
   dumpSize(path: string): Promise<number | null>;
   withChunks<T>(
     source: DiskAccess,
@@ -40,20 +46,21 @@ export interface BackupDriver {
     signal: AbortSignal,
     use: (reader: ChunkReader) => Promise<T>,
   ): Promise<T>;
-  /** As it was given to {@link complete}; null: there is none. */
+  /** Returns the description that was passed to {@link complete}, or null if there is none. */
   describe(name: string): Promise<string | null>;
-  /** An empty one, to be written. The former one stays until the new one is complete. */
+  /** Starts a new, empty backup. The previous backup stays until the new one is complete. */
   begin(name: string): Promise<void>;
   /** Like {@link begin}, for writing through {@link draft}. It ends any other attempt. */
   openDraft(name: string, attempt: string): Promise<void>;
   /**
-   * @throws DriverError unless the attempt is open. None survives a restart, after which unsynced data may be
-   * missing.
+   * Returns the files of an attempt that {@link openDraft} has begun.
+   * @throws DriverError unless the attempt is open. No attempt survives a restart of the agent, because
+   * unsynced data may be missing afterwards.
    */
   draft(name: string, attempt: string): Draft;
-  /** @param config the same for Ganeti, as its `config.ini` */
+  /** @param config The description in Ganeti's format, which is stored as `config.ini`. */
   complete(name: string, description: string, config?: string): Promise<void>;
   giveUp(name: string): Promise<void>;
-  /** Resolves with whether there was one. */
+  /** Removes a backup, and resolves with whether it existed. */
   remove(name: string): Promise<boolean>;
 }

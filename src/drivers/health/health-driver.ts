@@ -1,9 +1,9 @@
 /**
- * Looks for what is certainly wrong with this host: memory errors, a file system that went read-only, a disk
- * that says that it fails, and whatever the operator's own program looks at.
+ * Detects definite faults of this host: memory errors, a file system that has become read-only, a disk that
+ * reports that it is failing, and anything that the operator's own program reports.
  *
- * A source that cannot be asked says nothing new: what it said last stands. Guarantees: leaves nothing on the
- * host, wakes no sleeping disk to ask for its health, and each look ends in bounded time.
+ * If a source cannot be queried, its last result is kept. The checks leave nothing behind on the host, never
+ * wake a sleeping disk, and always end in bounded time.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,29 +17,31 @@ import { tryWrite } from './storage-probe.ts';
 import type { HealthDriver, HealthProblem } from './types.ts';
 
 export interface HealthDriverOptions {
-  /** Absolute path of the operator's program; there need be none. It is given the node's name. */
+  /**
+   * The absolute path of the operator's health program, which need not exist. Its argument is the node's
+   * name.
+   */
   readonly program: string;
   readonly program_timeout_ms: number;
-  /** A source could not be asked: once for each reason. */
+  /** Called when a source cannot be queried. It is not called again while the reason stays the same. */
   onWarning(text: string): void;
-  /** Tests only. */
+  /** This and the next two options are for tests only. */
   readonly edac_dir?: string;
   readonly mountinfo?: string;
   readonly smartctl?: string;
   now_ms(): number;
 }
 
-/** What monitoring programs call CRITICAL. */
+/** The exit status that monitoring plugins use for CRITICAL. */
 const critical_status = 2;
-/** `smartctl`: the disk says that it fails. */
+/** The bit in the exit status of `smartctl` that means that the disk reports that it is failing. */
 const disk_failing_bit = 8;
 const disks_every_ms = 3_600_000;
 const smart_timeout_ms = 20_000;
-const most_disks = 64;
-/** It is in every log. */
-const most_text = 200;
+const max_disks = 64;
+/** The length limit for the program's message, which is stored in the Raft log of every node. */
+const max_text_chars = 200;
 
-/** Creates the health driver of this host. */
 export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
   const {
     edac_dir = '/sys/devices/system/edac/mc',
@@ -50,7 +52,7 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
   const warned = new Map<string, string>();
   let disks_at_ms = Number.NEGATIVE_INFINITY;
 
-  /** Errors that could not be corrected, since the host came up or the counters were reset. */
+  /** Reports the uncorrectable memory errors since the host booted or the counters were reset. */
   async function memory(): Promise<readonly HealthProblem[]> {
     const found: HealthProblem[] = [];
     for (const name of await entries(edac_dir)) {
@@ -61,7 +63,10 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
     return found;
   }
 
-  /** An ext4 that has given up still shows as `rw` in the mount table: only a write tells. */
+  /**
+   * Returns the directory's mount point if a test write fails. An ext4 file system that has stopped writing
+   * after an error can still show as `rw` in the mount table, so only a write reveals it.
+   */
   async function refusesWrites(table: string, directory: string): Promise<readonly string[]> {
     let path = directory;
     try {
@@ -92,13 +97,13 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
     if (program === null) return [];
     const { stdout } = await runCommand([program, '--scan'], { timeout_ms: smart_timeout_ms });
     const found: HealthProblem[] = [];
-    for (const line of stdout.split('\n').slice(0, most_disks)) {
+    for (const line of stdout.split('\n').slice(0, max_disks)) {
       const device = /^(\/dev\/\S+) -d (\S+)/.exec(line);
       if (device === null) continue;
       const [, path = '', kind = ''] = device;
       const { code } = await runCommand([program, '-H', '-n', 'standby', '-d', kind, path], {
         timeout_ms: smart_timeout_ms,
-        // Its bits tell many things apart; one of them is ours.
+        // The exit status is a bit mask of many conditions, and only one of them matters here.
         allow_failure: true,
       });
       if ((code & disk_failing_bit) !== 0)
@@ -117,7 +122,9 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
     if (code === 0) return [];
     const [said = ''] = outputTail(stdout, 100).split('\n');
     if (code === critical_status)
-      return [{ source: 'program', text: said.trim().slice(0, most_text) || `${program} reports a problem` }];
+      return [
+        { source: 'program', text: said.trim().slice(0, max_text_chars) || `${program} reports a problem` },
+      ];
     throw new DriverError(
       'failed',
       `${program} exited with status ${code}: expected 0 (healthy) or ${critical_status} (degraded): ${outputTail(stderr, 3)}`,
@@ -155,13 +162,19 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
   };
 }
 
-/** The agent stops when the reserve is gone, so the guests leave while it can still migrate them. */
+/**
+ * Reports that the space reserved for a full data directory is running out. The agent stops when that reserve
+ * is gone, so the guests must be moved while it can still migrate them.
+ */
 async function reserve(): Promise<readonly HealthProblem[]> {
   const text = 'its data directory is full, and the reserved space is running out';
   return (await isReserveRunningOut()) ? [{ source: 'reserve', text }] : [];
 }
 
-/** Of a directory that need not be there: most virtual hosts have no such memory. */
+/**
+ * Lists a directory, or returns an empty list if it does not exist. Most virtual hosts have no EDAC
+ * directory.
+ */
 async function entries(directory: string): Promise<readonly string[]> {
   try {
     return (await readdir(directory)).sort();

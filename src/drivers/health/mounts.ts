@@ -1,9 +1,9 @@
 /**
- * Which file systems the kernel has made read-only because of an error. Pure: reads the text of
+ * Finds the file systems that the kernel has made read-only after an error, by parsing the text of
  * /proc/self/mountinfo.
  *
- * A person who mounts read-only sets it for the mount as well; the kernel that gives up writing sets it for
- * the file system alone.
+ * When an administrator mounts a file system read-only, both the mount and the file system have the option
+ * `ro`. When the kernel stops writing after an error, only the file system has it.
  */
 
 interface Mount {
@@ -13,7 +13,7 @@ interface Mount {
   readonly gave_up: boolean;
 }
 
-/** Read-only by nature. */
+/** The file system types that are always read-only. */
 const never_writable: ReadonlySet<string> = new Set([
   'squashfs',
   'iso9660',
@@ -45,12 +45,15 @@ export function mountOf(mountinfo: string, directory: string): Mount | null {
       .split('\n')
       .flatMap((line) => parseLine(line) ?? [])
       .filter(({ at }) => at === '/' || directory === at || directory.startsWith(`${at}/`))
-      // Of those mounted on the same place the last is what is seen.
+      // Choose the longest mount point. Of several mounts at the same place, the last is the visible one.
       .reduce<Mount | null>((best, mount) => (best && best.at.length > mount.at.length ? best : mount), null)
   );
 }
 
-/** Mount points of those file systems that hold any of `directories` and went read-only by themselves. */
+/**
+ * Returns the mount points of the file systems that hold any of `directories` and that the kernel has made
+ * read-only.
+ */
 export function wentReadOnly(mountinfo: string, directories: readonly string[]): readonly string[] {
   const found = directories.flatMap((directory) => {
     const mount = mountOf(mountinfo, directory);

@@ -1,6 +1,6 @@
 /**
- * Finds out whether a storage directory works by using it: the mount table does not show a server or a disk
- * that gave up.
+ * Tests whether a storage directory works by writing to it. The mount table is not enough, because it does
+ * not show that a file server or a disk has failed.
  */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -13,11 +13,16 @@ import { DriverError } from '../types.ts';
 import { probe_file_prefix, type StorageProbe } from './types.ts';
 
 const write_timeout_ms = 30_000;
-/** Linux's O_TMPFILE: a file without a name, which nobody sees and no crash leaves behind. */
+/**
+ * Linux's O_TMPFILE. It creates a file without a name, which is invisible and is not left behind by a crash.
+ */
 const unnamed_file = 0o20000000 | constants.O_DIRECTORY | constants.O_WRONLY;
-/** The write that is under way in each directory, so that a hanging one is not joined by more. */
+/**
+ * The test write that is under way in each directory. Callers share it, so that writes do not pile up behind
+ * one that hangs.
+ */
 const writes = new Map<string, Promise<void>>();
-/** Writes in this process take turns, so that they occupy at most one of its threads. */
+/** Writes in this process run one after the other, so that they occupy at most one thread of Node's pool. */
 const own_writes = createQueue();
 const content = Buffer.from('Skein tests this directory. The file may be removed.\n');
 
@@ -37,12 +42,16 @@ async function withMarker<T>(directory: string, use: (name: string) => Promise<T
     await (is_local ? writeLocally(path, 'wx') : files.withFile(path, 'wx', fill));
     return await use(name);
   } finally {
-    // The first error is the one to report, and a marker that stays does no harm.
+    // Ignore a failure to remove the marker. It must not hide an earlier error, and a leftover marker does no
+    // harm.
     await (is_local ? rm : files.rm)(path, { force: true }).catch(() => undefined);
   }
 }
 
-/** The root file system is tested without the storage helper, which an idle node then does not need. */
+/**
+ * Writes an unnamed test file. On the root file system this is done without the storage helper process, so
+ * that an idle node does not need that process.
+ */
 async function writeUnnamed(directory: string): Promise<void> {
   if (!(await isOnRootFileSystem(directory)))
     return await filesIn(directory).withFile(directory, unnamed_file, fill);
@@ -87,7 +96,7 @@ export const storage_probe: StorageProbe = {
     } catch (error) {
       if (isHanging(error)) return { kind: 'hangs', text: 'does not answer: check its file server or disk' };
       const code = codeOf(error);
-      // A full file system is reported by its free space.
+      // A full file system is not a problem for this test, because the report of the free space shows it.
       if (code === 'ENOSPC' || code === 'EDQUOT') return null;
       if (code === 'ENOENT') return { kind: 'missing', text: 'does not exist: create or mount it' };
       const next =

@@ -1,8 +1,11 @@
 /** The driver interface for host health checks. */
 
-/** Something that is certainly wrong with a host. */
+/** A definite fault of a host. */
 export interface HealthProblem {
-  /** What said so; the same for as long as it is the same thing. */
+  /**
+   * Identifies the faulty component or the check, such as `disk /dev/sda`. It stays the same for as long as
+   * the problem lasts.
+   */
   readonly source: string;
   readonly text: string;
 }
@@ -13,21 +16,27 @@ export interface StorageProblem {
   readonly text: string;
 }
 
-/** How the names of the files begin that test a storage directory. */
+/** The name prefix of the files that test a storage directory. */
 export const probe_file_prefix = '.skein-probe-';
 
 export interface StorageProbe {
-  /** Writes and syncs a small file there. null: that worked. Ends within 30 s, and never rejects. */
+  /**
+   * Writes and syncs a small file in the directory. Resolves with the problem, or with null if the write
+   * worked. It ends within 30 s, and never rejects.
+   */
   problemOf(directory: string): Promise<StorageProblem | null>;
-  /** Keeps a file with a new name in the directory while `use` runs, for another host to look for. */
+  /**
+   * Creates a marker file with a unique name in the directory, and keeps it while `use` runs. Another host
+   * can look for it to check that the directory is shared.
+   */
   withMarker<T>(directory: string, use: (name: string) => Promise<T>): Promise<T>;
   hasMarker(directory: string, name: string): Promise<boolean>;
 }
 
 export interface HealthDriver {
   /**
-   * What is wrong with this host. Ends in bounded time, and never rejects.
-   * @param directories whose file systems it needs
+   * Checks this host and resolves with its problems. It ends in bounded time, and never rejects.
+   * @param directories The directories whose file systems must be writable.
    */
   look(node: string, directories: readonly string[]): Promise<readonly HealthProblem[]>;
 }

@@ -1,9 +1,10 @@
 /**
- * The operator's hook scripts on this host, where Ganeti has them: `DIRECTORY/HOOK-pre.d` and `HOOK-post.d`,
- * run in the order of their names, with an environment of their own, nothing to read, and `/` as their
- * directory.
+ * Runs the operator's hook scripts on this host. As in Ganeti, they are in `DIRECTORY/HOOK-pre.d` and
+ * `DIRECTORY/HOOK-post.d`, and run in the order of their names. They get a clean environment, an empty
+ * standard input, and `/` as their working directory.
  *
- * Every run ends: a script after {@link script_timeout_ms}, all of a directory after {@link run_timeout_ms}.
+ * A single script is limited to {@link script_timeout_ms}, and all scripts of a directory together to
+ * {@link run_timeout_ms}.
  */
 import { constants } from 'node:fs';
 import { join } from 'node:path';
@@ -13,18 +14,18 @@ import { filesFor, isHanging } from '../storage/storage-files.ts';
 import type { HookDriver, HookReport } from './types.ts';
 
 export interface HookDriverOptions {
-  /** Ganeti's `/etc/ganeti/hooks`. */
+  /** The hooks directory, like Ganeti's `/etc/ganeti/hooks`. */
   readonly dir: string;
-  /** What scripts are told of as DATA_DIR. */
+  /** The directory that scripts get in the variable GANETI_DATA_DIR. */
   readonly data_dir: string;
   readonly script_timeout_ms?: number;
 }
 
 const script_timeout_ms = 60_000;
 const run_timeout_ms = 300_000;
-const most_scripts = 100;
-/** What is kept of it goes into every log. */
-const most_problem_chars = 1_000;
+const max_scripts = 100;
+/** The length limit for a script's error message, which is stored in the Raft log of every node. */
+const max_problem_chars = 1_000;
 const directory_name = /^([a-z][a-z-]{0,60}-(?:pre|post))\.d$/;
 const script_name = /^[a-zA-Z0-9_-]+$/;
 
@@ -44,18 +45,17 @@ async function isProgram(path: string): Promise<boolean> {
     return (await filesFor(path).stat(path)).is_file;
   } catch (error) {
     if (isHanging(error)) throw error;
-    // Not executable, or a link to nothing: Ganeti skips them, too.
+    // The file is not executable, or is a dangling link. Ganeti skips such files too.
     return false;
   }
 }
 
 async function scriptsIn(directory: string): Promise<readonly string[]> {
-  const names = (await namesIn(directory)).filter((name) => script_name.test(name)).slice(0, most_scripts);
+  const names = (await namesIn(directory)).filter((name) => script_name.test(name)).slice(0, max_scripts);
   const usable = await Promise.all(names.map((name) => isProgram(join(directory, name))));
   return names.filter((_name, at) => usable[at]);
 }
 
-/** Creates the driver of this host's hooks. */
 export function createHookDriver(options: HookDriverOptions): HookDriver {
   const each_ms = options.script_timeout_ms ?? script_timeout_ms;
   return {
@@ -86,7 +86,7 @@ export function createHookDriver(options: HookDriverOptions): HookDriver {
           if (problem === '') await runCommand([join(directory, script)], run);
         } catch (error) {
           if (signal.aborted) throw error;
-          problem = (error as Error).message.slice(0, most_problem_chars);
+          problem = (error as Error).message.slice(0, max_problem_chars);
         }
         reports.push({ script, problem });
       }

@@ -7,12 +7,13 @@ export interface HookReport {
 }
 
 export interface HookDriver {
-  /** Operations for which there are scripts, as `HOOK-pre` and `HOOK-post`, sorted. */
+  /** Returns the hooks that have scripts, as a sorted list of `HOOK-pre` and `HOOK-post` names. */
   list(): Promise<readonly string[]>;
   /**
-   * Runs all scripts for an operation, also after one that fails. Ends in bounded time.
-   * @param phase null: they are in the directory `hook` itself, and told nothing
-   * @param env without the prefix `GANETI_`
+   * Runs all scripts of a hook, even after one of them fails. It ends in bounded time.
+   * @param phase If null, the scripts are in the directory named `hook` itself, and do not get the general
+   * variables such as GANETI_HOOKS_PHASE.
+   * @param env The variables for the scripts, without the prefix `GANETI_`.
    */
   run(
     hook: string,

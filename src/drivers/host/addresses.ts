@@ -21,7 +21,10 @@ function isInSubnet(other: string, ip: string, prefix: number): boolean {
   return isIP(other) === isIP(ip) && subnet.check(other, familyOf(ip));
 }
 
-/** Leaves out loopback and link-local addresses, and those of the links for guests' DNS queries. */
+/**
+ * Returns this host's addresses, except loopback and link-local addresses and those of the internal links for
+ * guests' DNS queries.
+ */
 export function hostAddresses(interfaces: Interfaces = networkInterfaces()): readonly HostAddress[] {
   return Object.entries(interfaces).flatMap(([device, addresses = []]) =>
     addresses
@@ -39,7 +42,10 @@ export function hostAddresses(interfaces: Interfaces = networkInterfaces()): rea
   );
 }
 
-/** Binds a socket, because the list of interfaces leaves out those that have no carrier at the moment. */
+/**
+ * Returns whether this host has the address. It binds a socket to find out, because Node's list of interfaces
+ * omits those that have no carrier at the moment.
+ */
 export function hasAddress(ip: string): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());

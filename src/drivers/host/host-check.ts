@@ -1,6 +1,6 @@
 /**
- * Whether this host is ready to run guests. Needs neither an agent nor a cluster, and changes nothing.
- * Storage is examined by child processes with a timeout, because a share may hang.
+ * Checks whether this host is ready to run guests. It needs neither an agent nor a cluster, and changes
+ * nothing. Storage is examined by child processes with a timeout, because a share may hang.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -10,8 +10,8 @@ import { type CommandResult, runCommand } from '../process/run-command.ts';
 import { activeVolumesOfGuests } from '../storage/guest-volume-groups.ts';
 
 /**
- * `warning`: guests run, but something is slower or less safe. `error`: guests cannot be created with the
- * defaults.
+ * The result of one check. With the status `warning`, guests run, but something is slower or less safe. With
+ * `error`, guests cannot be created with the default settings.
  */
 export interface Finding {
   readonly check: string;
@@ -22,12 +22,12 @@ export interface Finding {
 }
 
 export interface HostCheckSettings {
-  /** null: no bridge is needed. */
+  /** The bridge for guests, or null if none is needed. */
   readonly bridge: string | null;
-  /** null: the disk template is not enabled. */
+  /** The storage directory, or null if its disk template is not enabled. */
   readonly file_storage_dir: string | null;
   readonly shared_file_storage_dir: string | null;
-  /** false: only fake guests run here. */
+  /** False if only fake guests run here, so that QEMU is not needed. */
   readonly qemu: boolean;
   /** Disks of guests appear here as block devices that the host's LVM would scan. */
   readonly guest_devices?: boolean;
@@ -37,7 +37,8 @@ export interface HostCheckContext {
   /** TCP ports that must be free. */
   readonly ports: readonly number[];
   /**
-   * Why KVM does not work although its device exists; empty if it works. Absent: only the device is checked.
+   * Resolves with why KVM does not work although its device exists, or with '' if it works. If it is
+   * undefined, only the device is checked.
    */
   readonly kvmProblem?: () => Promise<string>;
   /** Tests only: where /dev, /proc and /sys are. */
@@ -110,7 +111,10 @@ async function checkNetworkPrograms(): Promise<Result> {
   );
 }
 
-/** Either of the two lets network/dhcp/checksums.ts complete the checksums. */
+/**
+ * Checks for `act_csum` or `ethtool`. network/dhcp/checksums.ts needs one of them to complete the checksums
+ * of DHCP replies.
+ */
 async function checkDhcpChecksums({ root = '' }: HostCheckContext): Promise<Result> {
   const works = async (program: string, ...args: string[]): Promise<boolean> =>
     (await findProgram(program)) !== null && (await run(program, ...args)).code === 0;
@@ -165,7 +169,7 @@ async function checkGuestGroups(): Promise<Result> {
 }
 
 function checkWatchdog({ root = '' }: HostCheckContext): Result {
-  // Opening the device would start it.
+  // Only check that the device exists, because opening it would start the watchdog.
   if (existsSync(`${root}/dev/watchdog`)) return ok('/dev/watchdog exists');
   return warning(
     'there is no watchdog, so nothing resets this host if its kernel hangs',
@@ -211,7 +215,7 @@ function checkCgroups({ root = '' }: HostCheckContext): Result {
   );
 }
 
-/** Never rejects: a check that cannot be carried out is a finding. */
+/** Runs all checks. It never rejects, because a check that cannot be carried out is reported as a finding. */
 export function checkHost(
   settings: HostCheckSettings,
   context: HostCheckContext,

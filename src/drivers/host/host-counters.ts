@@ -47,7 +47,7 @@ export interface HostCounters {
   readonly pressure_s: Readonly<Record<(typeof pressure_kinds)[number], number | null>>;
   /** Physical disks only, so that nothing is counted twice. */
   readonly disks: readonly DiskStats[];
-  /** Physical interfaces only, for the same reason. */
+  /** Physical interfaces only, so that no traffic is counted twice. */
   readonly interfaces: readonly (TrafficCounters & { readonly name: string })[];
 }
 
@@ -120,7 +120,7 @@ function physicalInterfaces(): HostCounters['interfaces'] {
 }
 
 function physicalDisks(): readonly DiskStats[] {
-  // A host may have thousands of these, so they are dropped before anything is parsed.
+  // Drop the virtual block devices before parsing, because a host may have thousands of them.
   const text = readProc('diskstats').replace(/^ *\d+ +\d+ (dm-|loop|drbd|nbd|rbd).*\n/gm, '');
   return parseDiskStats(text).filter(({ name }) => existsSync(`/sys/block/${name}/device`));
 }

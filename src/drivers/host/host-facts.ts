@@ -1,6 +1,6 @@
 /**
- * Facts about this host that are cheap enough to read every minute. Only firewall and routing rules need a
- * program.
+ * Reads facts about this host that are cheap enough to read every minute. Only the firewall and routing rules
+ * need an external program.
  */
 
 import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -13,11 +13,11 @@ import { filesIn } from '../storage/storage-files.ts';
 import { lookups } from '../storage/storage-lookups.ts';
 
 export interface DirectoryUsage {
-  /** It is the same for all directories of one file system. */
+  /** The device number, which is the same for all directories of one file system. */
   readonly device: number;
   readonly total_bytes: number;
   readonly free_bytes: number;
-  /** 0 if the file system has no fixed number. */
+  /** The number of inodes, or 0 if the file system has no fixed number. */
   readonly total_inodes: number;
   readonly free_inodes: number;
   /** An error code such as `EROFS`, or null if the directory is writable. */
@@ -27,24 +27,33 @@ export interface DirectoryUsage {
 export interface HostFacts {
   /** Rejects as `node:fs` does, or when a share does not answer. */
   usage(directory: string, may_be_shared: boolean): Promise<DirectoryUsage>;
-  /** Only for paths that are never on a share. */
+  /** Returns whether a path exists. It is synchronous, so use it only for paths that are never on a share. */
   exists(path: string): boolean;
   /** Creates an empty file if it is missing. It never rejects. */
   mark(path: string): Promise<void>;
   hasInterface(name: string): boolean;
   /** Whether packets that arrive on an uplink are forwarded. */
   forwards(family: 4 | 6): boolean | Promise<boolean>;
-  /** False without root, where nobody expects cgroups. */
+  /**
+   * Returns whether no cgroup freezer is usable. It is always false for an agent without root, which is not
+   * expected to use cgroups.
+   */
   lacksFreezer(): boolean;
   isWatchdogDisabled(): boolean;
-  /** The limits of the keeper, which guests inherit, that a guest can exceed. They have systemd's names. */
+  /**
+   * Returns the keeper's resource limits that are not unlimited, under systemd's names. Guests inherit these
+   * limits and can run into them.
+   */
   guestLimits(): readonly string[];
   /** @throws DriverError if this host cannot create taps */
   checkTun(): void;
   readonly firewall: HostFirewall;
 }
 
-/** Unlike /sys/class/net, this always describes the network namespace of the reader. */
+/**
+ * The directory with the settings of each interface. Unlike /sys/class/net, it always describes the network
+ * namespace of the process that reads it.
+ */
 const settingsOf = (family: 4 | 6): string => `/proc/sys/net/ipv${family}/conf`;
 const freezer_files = [
   '/sys/fs/cgroup/cgroup.procs',

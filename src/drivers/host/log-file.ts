@@ -61,7 +61,7 @@ export function createLogWriter(path: string, rotate_bytes = default_rotate_byte
     try {
       if (pending !== '' && fd !== null) writeSync(fd, pending);
     } catch {
-      // As above.
+      // There is nowhere to report that the log cannot be written.
     }
   });
   return (line) => {
@@ -74,7 +74,10 @@ interface Chunk extends LogPage {
   readonly at_end: boolean;
 }
 
-/** Whole lines from `from` on, or the last ones if that is null. null: the file does not exist. */
+/**
+ * Reads a page of whole lines, from the offset that `from` returns for the file's inode, or the last lines if
+ * that offset is null. Resolves with null if the file does not exist.
+ */
 async function readChunk(path: string, from: (inode: number) => number | null): Promise<Chunk | null> {
   const file = await open(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;
@@ -105,7 +108,9 @@ async function readChunk(path: string, from: (inode: number) => number | null): 
   }
 }
 
-/** The lines after `cursor`, or without one the last `count` lines. A page holds at most 512 KiB. */
+/**
+ * Returns the lines after `cursor`, or the last `count` lines if it is null. A page holds at most 512 KiB.
+ */
 export async function readLog(path: string, cursor: LogCursor | null, count: number): Promise<LogPage> {
   if (cursor === null) {
     const last = await readChunk(path, () => null);

@@ -1,12 +1,13 @@
 /**
- * The identity of this machine, which its firmware holds and a copy of its disks therefore does not carry.
+ * Reads the ID of this machine from its firmware. Unlike an ID on disk, it is not duplicated when the
+ * machine's disks are copied.
  */
 import { readFileSync } from 'node:fs';
 
 /** The SMBIOS system UUID, and the serial number of boards that have a device tree instead. */
 const sources = ['/sys/class/dmi/id/product_uuid', '/sys/firmware/devicetree/base/serial-number'];
 
-/** Manufacturers have shipped many boards with each of these. */
+/** Placeholder IDs that manufacturers have shipped on many boards. */
 const placeholders: ReadonlySet<string> = new Set([
   '03000200-0400-0500-0006-000700080009',
   '00020003-0004-0005-0006-000700080009',
@@ -16,7 +17,10 @@ const placeholders: ReadonlySet<string> = new Set([
   '01234567-89ab-cdef-0123-456789abcdef',
 ]);
 
-/** Returns '' for a text that is no identity, such as "Not Settable" or one that repeats a few digits. */
+/**
+ * Normalizes an ID. Returns '' if the text is not a real ID, such as "Not Settable" or a value that only
+ * repeats a few digits.
+ */
 export function parseMachineId(text: string): string {
   const id = text.replaceAll('\0', '').trim().toLowerCase();
   if (!/^[0-9a-z-]{8,64}$/.test(id) || placeholders.has(id)) return '';
@@ -33,7 +37,8 @@ export function readMachineId(env: Readonly<Record<string, string | undefined>>)
     try {
       return parseMachineId(readFileSync(path, 'latin1'));
     } catch {
-      // A machine without an identity is still safe. Its guests only wait longer after a reboot.
+      // Try the next source. A machine without an ID is still safe, but its guests wait longer to start after
+      // a reboot.
     }
   }
   return '';

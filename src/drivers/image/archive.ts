@@ -22,14 +22,14 @@ const tools = {
   tar: {
     list: ['tar', '-tvf', parser_input, '--numeric-owner', '--quoting-style=escape'],
     regular_file: /^[-C]\S+ \S+ +(\d+) \S+ \S+ (.+)$/gm,
-    // tar reads the escapes that it has printed.
+    // The name is passed as it was listed, because tar understands the escapes that it prints.
     extract: (name: string) => ['tar', '-xOf', parser_input, '--no-wildcards', '--no-recursion', '--', name],
   },
   zip: {
     list: ['unzip', '-Z', '-T', parser_input],
     regular_file: /^[-?]\S+ +\S+ \S+ +(\d+) \S+ \S+ \d+\.\d+ (.*[^/\n])$/gm,
-    // unzip takes a pattern, and does not print every character as it is. The empty password prevents a
-    // prompt.
+    // unzip takes a pattern and does not list every character literally, so unusual characters are replaced
+    // with `*`. The empty password prevents a prompt.
     extract: (name: string) => ['unzip', '-p', '-P', '', parser_input, name.replace(/^-|[^\w ./-]+/g, '*')],
   },
 };
@@ -50,8 +50,8 @@ function onlyDisk(members: readonly Member[]): Member {
 }
 
 /**
- * The size of the disk, and the parser's command that prints it.
- * @param path a file that everybody may read
+ * Returns the size of the disk in the archive, and the command that writes the disk to its standard output.
+ * @param path The archive, which must be readable for all users.
  */
 export async function findDisk(
   kind: keyof typeof tools,

@@ -21,12 +21,18 @@ import { isRoot, parser_env, parser_input, parser_uid, unprivileged } from './un
 
 const start_timeout_ms = 60_000;
 const poll_ms = 5;
-/** The step that writes the image ends it sooner if it is canceled. */
+/**
+ * This timeout is only a fallback. The job's step that writes the image ends the copy sooner if it is
+ * canceled.
+ */
 const copy_timeout_ms = 86_400_000;
-/** The parser ends with the copy. */
+/** This limit is only a fallback, because qemu-nbd is stopped when the copy ends. */
 const parser_lifetime_ms = 24 * 86_400_000;
-/** The caller's flush has a time limit, so a larger image must not pile up in the page cache. */
-const most_cached_bytes = 8 * 2 ** 30;
+/**
+ * An image above this size is written through instead of piling up in the page cache, because the caller's
+ * final flush has a timeout.
+ */
+const max_cached_bytes = 8 * 2 ** 30;
 
 /** Serves the image's raw content on a Unix socket while `use` runs. */
 async function withParser(
@@ -86,12 +92,12 @@ export function convertImage(
   return withParser(path, format, signal, (socket) =>
     withDiskFiles([target], { signal, ...(admit && { admit }) }, async ({ paths, prefix }) => {
       await opened?.();
-      const cached = size_bytes > most_cached_bytes && prefix.length === 0 ? 'writethrough' : 'unsafe';
-      // No write may wait in this host's page cache and land after a successor's. The file of a URI has no
-      // such cache.
+      const cached = size_bytes > max_cached_bytes && prefix.length === 0 ? 'writethrough' : 'unsafe';
+      // Bypass the page cache if another host can take the volume over, because a cached write could land
+      // after that host's writes. The FUSE file that stands for a URI has no such cache.
       const cache = admit !== undefined && prefix.length === 0 ? 'none' : cached;
       const from = `nbd+unix:///?socket=${encodeURIComponent(socket)}`;
-      // The file of a URI cannot punch holes, so zeros are written.
+      // The FUSE file that stands for a URI cannot punch holes, so zeros are written.
       const zeros = prefix.length > 0 ? ['-S', '0'] : [];
       const argv = [
         'qemu-img',

@@ -1,4 +1,7 @@
-/** The files of catalog images on this host. `DIR/UUID` is complete and verified, and `DIR/UUID.*` is not. */
+/**
+ * This host's cache of catalog images. A file `DIR/UUID` is complete and verified. The files `DIR/UUID.*` are
+ * temporary.
+ */
 
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,10 +19,10 @@ import { withContent } from './unpack.ts';
 import { uploadDirectory } from './upload-store.ts';
 
 const digest_timeout_ms = 6 * 3_600_000;
-/** Attempts in a row that get no further than before. */
-const most_futile_attempts = 4;
+/** A download is given up after this many attempts in a row that make no progress. */
+const max_futile_attempts = 4;
 const retry_ms = 250;
-/** Requests to another host that are under way at a time. */
+/** The number of concurrent read requests to another host. */
 const reads_ahead = 4;
 
 async function digest(path: string, algorithm: string, { signal, progress }: ImageTask): Promise<string> {
@@ -98,8 +101,8 @@ export class FileImageCache implements ImageCache {
         await this.#complete(file, path);
         return { ...shape, sha256, file_bytes };
       } finally {
-        // An agent that is being stopped continues later. The files of a canceled job are removed by its
-        // undo.
+        // Keep the partial download after an abort, so that an agent that is being stopped can continue it
+        // later. If the job was canceled, its undo step removes the files.
         if (!task.signal.aborted) await this.#files.rm(download, { force: true });
         await this.#files.rm(unpacked, { force: true });
       }
@@ -147,15 +150,18 @@ export class FileImageCache implements ImageCache {
     }
   }
 
-  /** The last piece of a file may be incomplete. */
+  /**
+   * Returns the offset at which to continue writing a file. The last piece is written again, because it may
+   * be incomplete.
+   */
   async #resumeAt(path: string): Promise<number> {
     const size = (await this.#sizeOf(path)) ?? 0;
     return Math.max(0, Math.ceil(size / piece_bytes) - 1) * piece_bytes;
   }
 
   /**
-   * A complete upload never changes, so it need not take its space twice. Returns false if the source must be
-   * copied.
+   * Hard-links an uploaded file into the cache, so that it does not take its space twice. That is safe
+   * because a complete upload never changes. Returns false if the source must be copied instead.
    */
   async #linkUpload(source: string, path: string): Promise<boolean> {
     if (dirname(source) !== uploadDirectory(this.#dir)) return false;
@@ -164,13 +170,17 @@ export class FileImageCache implements ImageCache {
       await this.#files.link(source, path);
       return true;
     } catch (error) {
-      // A link that appears late would let the copy overwrite the upload.
+      // Do not fall back to a copy after a timeout. If the link appeared later, the copy would overwrite the
+      // upload through it.
       if (isHanging(error)) throw error;
       return false;
     }
   }
 
-  /** @param is_checked a checksum will show whether the parts of several attempts belong together */
+  /**
+   * @param is_checked True if a checksum will be verified, which shows whether the parts from several
+   * attempts belong together.
+   */
   async #download(source: string, path: string, is_checked: boolean, task: ImageTask): Promise<void> {
     const is_url = !source.startsWith('/');
     const resume: Resume = { offset: 0, validator: null };
@@ -185,10 +195,10 @@ export class FileImageCache implements ImageCache {
         });
       } catch (error) {
         futile += 1;
-        // An address that has never worked is more likely wrong than busy.
+        // Retry only if some data has been received. A URL that has never worked is more likely wrong than
+        // busy.
         const has_worked = furthest > 0 || resume.offset > 0;
-        if (!is_url || !has_worked || error instanceof SaveError || futile > most_futile_attempts)
-          throw error;
+        if (!is_url || !has_worked || error instanceof SaveError || futile > max_futile_attempts) throw error;
         await sleep(backoffDelay(retry_ms, Infinity, futile - 1, 4), undefined, { signal: task.signal });
       }
     }

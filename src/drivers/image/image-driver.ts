@@ -1,4 +1,6 @@
-/** Connects the parts of the image driver. */
+/**
+ * Assembles the image driver from its parts: the cache, the uploads, the readers and the cloud-init volumes.
+ */
 
 import { DriverError } from '../types.ts';
 import { FileImageCache } from './image-cache.ts';

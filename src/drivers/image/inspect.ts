@@ -26,13 +26,17 @@ export function qemuFormat(format: Image['format']): string {
   return format === 'iso' ? 'raw' : format === 'vhd' ? 'vpc' : format;
 }
 
-/** `qemu-img info` opens the data files and extents that a header names, and ignores the parent of a VHD. */
+/**
+ * Checks the header for references to other files. `qemu-img info` cannot be trusted with this, because it
+ * opens the data files and extents that a header names, and ignores the parent of a VHD.
+ */
 function namesOtherFiles(format: Image['format'], head: Buffer, tail: Buffer): boolean {
   switch (format) {
     case 'qcow2':
       return head.readUInt32BE(4) >= 3 && (head.readBigUInt64BE(72) & qcow2_external_data) !== 0n;
     case 'vmdk':
-      // An extent without a capacity is only a descriptor.
+      // A VMDK without the sparse header, or with a capacity of 0, is only a descriptor that names other
+      // files.
       return head.toString('latin1', 0, 4) !== 'KDMV' || head.readBigUInt64LE(12) === 0n;
     case 'vhd':
       return [head, tail].some(

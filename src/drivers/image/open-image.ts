@@ -14,7 +14,10 @@ import type { ImageTask, OpenImage } from './types.ts';
 import { withContent } from './unpack.ts';
 
 const temporary_prefix = 'temporary-';
-/** The temporary files of this process. Any other was left by an agent that died. */
+/**
+ * The names of the temporary files that this process is using. Any other temporary file was left by an agent
+ * that died.
+ */
 const in_use = new Set<string>();
 const readable_by_all = 0o004;
 

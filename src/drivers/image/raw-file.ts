@@ -8,7 +8,11 @@ import { DriverError } from '../types.ts';
 import { openSource } from './open-image.ts';
 import { savePieces } from './save.ts';
 
-/** @param target an empty file. @param dir for temporary files. @throws DriverError */
+/**
+ * @param target An empty file.
+ * @param dir The directory for temporary files.
+ * @throws DriverError
+ */
 export async function writeRawFile(
   source: string,
   target: string,

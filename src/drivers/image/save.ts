@@ -10,7 +10,7 @@ const reserve_bytes = 512 << 20;
 const check_every_bytes = 64 << 20;
 const zeros = Buffer.alloc(piece_bytes);
 
-/** An error of this host, which a new attempt at the source would not cure. */
+/** A failure to write on this host, which reading the source again would not fix. */
 export class SaveError extends Error {}
 
 async function needSpace(files: StorageFiles, directory: string): Promise<void> {
@@ -20,8 +20,9 @@ async function needSpace(files: StorageFiles, directory: string): Promise<void> 
 }
 
 /**
- * A first piece with offset 0 replaces the file, and any other continues it. Everybody may read the file, so
- * that the unprivileged parser can; its directory keeps others out.
+ * Writes pieces to a file. If the first piece has the offset 0, the file is replaced. Otherwise it is
+ * continued. The file is readable for all users, so that the unprivileged parser can read it. The mode of its
+ * directory keeps other users out.
  */
 export async function savePieces(
   files: StorageFiles,

@@ -1,6 +1,6 @@
 /**
- * The NoCloud volumes of cloud-init: ISO images with the label `cidata`, which a host makes whenever it
- * starts a guest.
+ * Creates cloud-init's NoCloud volumes, which are ISO images with the label `cidata`. A host creates the
+ * volume each time it starts a guest.
  */
 
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -15,7 +15,10 @@ function seedPath(dir: string, instance: string): string {
   return join(dir, `${instance}.iso`);
 }
 
-/** A guest that has the former volume open keeps it. */
+/**
+ * Writes an instance's volume and resolves with its path. A guest that has the previous volume open keeps
+ * reading that one.
+ */
 export async function writeSeed(
   dir: string,
   instance: string,
@@ -23,7 +26,7 @@ export async function writeSeed(
   contents?: SeedContents,
 ): Promise<string> {
   const path = seedPath(dir, instance);
-  // User data often holds passwords.
+  // The directory is private, because user data often holds passwords.
   await mkdir(dir, { recursive: true, mode: 0o700 });
   const cwd = await mkdtemp(join(dir, 'new-'));
   try {
@@ -46,7 +49,8 @@ export async function seedContents(dir: string, instance: string): Promise<SeedC
   try {
     return JSON.parse(await readFile(`${seedPath(dir, instance)}.json`, 'utf8')) as SeedContents | null;
   } catch (error) {
-    // A power failure can leave an incomplete file, but no guest that needs it.
+    // A power failure can leave an incomplete file. That is harmless, because it also ends the guest that
+    // needed the file.
     if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw error;
   }

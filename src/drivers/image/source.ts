@@ -7,16 +7,16 @@ import { filesFor } from '../storage/storage-files.ts';
 import type { ImagePiece } from './types.ts';
 
 export const piece_bytes = 1 << 20;
-/** For each piece, so that a very slow server does not hold a job forever. */
-const default_patience_ms = 120_000;
-const most_redirects = 20;
+/** The timeout for receiving each piece, so that a very slow server does not block a job for ever. */
+const default_timeout_ms = 120_000;
+const max_redirects = 20;
 
 export type Pieces = AsyncGenerator<ImagePiece, void>;
 
 /** Where a download continues. The first piece has offset 0 if the server cannot continue there. */
 export interface Resume {
   offset: number;
-  /** The ETag or modification time of what was received so far. Reading sets it. */
+  /** The ETag or modification time of the data that was received so far. {@link readSource} sets it. */
   validator: string | null;
 }
 
@@ -27,7 +27,7 @@ interface Source {
 }
 
 async function* fileChunks(path: string): AsyncGenerator<Uint8Array> {
-  // It may have become a pipe since it was checked.
+  // Open without blocking, because the file may have been replaced by a pipe since it was checked.
   const file = await filesFor(path).open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     for (let at = 0; ; ) {
@@ -54,7 +54,7 @@ async function followRedirects(
 ): Promise<IncomingMessage> {
   let url = new URL(source);
   const allowed = url.protocol === 'https:' ? ['https'] : ['http', 'https'];
-  for (let redirects = 0; redirects <= most_redirects; redirects += 1) {
+  for (let redirects = 0; redirects <= max_redirects; redirects += 1) {
     const answer = await sendRequest(url, { headers, signal });
     const { location } = answer.headers;
     if (location === undefined || ![301, 302, 303, 307, 308].includes(answer.statusCode ?? 0)) return answer;
@@ -65,7 +65,7 @@ async function followRedirects(
         `it redirects to ${url.protocol}//${url.host}${url.pathname}: expected ${allowed.join(' or ')}`,
       );
   }
-  throw new Error(`it redirects more than ${most_redirects} times`);
+  throw new Error(`it redirects more than ${max_redirects} times`);
 }
 
 async function* bodyOf(answer: IncomingMessage): AsyncGenerator<Uint8Array> {
@@ -91,8 +91,8 @@ async function fromUrl(url: string, resume: Resume, signal: AbortSignal): Promis
   }
   if (status !== 200)
     throw new Error(`the ${status === 407 ? 'proxy' : 'server'} answered ${status}: expected 200`);
-  // Like curl, this keeps the bytes as they are sent. gzip and zstd are recognized later, but others would
-  // pass for a raw disk.
+  // Like curl, this code does not decode the content encoding. gzip and zstd are recognized later, but other
+  // encodings would be mistaken for a raw disk.
   if (/\b(br|deflate)\b/i.test(headers['content-encoding'] ?? ''))
     throw new Error(
       `the server sent it with the encoding ${headers['content-encoding']}, which was not requested`,
@@ -102,7 +102,7 @@ async function fromUrl(url: string, resume: Resume, signal: AbortSignal): Promis
   return { offset: 0, size_bytes: length === undefined ? null : Number(length), chunks: bodyOf(answer) };
 }
 
-/** All pieces but the last are whole. */
+/** Regroups the chunks into pieces of `piece_bytes`. Only the last piece can be shorter. */
 export async function* inPieces({ offset, size_bytes, chunks }: Source): Pieces {
   let piece = Buffer.allocUnsafe(piece_bytes);
   let filled = 0;
@@ -127,13 +127,16 @@ export async function* inPieces({ offset, size_bytes, chunks }: Source): Pieces 
   if (filled > 0) yield { offset: next, bytes: piece.subarray(0, filled), size_bytes };
 }
 
-/** Does not wait for a file system that hangs. */
-function inTime<T>(work: Promise<T>, signal: AbortSignal, patience_ms: number): Promise<T> {
+/**
+ * Rejects on a timeout or a cancellation without waiting for `work`, which may be blocked on a file system
+ * that hangs.
+ */
+function inTime<T>(work: Promise<T>, signal: AbortSignal, timeout_ms: number): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   const cancel = () => reject(new Error('reading was canceled'));
   const timer = setTimeout(
-    () => reject(new Error(`less than 1 MiB was received in ${patience_ms / 1000} s`)),
-    patience_ms,
+    () => reject(new Error(`less than 1 MiB was received in ${timeout_ms / 1000} s`)),
+    timeout_ms,
   );
   signal.addEventListener('abort', cancel);
   if (signal.aborted) cancel();
@@ -149,7 +152,7 @@ export async function* readSource(
   source: string,
   signal: AbortSignal,
   resume: Resume = { offset: 0, validator: null },
-  patience_ms = default_patience_ms,
+  timeout_ms = default_timeout_ms,
 ): Pieces {
   const over = new AbortController();
   const pieces = (async function* (): Pieces {
@@ -157,13 +160,14 @@ export async function* readSource(
   })();
   try {
     for (;;) {
-      const next = await inTime(pieces.next(), signal, patience_ms);
+      const next = await inTime(pieces.next(), signal, timeout_ms);
       if (next.done) return;
       yield next.value;
     }
   } finally {
     over.abort();
-    // This closes the file once a read that hangs has returned. A download can only say that it was aborted.
+    // This closes the file once any hanging read has returned. The error is ignored, because a download would
+    // only report that it was aborted.
     pieces.return().catch(() => undefined);
   }
 }
@@ -182,7 +186,7 @@ export async function withFirstPiece<T>(
   try {
     return await use(first, all);
   } finally {
-    // A decompressor's read may still be pending, and this would wait for it.
+    // Do not await this, because it would wait for a decompressor's read that may still be pending.
     pieces.return().catch(() => undefined);
   }
 }

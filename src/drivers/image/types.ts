@@ -11,7 +11,7 @@ import type { UploadStore } from './upload-store.ts';
 export interface ImagePiece {
   readonly offset: number;
   readonly bytes: Buffer;
-  /** Of the whole file; null if that is not known before its end. */
+  /** The size of the whole file, or null if that is not known before its end. */
   readonly size_bytes: number | null;
 }
 
@@ -23,7 +23,7 @@ export interface ImageTask {
   progress(text: string, done_bytes: number, total_bytes: number | null): void;
 }
 
-/** What was found in a file. */
+/** The format, checksum and sizes that were determined for an image file. */
 export type ImageFacts = Pick<Image, 'format' | 'sha256' | 'file_bytes' | 'disk_bytes'>;
 
 /** An active volume that an image is written to. */
@@ -31,7 +31,7 @@ export interface ImageTarget {
   /** A path or a URI. */
   readonly path: string;
   readonly size_mib: number;
-  /** Present if another host can take the volume over. */
+  /** Registers the writing process for fencing. It is present if another host can take the volume over. */
   readonly admit?: WriteFence['admit'];
   /** Runs when the volume is open on this host, before it is written. */
   readonly opened?: () => Promise<void>;
@@ -88,7 +88,9 @@ export interface ImageDriver {
   removeSeed(instance: string): Promise<void>;
 }
 
-/** All that another host needs to write the same cloud-init volume. Private user data stays encrypted. */
+/**
+ * Everything that another host needs to write the same cloud-init volume. Private user data stays encrypted.
+ */
 export interface SeedContents {
   readonly files: Readonly<Record<string, string>>;
   readonly user_data?: { readonly sealed: string; readonly encoding: 'utf8' | 'base64' };

@@ -39,9 +39,9 @@ async function* outputOf(
   const child = withoutOomProtection(() =>
     spawn(command, args, { env: parser_env, signal, killSignal: 'SIGKILL' }),
   );
-  let said = '';
+  let stderr_tail = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    said = (said + text).slice(-most_error_chars);
+    stderr_tail = (stderr_tail + text).slice(-most_error_chars);
   });
   const ended = once(child, 'close').then(
     ([status]) => status as number | null,
@@ -49,7 +49,7 @@ async function* outputOf(
   );
   const fed = pipeline(is_file ? [] : bytesOf(input), child.stdin).then(
     () => null,
-    // A program that stops reading says why itself.
+    // Ignore a broken pipe, because a program that stops reading reports the reason itself.
     (error: NodeJS.ErrnoException) =>
       /^(EPIPE|ECONNRESET|ERR_STREAM_)/.test(error.code ?? '') ? null : error,
   );
@@ -61,7 +61,7 @@ async function* outputOf(
       throw new Error('the archive needs a password; unpack it first (unzip)');
     // gzip exits with 2 after a warning, such as one about padding at the end.
     if (status !== 0 && !(program === 'gzip' && status === 2))
-      throw new Error(`${program} cannot unpack it: ${outputTail(said, 2).trim()}`);
+      throw new Error(`${program} cannot unpack it: ${outputTail(stderr_tail, 2).trim()}`);
   } finally {
     child.kill('SIGKILL');
   }
@@ -94,9 +94,10 @@ function withDecompressed<T>(
 }
 
 /**
- * Rejects unless the stream is a disk image or an archive with one. Both may be compressed.
- * @param asFile provides an archive as a file, because it is read twice. That may be the source, or a copy of
- * the pieces.
+ * Runs `use` with the disk image in a stream. Rejects unless the stream is a disk image or an archive that
+ * contains one. Both may be compressed.
+ * @param asFile Provides an archive as a file, because it must be read twice. That file may be the source
+ * itself, or a copy of the pieces.
  */
 export function withContent<T>(
   source: Pieces,

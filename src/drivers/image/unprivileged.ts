@@ -1,6 +1,6 @@
 /**
- * Runs the programs that parse an image, which anybody may have made, without privileges or a network and
- * with limits.
+ * Runs the programs that parse untrusted images, without privileges or network access, and with resource
+ * limits.
  */
 
 import { containedArgv } from '../process/contained-argv.ts';
@@ -20,7 +20,10 @@ const limits = [`--as=${4 * 2 ** 30}`, '--fsize=4096', '--core=0'];
 
 export const isRoot = (): boolean => process.getuid?.() === 0;
 
-/** The command line that runs `argv` in that way. @param input becomes {@link parser_input} */
+/**
+ * Returns the command line that runs `argv` without privileges.
+ * @param input The file that the program can open as {@link parser_input}.
+ */
 export async function unprivileged(argv: readonly string[], input = '/dev/null'): Promise<readonly string[]> {
   const [program = '', ...args] = argv;
   const ids = [`--reuid=${parser_uid}`, `--regid=${parser_uid}`, '--clear-groups'];

@@ -1,6 +1,6 @@
 /**
- * The files that clients are uploading to this host. `ID.json` describes an upload, and `ID.data` has its
- * bytes. The offset in the description never counts bytes that a power failure could take.
+ * Stores the files that clients are uploading to this host. `ID.json` describes an upload, and `ID.data` has
+ * its bytes. The offset in the description counts only synced bytes, which a power failure cannot lose.
  */
 
 import { join } from 'node:path';
@@ -9,9 +9,9 @@ import { filesIn, type OpenFile, type StorageFiles } from '../storage/storage-fi
 
 export interface Upload {
   readonly id: string;
-  /** The name that the image is to get. */
+  /** The name that the image will get. */
   readonly name: string;
-  /** The project that is to own the image. */
+  /** The project that will own the image. */
   readonly project_uuid?: string;
   readonly size_bytes: number;
   readonly checksum: string | null;
@@ -40,7 +40,10 @@ const gib = 2 ** 30;
 
 export const uploadDirectory = (image_dir: string): string => join(image_dir, 'uploads');
 
-/** The file system may also hold the Raft log, and disks that grow. */
+/**
+ * Returns the space that uploads must leave free. The file system may also hold the Raft log, and disks that
+ * grow.
+ */
 const reserveOf = (total_bytes: number): number => Math.min(20 * gib, Math.max(gib, total_bytes / 20));
 
 function nullIfMissing(error: NodeJS.ErrnoException): null {
@@ -61,7 +64,7 @@ async function* joined(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer
       length = 0;
     }
   } catch {
-    // The client learns the offset when it returns.
+    // A broken connection is not an error here. The client asks for the stored offset when it reconnects.
   }
   if (length > 0) yield Buffer.concat(parts);
 }
@@ -92,7 +95,10 @@ export class UploadStore {
     return uploads.filter((upload) => upload !== null);
   }
 
-  /** Refuses an upload unless it fits beside the rest of all the others. */
+  /**
+   * Creates an upload. It is refused unless there is space for it and for the remaining bytes of all other
+   * uploads.
+   */
   create(upload: Upload): Promise<void> {
     return this.#turns.take('', async () => {
       await this.#files.mkdir(this.#dir, { recursive: true, mode: 0o700 });
@@ -115,7 +121,8 @@ export class UploadStore {
         [upload, ...others].reduce((sum, each) => sum + each.size_bytes - each.offset, 0),
       );
       await this.#files.withFile(this.pathOf(upload.id), 'wx', (file) => file.sync());
-      // The unprivileged parser must be able to read it. The directory keeps others out.
+      // The unprivileged parser must be able to read the file. The mode of the directory keeps other users
+      // out.
       await this.#files.chmod(this.pathOf(upload.id), 0o644);
       await this.#record(upload);
     });
@@ -148,7 +155,10 @@ export class UploadStore {
     });
   }
 
-  /** Removes all other idle uploads, and the files that a crash has left without a description. */
+  /**
+   * Removes the idle uploads that `isWanted` rejects, and the files that a crash has left without a
+   * description.
+   */
   keepOnly(isWanted: (upload: Upload) => boolean): Promise<void> {
     return this.#turns.take('', async () => {
       for (const id of await this.#ids()) {

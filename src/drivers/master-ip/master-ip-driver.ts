@@ -1,11 +1,10 @@
 /**
- * Puts the master IP on this host and takes it off, through Ganeti's script interface: the built-in script or
- * an operator's in its place, with the same arguments and environment. Guarantees that after `stop` has
- * settled, resolved or rejected, the address is off this host, or the rejection says that it is not. A
- * hanging script is killed.
+ * Adds the master IP to this host and removes it, through Ganeti's script interface. An operator's script can
+ * replace the built-in script, and gets the same arguments and environment. When `stop` has resolved or
+ * rejected, the address is off this host, unless the error says otherwise. A script that hangs is killed.
  *
- * `start` does not ask whether the address answers elsewhere: the caller's lease rules that out, and asking
- * would cost every takeover the time of a probe.
+ * `start` does not check whether another host still answers on the address. The caller's lease rules that
+ * out, and a probe would delay every takeover.
  */
 
 import { isIP } from 'node:net';
@@ -17,11 +16,11 @@ import { inspectNetdev } from './netdev.ts';
 import type { MasterIpDriver, MasterIpParams } from './types.ts';
 
 export interface MasterIpDriverOptions {
-  /** For one run of the script. */
+  /** The timeout for one run of the script. */
   readonly timeout_ms: number;
-  /** Told what a script that succeeded had to complain about. */
+  /** Receives the error output of a script that succeeded, and other warnings. */
   readonly onWarning?: (text: string) => void;
-  /** The built-in script, if it is not beside this file (as in a bundle). */
+  /** The path of the built-in script, if it is not beside this file (as in a bundle). */
   readonly builtin_script?: string;
 }
 
@@ -30,9 +29,12 @@ interface AddressRow {
   readonly addr_info?: readonly { readonly local?: string; readonly prefixlen?: number }[];
 }
 
-/** A stop script that needs longer has the address removed under it. */
-const stop_patience_ms = 1_000;
-/** For `ip` itself, which only talks to the kernel. */
+/**
+ * If the stop script takes longer than this, the address is removed directly while the script is still
+ * running.
+ */
+const stop_grace_ms = 1_000;
+/** The timeout for `ip` commands, which only talk to the kernel. */
 const ip_timeout_ms = 3_000;
 
 function check(params: MasterIpParams): void {
@@ -79,7 +81,6 @@ async function held(
   );
 }
 
-/** Creates the driver of the master IP. */
 export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDriver {
   const builtin = options.builtin_script ?? fileURLToPath(new URL('./master-ip-setup', import.meta.url));
 
@@ -96,7 +97,10 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
     if (stderr.trim() !== '') options.onWarning?.(`${script} ${act}: ${stderr.trim()}`);
   }
 
-  /** Answers how many addresses it removed. */
+  /**
+   * Removes the address with `ip`, without the script. Returns the number of addresses that it found and
+   * tried to remove.
+   */
   async function removeDirectly(params: MasterIpParams): Promise<number> {
     const left = await held(params);
     if (left.length === 0) return 0;
@@ -116,7 +120,8 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
       try {
         await run(params, 'start', signal);
       } catch (error) {
-        // This gives the better message. It comes last because the search would delay every takeover.
+        // A missing `ip` program gives a clearer error. It is checked only after a failure, because the
+        // search would delay every takeover.
         if (params.script === '') await requireProgram('ip');
         throw error;
       }
@@ -126,9 +131,9 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
       check(params);
       let problem: unknown = null;
       let removed = 0;
-      // A script that hangs must not keep the address up beside the next master: it is removed while the
-      // script runs on.
-      const impatient = setTimeout(() => {
+      // A script that hangs must not keep the address here while the next leader adds it. So the address is
+      // removed directly while the script is still running.
+      const grace_timer = setTimeout(() => {
         removeDirectly(params).then(
           (count) => {
             removed += count;
@@ -138,13 +143,13 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
               `cannot remove ${params.ip} while the script is still running: ${error.message}`,
             ),
         );
-      }, stop_patience_ms);
+      }, stop_grace_ms);
       try {
         await run(params, 'stop');
       } catch (error) {
         problem = error;
       } finally {
-        clearTimeout(impatient);
+        clearTimeout(grace_timer);
       }
       const left = await held(params);
       if (problem === null && left.length === 0) return;

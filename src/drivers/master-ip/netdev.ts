@@ -1,4 +1,4 @@
-/** Finds out whether the interface of the master IP leads anywhere. */
+/** Checks whether the interface of the master IP is up and connected to a network. */
 import { listed } from '../network/host-commands.ts';
 import { isGuestInterface } from '../network/tap.ts';
 import type { NetdevState } from './types.ts';
@@ -16,7 +16,7 @@ async function show(name: string): Promise<Link | undefined> {
   try {
     return (await listed<Link>('ip', '-d', 'address', 'show', 'dev', name))[0];
   } catch (error) {
-    // A failure to run `ip` says nothing about the interface.
+    // Rethrow unless the interface is really missing, because `ip` may have failed for another reason.
     const all = await listed<Link>('ip', '-brief', 'link', 'show');
     if (all.some(({ ifname }) => ifname === name)) throw error;
     return undefined;

@@ -6,16 +6,16 @@ export interface MasterIpParams {
   /** Prefix length. */
   readonly netmask: number;
   readonly family: 4 | 6;
-  /** Operator's script, or '' for the built-in one. */
+  /** The path of the operator's script, or '' for the built-in script. */
   readonly script: string;
 }
 
-/** Whether this host could serve the address. */
+/** The state of the master IP's interface, which shows whether this host could serve the address. */
 export interface NetdevState {
-  /** Why the interface leads nowhere; '' if nothing is known against it. */
+  /** Why the interface has no connectivity, or '' if no problem was found. */
   readonly problem: string;
   readonly is_missing?: true;
-  /** A bridge without any uplink may be meant for this host alone. */
+  /** Set for a bridge without any uplink, which may be meant for this host alone. */
   readonly may_be_intended?: true;
   readonly addresses: readonly string[];
   /** Present if the operator's script cannot be run. */
@@ -23,15 +23,21 @@ export interface NetdevState {
 }
 
 export interface MasterIpDriver {
-  /** Runs the script with `start`. Ended by `signal` it rejects; the address may be up then. */
+  /**
+   * Runs the script with `start`. If `signal` aborts it, the call rejects, and the address may have been
+   * added anyway.
+   */
   start(params: MasterIpParams, signal?: AbortSignal): Promise<void>;
   /**
-   * Runs the script with `stop`; if it fails or hangs, removes the address directly and rejects afterwards,
-   * saying so.
+   * Runs the script with `stop`. If the script fails or hangs, the address is removed directly, and the call
+   * then rejects with a message that says so.
    */
   stop(params: MasterIpParams): Promise<void>;
   /** Whether the address is on this host. */
   holds(params: MasterIpParams): Promise<boolean>;
-  /** Changes nothing. Simulated hosts have no interfaces, and lack it. */
+  /**
+   * Checks the interface and the script without changing anything. Simulated hosts have no interfaces, so
+   * their driver lacks this method.
+   */
   inspect?(params: MasterIpParams): Promise<NetdevState>;
 }

@@ -14,8 +14,8 @@ const poll_ms = 20;
 /** @throws DriverError `timeout` */
 export async function awaitDirectWrites(path: string): Promise<void> {
   if (!path.startsWith('/dev/')) {
-    // This changes no data. ext4 and XFS wait for a file's direct I/O before they allocate, which a sync does
-    // not.
+    // This call changes no data. It is used because ext4 and XFS wait for a file's pending direct I/O before
+    // they allocate space, whereas a sync does not wait for it.
     await runCommand(['fallocate', '--keep-size', '--length', '1', path], {
       timeout_ms,
       allow_failure: true,

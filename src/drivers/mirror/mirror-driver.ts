@@ -1,7 +1,8 @@
 /**
- * Mirrored disks on a real host: tells the disk gate about primary and secondary replicas, one call per disk
- * at a time. A restarted gate knows nothing, so the caller repeats whatever `status` no longer shows. The
- * fencing epochs are kept on disk (promises.ts), and are always recorded before the gate acts on them.
+ * The driver for mirrored disks on a real host. It configures the disk gate for primary and secondary
+ * replicas, one call per disk at a time. A restarted gate has lost its configuration, so the caller repeats
+ * the calls for any disk that `status` no longer shows. The fencing epochs are kept on disk (promises.ts),
+ * and are always recorded before the gate acts on them.
  */
 
 import { rm } from 'node:fs/promises';
@@ -32,11 +33,12 @@ export interface MirrorDriverOptions extends GateOptions, ExportOptions {
 const no_peer: MirrorPeer = { host: '127.0.0.1', port: 9, fingerprint: '0'.repeat(64) };
 
 /**
- * A gate of the release without cached writes uses the path only to sync early. That is useless with a block
- * device, whose page cache QEMU bypasses.
+ * Returns whether the gate should be given the path of the local replica. `answer` is the gate's reply, whose
+ * fields show what it supports. An older gate without cached writes uses the path only to sync early. That is
+ * useless for a block device, whose page cache QEMU bypasses.
  */
-const needsPath = (told: Fields, path: string): boolean =>
-  isAbsolute(path) && ('unsynced' in told || ('file' in told && !path.startsWith('/dev/')));
+const needsPath = (answer: Fields, path: string): boolean =>
+  isAbsolute(path) && ('unsynced' in answer || ('file' in answer && !path.startsWith('/dev/')));
 
 export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
   const { isRunning, withGate } = createGateProcess(options);
@@ -81,7 +83,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
           const { withdrawn_epoch } = await promises.of(disk);
           const known = await gateEntry(gate, 'primary', disk);
           await holdIfWithdrawn(gate, known, withdrawn_epoch);
-          const told = await gate.ask('primary', {
+          const answer = await gate.ask('primary', {
             ...identity,
             socket: socketOf(disk),
             peer: peer ?? no_peer,
@@ -90,8 +92,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
           });
           if (known === undefined || (peer === null && known['mode'] === 'relay'))
             await gate.ask('mode', { disk, mode: 'hold', epoch });
-          if (needsPath(told, path)) await gate.ask('file', { role: 'primary', disk, path });
-          return (told['flush_socket'] as string | null | undefined) ?? undefined;
+          if (needsPath(answer, path)) await gate.ask('file', { role: 'primary', disk, path });
+          return (answer['flush_socket'] as string | null | undefined) ?? undefined;
         }),
       ),
 
@@ -139,7 +141,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
         await withGate(async (gate) => {
           const { socket, started, settled } = await exportFor(options, gate, spec, behind);
           const export_at = { socket, name: spec.disk };
-          const told = await gate.ask('replica', {
+          const answer = await gate.ask('replica', {
             ...identity,
             peer_fingerprint,
             export: export_at,
@@ -147,10 +149,10 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
           });
           // The gate keeps running when the agent is upgraded, so it may be too old for this command. A gate
           // that has it reports `compares`.
-          if (settled && 'compares' in told)
+          if (settled && 'compares' in answer)
             await gate.ask('compare', { role: 'replica', disk: spec.disk, on: true });
           // Only an export that was started just now is known to write the file at this path.
-          if (started && 'file' in told) await gate.ask('file', { role: 'replica', disk: spec.disk, path });
+          if (started && 'file' in answer) await gate.ask('file', { role: 'replica', disk: spec.disk, path });
         });
       }),
 

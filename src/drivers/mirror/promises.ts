@@ -26,15 +26,15 @@ export interface Promises {
   /** The promise is durable when this resolves. An epoch that is lower than the stored one is ignored. */
   raise(disk: string, more: Partial<Promised>): Promise<void>;
   /**
-   * Drops the promises when this host's replica is deleted. The UUID of a removed disk is never used again. A
-   * disk that still exists may get a new replica here, but the agent accepts a primary only for the epoch in
-   * its applied state.
+   * Drops the promises when this host's replica is deleted. That is safe, because the UUID of a removed disk
+   * is never used again. A disk that still exists may get a new replica here, but the agent then accepts a
+   * primary only for the epoch in the cluster state that it has applied.
    */
   forget(disk: string): Promise<void>;
 }
 
 const none: Promised = { withdrawn_epoch: 0, closed_epoch: 0 };
-const most_disks = 10_000;
+const max_disks = 10_000;
 
 export function openPromises(dir: string): Promises {
   const path = join(dir, 'promises.json');
@@ -64,7 +64,7 @@ export function openPromises(dir: string): Promises {
         };
         if (after.withdrawn_epoch === before.withdrawn_epoch && after.closed_epoch === before.closed_epoch)
           return;
-        if (!all.has(disk) && all.size >= most_disks)
+        if (!all.has(disk) && all.size >= max_disks)
           throw new DriverError('failed', `${path}: too many disks (${all.size})`);
         await store(new Map(all).set(disk, after));
       }),

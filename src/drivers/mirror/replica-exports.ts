@@ -1,7 +1,7 @@
 /**
- * One qemu-storage-daemon, run by the keeper, for each replica that another host writes. Every export gets a
- * socket path that was never used before: a new path tells the gate that no request of the previous export
- * can still reach the disk.
+ * Starts and stops the NBD exports of this host's secondary replicas. Each export is a qemu-storage-daemon
+ * that the keeper runs. Every export gets a socket path that was never used before, because a new path tells
+ * the gate that no request of the previous export can still reach the disk.
  */
 
 import { existsSync } from 'node:fs';
@@ -31,7 +31,10 @@ export interface ExportOptions {
 const start_timeout_ms = 10_000;
 const kill_timeout_ms = 10_000;
 const poll_ms = 20;
-/** QEMU allocates a buffer for each request. By default, glibc maps and unmaps a large one every time. */
+/**
+ * These settings make glibc reuse large buffers. QEMU allocates a buffer for each request, and by default
+ * glibc would map and unmap a large one every time.
+ */
 const malloc_tunables = `glibc.malloc.mmap_threshold=${4 << 20}:glibc.malloc.trim_threshold=${8 << 20}`;
 
 /** The tags of releases up to 0.2.0 lack this mark, and their exports rely on QEMU's FUA. */
@@ -58,8 +61,7 @@ export async function fuaExports(keeper: ProcessKeeper): Promise<readonly string
 async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<string> {
   const { keeper, run_dir } = options;
   const socket = checkSocketPath(join(run_dir, `e-${options.uniqueName()}`));
-  // Zeros that a resync copies then take no space, as in the primary replica. The guest's own discard
-  // requests are not mirrored.
+  // With `unmap`, the zeros that a resync copies take no space, as in the primary replica.
   const sparse = { discard: 'unmap' };
   const driver = (await isDevice(spec.path)) ? 'host_device' : 'file';
   const file = { driver, filename: spec.path, locking: 'off', ...sparse };
@@ -99,8 +101,9 @@ export async function endExport(keeper: ProcessKeeper, disk: string): Promise<vo
 }
 
 /**
- * The export that the running gate uses, or a new one. `settled` means that it is new and synced, so its data
- * may be compared.
+ * Returns the export that the running gate uses, or starts a new one. `settled` means that the export is new
+ * and its replica was just synced, so that its data may be compared by checksums.
+ * @param behind True if the replica is out of sync.
  */
 export async function exportFor(
   options: ExportOptions,
@@ -112,8 +115,8 @@ export async function exportFor(
   const running = await runningExport(keeper, spec.disk);
   const socket = exportSocket(running?.tag ?? '');
   const known = await gateEntry(gate, 'replica', spec.disk);
-  // A resync by checksums needs a new export. It is restarted only when the epoch rises, because no primary
-  // is connected then whose writes would stall.
+  // A resync by checksums needs a new export. The export is restarted only when the epoch rises, because at
+  // that point no primary is connected whose writes the restart would stall.
   const unfit = behind && known?.['compares'] === false && Number(known['epoch']) < spec.epoch;
   // An export keeps the size that its file had at its start. The tag includes the size, so a grown disk gets
   // a new export.

@@ -1,4 +1,4 @@
-/** A replica is an image file or a block device. */
+/** Returns whether a replica is a block device. Otherwise it is an image file. */
 import { deviceBytes } from '../storage/blockdev/device-size.ts';
 import { filesFor } from '../storage/storage-files.ts';
 

@@ -9,14 +9,14 @@ import { unwritable } from './free-space.ts';
 const timeout_ms = 60_000;
 
 /**
- * Flushes what a killed guest has left in the page cache, and then drops the cache. Linux keeps pages that it
- * failed to write as if they had been written. A flush through the NBD export would not do, because QEMU
- * skips it until it has written something itself.
- * @param path of a file that no process is writing
+ * Flushes what a killed guest has left in the page cache, and then drops the cache, because Linux keeps pages
+ * that it failed to write as if they had been written. A flush through the NBD export would not work, because
+ * QEMU skips a flush until it has written something itself.
+ * @param path A replica that no process is writing to.
  */
 export const settleCopy = (path: string): Promise<void> => syncReplica(path, 'oflag=nocache');
 
-/** @param operands further ones for `dd` */
+/** @param operands Additional operands for `dd`. */
 export async function syncReplica(path: string, ...operands: readonly string[]): Promise<void> {
   const how = ['count=0', 'conv=nocreat,notrunc,fdatasync', ...operands, 'status=none'];
   await runCommand(['dd', 'if=/dev/null', `of=${path}`, ...how], { timeout_ms }).catch((error: Error) => {

@@ -1,7 +1,7 @@
 /**
- * Deals with the exports of releases up to 0.2.0, which rely on QEMU's FUA. With QEMU 10 or later, they
- * acknowledge some writes without a sync (`withoutFua`), so a power cut may have taken such writes from a
- * replica that is in sync.
+ * Handles the replica exports that releases up to 0.2.0 started, which rely on QEMU's FUA. With QEMU 10 or
+ * later, they acknowledge some writes without a sync (see `withoutFua`). A power cut may therefore have lost
+ * such writes on a replica that counts as in sync.
  */
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -16,13 +16,13 @@ import type { SkippedSyncs, Suspects } from './types.ts';
 
 const version_timeout_ms = 30_000;
 
-/** @param inTurn runs a call while no other one uses that disk's export */
+/** @param inTurn Runs a call while no other call uses that disk's export. */
 export function createSkippedSyncs(
   { data_dir, keeper }: { readonly data_dir: string; readonly keeper: ProcessKeeper },
   inTurn: (disk: string, act: () => Promise<void>) => Promise<void>,
 ): SkippedSyncs {
   const path = join(data_dir, 'suspects.json');
-  // A gate keeps its key in that directory, so a host without it has never exported a replica.
+  // The gate keeps its key in `data_dir`, so a host without that directory has never exported a replica.
   const is_new_host = !existsSync(data_dir);
   async function storeSuspects(disks: Suspects): Promise<void> {
     await mkdir(data_dir, { recursive: true, mode: 0o700 });
@@ -45,12 +45,13 @@ export function createSkippedSyncs(
       await inTurn(disk, async () => {
         if ((await fuaExports(keeper)).includes(disk)) await endExport(keeper, disk);
       });
-      // The next export is started meanwhile, so that the guest does not wait for this.
+      // Sync outside the disk's queue, so that the next export can start meanwhile and the guest does not
+      // wait for the sync.
       await syncReplica(replica_path);
     },
 
     async suspects() {
-      // The disks are merely compared again if the file is damaged.
+      // A damaged file is treated as missing, which only causes the disks to be compared again.
       const stored = (await readJson(path).catch(() => null)) as { readonly disks?: Suspects } | null;
       if (stored?.disks !== undefined || !is_new_host) return stored?.disks ?? null;
       await storeSuspects({});

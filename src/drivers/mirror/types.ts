@@ -147,16 +147,22 @@ export interface MirrorDriver {
   status(): Promise<readonly MirrorStatus[]>;
   /** Rejects while this host's replica has direct writes in flight. Simulated hosts have none. */
   awaitDirectWrites?(path: string): Promise<void>;
-  /** Simulated hosts lack it. */
+  /** Handles the exports of old releases. The driver of a simulated host lacks it. */
   readonly skipped_syncs?: SkippedSyncs;
 }
 
-/** By the UUID of a disk: its `mirror.since` and the time of its last comparison, when it became suspect. */
+/**
+ * The disks whose replicas may have lost writes, by disk UUID. Each entry has the disk's `mirror.since` and
+ * the time of its last comparison, as they were when the disk became suspect.
+ */
 export type Suspects = Readonly<
   Record<string, { readonly since: number; readonly compared_at: number | null }>
 >;
 
-/** What a host needs after an upgrade from a release whose exports skip syncs under QEMU 10 or later. */
+/**
+ * The operations that a host needs after an upgrade from a release whose exports skip syncs under QEMU 10 or
+ * later.
+ */
 export interface SkippedSyncs {
   isQemuAffected(): Promise<boolean>;
   /** The disks whose running exports were started by such a release. */
@@ -194,7 +200,10 @@ export interface MirrorJob {
   readonly forwards_flushes?: true;
   /** The space that the primary replica takes, if it is a file. */
   readonly allocated_bytes?: number;
-  /** What frees space on both replicas: the zeros that the guest writes, or its discards as well. */
+  /**
+   * The guest's requests that free space on both replicas. With `zeros`, only written zeros do. With
+   * `discards`, discards do too.
+   */
   readonly frees?: 'zeros' | 'discards';
   /** An error of the primary replica pauses the guest. */
   readonly pauses_on_error?: true;

@@ -17,7 +17,7 @@ export interface BlockChecksum {
 const zeros = Buffer.alloc(cluster_bytes);
 export const zero_sum: Buffer = hash('sha256', zeros, 'buffer');
 
-/** For at most one cluster. */
+/** Returns whether all bytes are zero. `bytes` must not be longer than one cluster. */
 export const isZero = (bytes: Uint8Array): boolean => zeros.subarray(0, bytes.length).equals(bytes);
 
 /** Hashes one cluster in the thread pool, so that the copy goes on meanwhile. */

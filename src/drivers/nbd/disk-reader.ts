@@ -12,8 +12,8 @@ export const dropped_bitmap = 'dropped';
 
 export interface DiskExport extends NbdExport {
   /**
-   * It is the view of a capture, under which a guest goes on writing. It has the bitmap
-   * {@link dropped_bitmap}.
+   * True if the export is the view of a capture, which shows one instant while the guest goes on writing. A
+   * view has the bitmap {@link dropped_bitmap}.
    */
   readonly is_view?: boolean;
 }
@@ -42,8 +42,8 @@ function selectionOf({ is_view }: DiskExport, changes: string | undefined): Sele
 }
 
 /**
- * Makes QEMU forget the whole clusters in a range of a view. QEMU 7 aborts if it is given a part of a
- * cluster.
+ * Discards the whole clusters in a range of a capture's view, so that QEMU no longer preserves their data.
+ * Partial clusters are skipped, because QEMU 7 aborts on them.
  */
 export async function dropClusters(view: NbdConnection, { offset, length }: Extent): Promise<void> {
   const end = Math.floor((offset + length) / cluster_bytes) * cluster_bytes;
@@ -89,8 +89,8 @@ export class DiskReader {
   }
 
   /**
-   * No request for a view spans two clusters. Before version 8.0, QEMU answers a request that runs from a
-   * saved cluster into an unsaved one with the guest's new data.
+   * Reads a range. For a view, it is split so that no request spans two clusters. Before version 8.0, QEMU
+   * answers a request that runs from a saved cluster into an unsaved one with the guest's new data.
    */
   async read(into: Buffer, offset: number): Promise<void> {
     if (!this.#is_view) return await this.#connection.read(into, offset);

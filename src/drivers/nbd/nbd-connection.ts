@@ -18,16 +18,17 @@ export interface NbdExport {
 }
 
 export interface NbdLimits {
-  /** It closes the connection. */
+  /** Aborting this signal closes the connection. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * The connection fails if QEMU owes an answer and is silent for this long. By default there is no limit.
+   * The connection fails if a request is pending and QEMU sends no answer for this long. By default there is
+   * no limit.
    */
   readonly timeout_ms?: number;
 }
 
 export interface NbdOptions extends NbdLimits {
-  /** The one that {@link NbdConnection.status} reports, such as `base:allocation`. */
+  /** The NBD metadata context that {@link NbdConnection.status} reports, such as `base:allocation`. */
   readonly context?: string;
 }
 
@@ -49,8 +50,8 @@ const no_space = 28;
 /** QEMU refuses to read or write more than 32 MiB in one request. */
 const request_bytes = 16 << 20;
 /**
- * One system call receives several answers. They are then copied, since Node cannot receive into shared
- * memory.
+ * The size of the receive buffer, which lets one system call receive several answers. The data is then
+ * copied, because Node cannot receive into shared memory.
  */
 const receive_bytes = 256 << 10;
 
@@ -290,7 +291,9 @@ export class NbdConnection {
     await this.#request('flush', { offset: 0, length: 0 });
   }
 
-  /** Describes the beginning of the extent, and possibly not all of it. */
+  /**
+   * Returns the block status from the start of the extent. The answer may cover only a part of the extent.
+   */
   status(extent: Extent): Promise<readonly StatusExtent[]> {
     return this.#request('block_status', extent);
   }

@@ -23,14 +23,14 @@ interface ForwardingEntry {
   readonly updated?: number;
 }
 
-/** @param file keeps the bridges that have reached other hosts, across reboots */
+/** @param file The file that records, across reboots, which bridges have reached other hosts. */
 export function createBridgeFrames(file: string): BridgeFrames {
   return {
     concerns: (hypervisor) => hypervisorHas(hypervisor, 'network'),
     async send(bridge) {
       const argv = [await requireProgram('arping'), '-q', '-D', '-c', '1', '-I', bridge, unused_address];
       const { code, stderr } = await runCommand(argv, { timeout_ms: send_timeout_ms, allow_failure: true });
-      // Status 1 only says that a router with proxy ARP has answered.
+      // Exit status 1 is not a failure. It only means that a router with proxy ARP has answered.
       if (code > 1) throw new Error(`arping on ${bridge} failed: ${stderr.trim()}`);
     },
     async heard(bridge, uplinks, within_ms) {
@@ -40,7 +40,7 @@ export function createBridgeFrames(file: string): BridgeFrames {
         .map(({ mac }) => mac);
     },
     async recall() {
-      // Without the record, a bridge only counts as new.
+      // An unreadable record is harmless. The bridges are then treated as new.
       const stored = await readJson(file).catch(() => null);
       return Object.fromEntries(Object.entries(stored ?? {}).filter(([, mtu]) => typeof mtu === 'number'));
     },

@@ -1,5 +1,6 @@
 /**
- * NIC mode `bridged`: a tap on an existing bridge, in the VLANs that the NIC names. It never makes a bridge.
+ * The network driver for the NIC mode `bridged`. It connects a tap to an existing bridge, in the VLANs that
+ * the NIC names. It never creates a bridge.
  */
 
 import { because } from '../../errors/error-info.ts';
@@ -75,7 +76,8 @@ const change = (verb: string, port: string, id: number, ...flags: readonly strin
   run('bridge', 'vlan', verb, 'dev', port, 'vid', String(id), ...flags);
 
 async function joinVlans(tap: string, bridge: string, vlans: Vlans): Promise<void> {
-  // Every new port is in the bridge's default VLAN, which is often the hosts' own.
+  // Remove the tap from its current VLANs first. Every new port is in the bridge's default VLAN, which is
+  // often the hosts' own network.
   for (const id of await vlansOn(tap)) await change('del', tap, id);
   if (vlans.untagged !== null) await change('add', tap, vlans.untagged, 'pvid', 'untagged');
   for (const id of vlans.tagged) await change('add', tap, id);
@@ -85,7 +87,8 @@ async function joinVlans(tap: string, bridge: string, vlans: Vlans): Promise<voi
 async function carryOnUplinks(bridge: string, vlans: Vlans): Promise<void> {
   for (const port of await listed<Link>('ip', '-d', 'link', 'show', 'master', bridge)) {
     if (isGuestInterface(port)) continue;
-    // Added again, a VLAN that an uplink carries untagged would become tagged, and cut the host off.
+    // Add only the missing VLANs. If a VLAN that the uplink carries untagged were added again, it would
+    // become tagged, which would cut the host off.
     const has = await vlansOn(port.ifname);
     for (const id of vlanIds(vlans)) if (!has.includes(id)) await change('add', port.ifname, id);
   }
@@ -96,7 +99,7 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
 }
 
 async function join(tap: string, nic: NicSpec, mtu: number): Promise<void> {
-  // Off its former bridge it loses the VLANs that it had there.
+  // Detach the tap from its former bridge first, so that it loses the VLANs that it had there.
   await run('ip', 'link', 'set', 'dev', tap, 'down', 'nomaster');
   await run('ip', 'link', 'set', 'dev', tap, 'mtu', String(mtu), 'master', nic.link);
   if (nic.vlan !== '') await joinVlans(tap, nic.link, vlansOf(nic));
@@ -161,7 +164,6 @@ async function inspect(tap: Device, nic: NicSpec, host: Listing): Promise<readon
   return faults;
 }
 
-/** Creates the driver of NIC mode `bridged`. */
 export function createBridgedNetworkDriver(options: TapOptions = {}): NetworkDriver {
   return {
     ...createTapDriver({ mode: 'bridged', check: findBridge, attach, inspect, has_link_mtu: true }, options),

@@ -1,7 +1,7 @@
 /**
  * Finds host firewalls that drop all forwarded traffic of guests, as Docker, ufw and firewalld do by default.
- * A rule that might accept some of it is taken for the administrator's intent. Rules of iptables are seen if
- * it uses nftables, as on Debian.
+ * If any rule might accept some of that traffic, the firewall is assumed to be what the administrator
+ * intends. Rules of iptables are seen only if it uses nftables, as on Debian.
  */
 import { readFile } from 'node:fs/promises';
 import { findProgram } from '../process/program-path.ts';
@@ -10,7 +10,7 @@ import { host_transit_prefix } from './overlay/names.ts';
 
 /** Rules that are about replies, port forwards or ICMP let no new connection of a guest through. */
 const opens_nothing = /ct state (?!!=|.*\bnew\b)|ct status dnat|icmp/;
-/** What a rule may do to every packet before its verdict. */
+/** Matches the statements that do not affect a rule's verdict: counters, logging and comments. */
 const side_effects =
   /\b(counter( packets \d+ bytes \d+| name "[^"]*")?|log( (prefix "[^"]*"|(level|flags|group) \S+))*|comment "[^"]*")/g;
 const refuses_all = /^(drop|reject( with icmpx? .*)?|xt target "?REJECT"?)$/;
@@ -36,8 +36,8 @@ function mayConcern(rule: string, { device, exits }: Path): boolean {
 }
 
 /**
- * What a chain does with the packets of a path: it may accept some, drops all, or else returns some to its
- * caller.
+ * Returns what a chain does with the packets of a path. `accepts` means that it may accept some, and `drops`
+ * that it drops all. Otherwise it `returns` some to its caller.
  */
 function outcome(
   chains: Chains,
@@ -45,7 +45,8 @@ function outcome(
   path: Path,
   callers: readonly string[],
 ): 'accepts' | 'drops' | 'returns' {
-  // The kernel refuses loops, but a name in a comment could look like one.
+  // Guard against endless recursion. The kernel refuses loops of chains, but a chain's name in a comment
+  // could look like a loop.
   if (callers.includes(name)) return 'returns';
   let may_return = false;
   for (const line of chains.get(name) ?? []) {
@@ -73,7 +74,10 @@ export function droppingChain(ruleset: string, device: string, exits: readonly s
   return findChain(ruleset, ['ip', 'inet'], { device, exits });
 }
 
-/** The same for the tables of the family `bridge`, whose rules name ports, and which see every bridge. */
+/**
+ * Like {@link droppingChain}, for the tables of the family `bridge`. Their rules name ports, and they apply
+ * to every bridge.
+ */
 export const droppingBridgeChain = (ruleset: string): string | null =>
   findChain(ruleset, ['bridge'], { device: null, exits: [] });
 
@@ -114,7 +118,8 @@ const seesBridges = async (): Promise<boolean> =>
 
 export const host_firewall: HostFirewall = {
   async read() {
-    // The start checks report a missing nft where guests need it.
+    // Without nft, there are no rules to read. The checks before a guest's start report the missing program
+    // if the guest needs it.
     const ruleset = (await findProgram('nft')) ? await run('nft', '--terse', 'list', 'ruleset') : '';
     const exits = ruleset === '' ? [] : await defaultExits();
     const sees_bridges = await seesBridges();

@@ -17,7 +17,10 @@ import type { NetworkPlan } from './services/types.ts';
 import { createTapDriver, tapName } from './tap.ts';
 import type { EnforcedNic, NetworkDriver, NicSpec } from './types.ts';
 
-/** What the configuration asks of this host at the moment of the call. */
+/**
+ * The desired state of this host's filters and networks. Each method reads the configuration at the moment of
+ * the call.
+ */
 export interface Plans {
   /** null if the NIC needs no filter; undefined if the configuration no longer has it. */
   filter(attached: AttachedNic): FilterPlan | null | undefined;
@@ -104,8 +107,8 @@ export class GuestNetworks {
   }
 
   /**
-   * Applies the present plans of networks. Like the next two methods, it reports to {@link problems} and
-   * never rejects.
+   * Applies the current plans of all networks. Like the next two methods, it reports failures to
+   * {@link problems} and never rejects.
    */
   async updateNetworks(): Promise<void> {
     const uuids = new Set([...this.#neededNetworks(), ...this.#sites.uuids()]);
@@ -117,7 +120,8 @@ export class GuestNetworks {
     const work = async (): Promise<void> => {
       for (const { nic } of waiting) await this.#nics.update(nic.uuid);
     };
-    // Each `nft` mostly waits for the kernel, but starting hundreds at once would stall the agent.
+    // Update four filters at a time. Each `nft` mostly waits for the kernel, but starting hundreds at once
+    // would stall the agent.
     await Promise.all(Array.from({ length: 4 }, work));
   }
 
@@ -130,8 +134,8 @@ export class GuestNetworks {
   }
 
   /**
-   * The part of {@link repair} that needs no current state. Outdated rules on the host could keep it from
-   * getting a lease.
+   * The part of {@link repair} that does not need the current cluster state. It must work without that state,
+   * because outdated rules on the host could keep the node from getting a lease.
    */
   async repairHost(): Promise<void> {
     await this.#host.repair();
@@ -159,7 +163,7 @@ export class GuestNetworks {
       const problem = this.problems.failure(tapName(nic.uuid));
       if (!applied && problem === null) return [];
       const { groups = [], policy, sources } = applied ?? {};
-      // A rule is resolved once for each of its lists of peers.
+      // Count distinct rules, because a configured rule appears once for each of its lists of peers.
       const resolved = policy ? [...policy.in.rules, ...policy.out.rules] : [];
       const rules = new Set(resolved.map(({ group, allows, text }) => `${group} ${allows} ${text}`)).size;
       return [
@@ -183,7 +187,8 @@ export class GuestNetworks {
   }
 
   /**
-   * While changes wait for a guest's next start, only its host knows which addresses it is connected with.
+   * Returns a network's plan. A NIC with changes that wait for the guest's next start keeps the addresses
+   * that it is running with, which only this host knows.
    */
   #networkPlan(uuid: string): NetworkPlan | null {
     const plan = this.#neededNetworks().has(uuid) ? this.#plans.network(uuid) : null;

@@ -3,16 +3,16 @@ import { requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 
 const timeout_ms = 5_000;
-/** The detailed list of a thousand interfaces exceeds the default. */
+/** The default limit on a command's output is too small for the detailed list of a thousand interfaces. */
 const max_output_bytes = 64 * 2 ** 20;
 
-/** What a program of the host's network prints. */
+/** Runs a network program on the host, and returns its standard output. */
 export async function run(program: string, ...args: readonly string[]): Promise<string> {
   return (await runCommand([await requireProgram(program), ...args], { timeout_ms, max_output_bytes }))
     .stdout;
 }
 
-/** What a program of iproute2 lists. */
+/** Runs an iproute2 program with `-j`, and returns the parsed list. */
 export async function listed<T>(program: string, ...args: readonly string[]): Promise<readonly T[]> {
   return JSON.parse((await run(program, '-j', ...args)) || '[]') as T[];
 }

@@ -6,7 +6,10 @@ export const hasIpv6 = (): boolean => existsSync('/proc/sys/net/ipv6');
 /** The arguments of `ip link set` that keep a device from getting a link-local address. */
 export const noLinkLocal = (): readonly string[] => (hasIpv6() ? ['addrgenmode', 'none'] : []);
 
-/** The part of a network that this host can serve. A health check reports the rest. */
+/**
+ * Returns the part of a network that this host can serve, which excludes IPv6 if the host has none. A health
+ * check reports what is left out.
+ */
 export function servedPart<T extends Readonly<Record<'network6' | 'gateway6', string | null>>>(plan: T): T {
   return hasIpv6() ? plan : { ...plan, network6: null, gateway6: null };
 }

@@ -1,20 +1,27 @@
-/** What this host's resolver makes of a name, and whether somebody has that address. */
+/** Resolves a name with this host's resolver, and probes whether another machine is using its address. */
 import { connect } from 'node:net';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 import type { FoundName } from './types.ts';
 
 const lookup_timeout_ms = 30_000;
-/** An address of the own network that nobody has is given up by the kernel after three seconds. */
+/** The probe's timeout. The kernel gives up on an unused address of the local network after three seconds. */
 const probe_timeout_ms = 5_000;
-/** Ganeti's choice. Any will do, since a refusal is an answer, too. */
+/**
+ * The port that Ganeti probes. Any port would do, because a refused connection also shows that the address is
+ * in use.
+ */
 const probe_port = 1811;
-/** Exit status of `getent`. */
+/** The exit status of `getent` for an unknown name. */
 const no_such_name = 2;
 
-/** null: it has no address. @param probe false: nobody is asked whether it is in use */
+/**
+ * Resolves a name. Returns null if it has no address.
+ * @param probe Whether to test if the address is in use.
+ */
 export async function lookUpName(name: string, probe: boolean): Promise<FoundName | null> {
-  // A program can be ended; a lookup in this process would keep one of the threads that write the log.
+  // Use `getent`, because a process can be killed. A lookup in this process would occupy one of the threads
+  // that write the Raft log.
   const { code, stdout } = await runCommand(['getent', 'ahosts', '--', name], {
     timeout_ms: lookup_timeout_ms,
     allow_failure: true,

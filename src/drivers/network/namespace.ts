@@ -15,7 +15,10 @@ import { run } from './host-commands.ts';
 
 const timeout_ms = 10_000;
 const nsfs_magic = 0x6e736673;
-/** Takes pairs of a path and a value. A minimal Debian has no `sysctl`. */
+/**
+ * A shell script that writes kernel settings, given as pairs of a path and a value. It is needed because a
+ * minimal Debian has no `sysctl`.
+ */
 const write_settings =
   'while [ $# -gt 0 ]; do if [ -e "/proc/sys/$1" ]; then echo "$2" > "/proc/sys/$1" || exit; fi; shift 2; done';
 
@@ -44,8 +47,8 @@ export class NetworkCommands {
   }
 
   /**
-   * Adds the path of a file with this text to the arguments. Standard input would be cut short if the agent
-   * died.
+   * Writes the text to a temporary file, and runs the command with that file's path as its last argument.
+   * Standard input is not used, because the program would act on truncated input if the agent died.
    */
   async runWithFile(argv: readonly [string, ...string[]], text: string): Promise<void> {
     const path = join(this.scratchDir(), `skein-input-${randomUUID()}`);
@@ -56,7 +59,8 @@ export class NetworkCommands {
         allow_failure: true,
       });
       if (code === 0) return;
-      // Without the file's random name, a failure that repeats is recognized and reported once.
+      // Replace the file's random name, so that a repeated failure has the same text and is reported only
+      // once.
       const reason = stderr.replaceAll(path, 'input').split('\n', 2).join(': ').slice(0, 300);
       throw new DriverError('failed', `${argv[0]} failed with status ${code}${reason && `: ${reason}`}`);
     } finally {
@@ -98,7 +102,10 @@ export class NetworkNamespace extends NetworkCommands {
     return dirname(this.path);
   }
 
-  /** The file alone may be left from before a reboot. */
+  /**
+   * Returns whether the namespace is mounted. The file alone proves nothing, because it may be left from
+   * before a reboot.
+   */
   async exists(): Promise<boolean> {
     try {
       return (await statfs(this.path)).type === nsfs_magic;
@@ -117,8 +124,8 @@ export class NetworkNamespace extends NetworkCommands {
   }
 
   /**
-   * The kernel deletes its devices a little later. Delete those first whose names or IDs may be needed again
-   * at once.
+   * Removes the namespace. The kernel deletes its devices only a little later, so the caller must first
+   * delete any device whose name or index is needed again at once.
    */
   async remove(): Promise<void> {
     if (await this.exists()) await run('umount', '--lazy', this.path);

@@ -21,7 +21,8 @@ async function checkExists(link: string): Promise<void> {
 async function check({ link, rates }: NicLink): Promise<void> {
   await checkExists(link);
   if (rates?.out_bit_s === undefined) return;
-  // That datapath reads packets from the tap before the kernel can queue them.
+  // The userspace datapath (`netdev`) reads packets from the tap before the kernel can queue them, so it
+  // cannot limit their rate.
   const parent = (await run('ovs-vsctl', 'br-to-parent', link)).trim();
   if ((await run('ovs-vsctl', 'get', 'Bridge', parent, 'datapath_type')).trim() === 'netdev')
     throw new DriverError(
@@ -37,7 +38,8 @@ async function forget(tap: string): Promise<void> {
 async function attach(tap: string, nic: NicSpec): Promise<void> {
   await checkExists(nic.link);
   await forget(tap);
-  // A switch takes the lowest MTU of its ports, so a new tap would end jumbo frames for the host.
+  // Give the tap the switch's MTU. A switch takes the lowest MTU of its ports, so a new tap would otherwise
+  // disable jumbo frames for the host.
   const mtu = await mtuOf(nic.link);
   if (mtu !== undefined) await run('ip', 'link', 'set', 'dev', tap, 'mtu', String(mtu));
   await addPort(tap, nic);
@@ -48,10 +50,10 @@ async function addPort(tap: string, nic: NicSpec): Promise<void> {
   const columns = [
     ...(untagged === null ? [] : [`tag=${untagged}`]),
     ...(tagged.length === 0 ? [] : [`trunks=${tagged.join(',')}`]),
-    // A port with a tag ignores its trunks otherwise.
+    // Without this mode, a port with a tag ignores its trunks.
     ...(untagged !== null && tagged.length > 0 ? ['vlan_mode=native-untagged'] : []),
   ];
-  // In one transaction: a port without them is in every VLAN.
+  // Add the port together with its VLAN settings, because a port without them is in every VLAN.
   await run('ovs-vsctl', 'add-port', nic.link, tap, ...columns);
   await run('ip', 'link', 'set', 'dev', tap, 'up');
 }
@@ -62,14 +64,17 @@ interface Port {
   readonly tag: string;
   readonly trunks: string;
   readonly vlan_mode: string;
-  /** It stands for one VLAN of its switch, and `ovs-vsctl` treats it as a switch of its own. */
+  /**
+   * True for a fake bridge, which stands for one VLAN of its parent switch. `ovs-vsctl` treats it as a
+   * separate switch.
+   */
   readonly is_fake_bridge: boolean;
 }
 
 const sortedIds = (ids: readonly (string | number)[]): string =>
   [...new Set(ids.map(Number))].sort((a, b) => a - b).join();
 
-/** By name. A switch has a port of its own name. */
+/** Returns the ports of all switches by name. Each switch also has a port with its own name. */
 async function readPorts(): Promise<ReadonlyMap<string, Port>> {
   const [bridges = [], ports = []] = await readTables({
     Bridge: 'name,ports',
@@ -115,11 +120,15 @@ async function inspect(tap: Device, nic: NicSpec, host: Listing): Promise<readon
   return [{ text: `${ifname} was down`, restore: () => run('ip', 'link', 'set', 'dev', ifname, 'up') }];
 }
 
-/** The database of Open vSwitch survives a power cut, and taps do not. */
+/**
+ * Removes the ports whose taps no longer exist. The database of Open vSwitch survives a power cut, but taps
+ * do not.
+ */
 async function removeLeftovers(): Promise<void> {
   if ((await findProgram('ovs-vsctl')) === null) return;
   const [rows = []] = await readTables({ Interface: 'name,ifindex' });
-  // A port is added after its tap, so the taps are listed second.
+  // List the taps after the ports. A port is added after its tap, so a port that is just being added is never
+  // mistaken for a leftover.
   const present = new Set(await host_network.interfaces());
   for (const [name, ifindex] of rows) {
     // The switch may have the device open in another network namespace, as when a lab runs on a real host.
@@ -129,7 +138,6 @@ async function removeLeftovers(): Promise<void> {
   }
 }
 
-/** Creates the driver of NIC mode `openvswitch`. */
 export function createOpenvswitchNetworkDriver(options: TapOptions = {}): NetworkDriver {
   return {
     ...createTapDriver({ mode: 'openvswitch', check, attach, inspect, forget, has_link_mtu: true }, options),

@@ -1,16 +1,16 @@
 /**
- * What is wrong with the filters and networks of this host's guests. The node reports it, and the leader
- * raises an alert.
+ * Collects the problems of the filters and networks of this host's guests. The node reports them, and the
+ * leader raises an alert.
  */
 
 import type { BrokenNic } from './types.ts';
 
-/** A repair is reported for this long, so that its alert is sent and seen. */
+/** How long a notice about a repair stays in the report, so that its alert is sent and seen. */
 const notice_ms = 120_000;
-const most_texts = 10;
-const most_chars = 400;
+const max_texts = 10;
+const max_chars = 400;
 
-/** Something that happened to the network of the instance with this name, or else to that of the host. */
+/** An event in the network of the named instance, or in the host's network if `instance` is undefined. */
 export interface NetworkEvent {
   readonly text: string;
   readonly instance?: string;
@@ -20,7 +20,7 @@ export class NetworkProblems {
   readonly #failures = new Map<string, string>();
   /** When each text expires. */
   readonly #notices = new Map<string, number>();
-  /** By the name of the tap. */
+  /** The NICs that cannot be restored, keyed by the name of the tap. */
   readonly #broken = new Map<string, BrokenNic>();
   readonly #onWarning: (text: string) => void;
   #onEvent: (event: NetworkEvent) => void = () => undefined;
@@ -39,10 +39,10 @@ export class NetworkProblems {
     this.#onEvent({ text, ...(instance !== undefined && { instance }) });
   }
 
-  /** @param whole null if the NIC works, or is gone */
+  /** @param whole The NIC's problem, or null if the NIC works or is gone. */
   setBroken(tap: string, whole: BrokenNic | null): void {
     if (whole === null) return void this.#broken.delete(tap);
-    const broken = { ...whole, reason: whole.reason.slice(0, most_chars) };
+    const broken = { ...whole, reason: whole.reason.slice(0, max_chars) };
     if (this.#broken.get(tap)?.reason !== broken.reason) {
       const text = `cannot restore NIC ${broken.nic}: ${broken.reason}`;
       this.#onWarning(`${broken.instance}: ${text}`);
@@ -55,14 +55,17 @@ export class NetworkProblems {
     return [...this.#broken.values()];
   }
 
-  /** Remembers a failure of `act` until it succeeds under the same key, and passes the error on. */
+  /**
+   * Runs `act`. A failure is rethrown, and is also recorded as a problem until a later call with the same key
+   * succeeds.
+   */
   async watch<T>(key: string, what: string, act: () => Promise<T>): Promise<T> {
     try {
       const result = await act();
       this.forget(key);
       return result;
     } catch (error) {
-      const text = `${what}: ${(error as Error).message}`.slice(0, most_chars);
+      const text = `${what}: ${(error as Error).message}`.slice(0, max_chars);
       if (this.#failures.get(key) !== text) this.#onWarning(text);
       this.#failures.set(key, text);
       throw error;
@@ -87,7 +90,7 @@ export class NetworkProblems {
   }
 
   notice(whole: string): void {
-    const text = whole.slice(0, most_chars);
+    const text = whole.slice(0, max_chars);
     if (!this.#notices.has(text)) {
       this.#onWarning(text);
       this.#onEvent({ text });
@@ -98,6 +101,6 @@ export class NetworkProblems {
   list(): readonly string[] {
     for (const [text, until_ms] of this.#notices)
       if (until_ms < performance.now()) this.#notices.delete(text);
-    return [...this.#failures.values(), ...this.#notices.keys()].slice(0, most_texts);
+    return [...this.#failures.values(), ...this.#notices.keys()].slice(0, max_texts);
   }
 }

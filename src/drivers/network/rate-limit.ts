@@ -15,16 +15,22 @@ import type { NetworkCommands } from './namespace.ts';
 import { isUp, type Listing } from './restore/listing.ts';
 import type { NicRates } from './types.ts';
 
-/** Linux 6.1 lists the u32 filters of both directions together if they have the same priority. */
+/**
+ * The priority of each direction's tc filter. They differ, because Linux 6.1 lists the u32 filters of both
+ * directions together if they have the same priority.
+ */
 const priorities = { in: '23777', out: '23778' };
-/** A bucket must hold a jumbo frame, and what accumulates while the kernel's timer is late. */
+/**
+ * The minimum size of a token bucket. It must hold a jumbo frame, and the traffic that accumulates while the
+ * kernel's timer is late.
+ */
 const least_burst_bytes = 16 * 1024;
 const burst_s = 0.02;
 /** A queue must hold a whole offloaded TCP segment. */
 const least_queue_bytes = 64 * 1024;
 const queue_s = 0.05;
 
-/** Seen from the guest. */
+/** The direction of traffic, as seen from the guest. */
 type Direction = 'in' | 'out';
 
 const directions: readonly Direction[] = ['in', 'out'];
@@ -40,7 +46,10 @@ function bucket(device: string, bit_s: number): readonly string[] {
   return ['qdisc', 'replace', 'dev', device, 'root', 'handle', '1:', 'tbf', ...sizes];
 }
 
-/** What the guest receives is what its interface on the host sends. */
+/**
+ * Returns the tc arguments that select a direction's filter. Traffic into the guest is egress on the host's
+ * interface.
+ */
 function filterOf(ifname: string, direction: Direction): readonly string[] {
   return ['dev', ifname, direction === 'in' ? 'egress' : 'ingress', 'pref', priorities[direction]];
 }
@@ -48,7 +57,8 @@ function filterOf(ifname: string, direction: Direction): readonly string[] {
 async function limit(ifname: string, direction: Direction, bit_s: number): Promise<void> {
   const ifb = ifbName(ifname, direction);
   if (!(await interfaceExists(ifb))) {
-    // A filter could still point to a former device, and would drop everything.
+    // Remove any old filter first. It could still point to a former ifb device, and would then drop
+    // everything.
     await unlimit(ifname, direction);
     await run('ip', 'link', 'add', 'name', ifb, 'type', 'ifb');
   }
@@ -86,7 +96,7 @@ export async function limitInterface(ifname: string, rates: NicRates | undefined
   );
   if (!kinds.includes('clsact')) {
     if (rates === undefined) return;
-    // An interface can have only one of the two.
+    // An interface cannot have both an `ingress` and a `clsact` qdisc.
     if (kinds.includes('ingress')) await run('tc', 'qdisc', 'del', 'dev', ifname, 'ingress');
     await run('tc', 'qdisc', 'add', 'dev', ifname, 'clsact');
   }
@@ -123,14 +133,17 @@ export async function limitSending(
     await where.run(['tc', 'qdisc', 'del', 'dev', device, 'root']);
 }
 
-/** Removes the part of the limits that does not go away with the interface. */
+/** Removes an interface's ifb devices, which do not disappear with the interface. */
 export async function forgetLimits(ifname: string): Promise<void> {
   for (const direction of directions) await removeInterface(ifbName(ifname, direction));
 }
 
 let can_limit = false;
 
-/** Tries the kernel in a network namespace that ends with each command. @throws DriverError `unsupported` */
+/**
+ * Checks that the kernel supports rate limits, by trying them in temporary network namespaces.
+ * @throws DriverError `unsupported`
+ */
 export async function checkCanLimit(): Promise<void> {
   if (can_limit) return;
   try {

@@ -1,7 +1,7 @@
 /**
- * NIC mode `routed`: the host routes the NIC's addresses to its tap, and answers the guest's ARP for all
- * others. `link` is the routing table that has these routes and is asked for what the guest sends; '' is the
- * main one.
+ * The network driver for the NIC mode `routed`. The host routes the NIC's addresses to its tap, and answers
+ * the guest's ARP requests for all other addresses. The NIC's `link` names the routing table that holds these
+ * routes and that is used for the guest's outgoing packets. '' means the main table.
  */
 
 import { existsSync } from 'node:fs';
@@ -21,7 +21,7 @@ import {
   type NicSpec,
 } from './types.ts';
 
-/** Those that this kernel has. */
+/** Returns the address families that this kernel supports. */
 const families = () =>
   [
     { flag: '-4', conf: '/proc/sys/net/ipv4/conf', proxy: 'proxy_arp' },
@@ -39,14 +39,17 @@ async function check({ link }: NicLink): Promise<void> {
   });
 }
 
-/** Routes go with their device; rules stay. */
+/** Deletes the tap's routing rules. Unlike its routes, they do not disappear with the device. */
 async function forget(tap: string): Promise<void> {
   for (const { flag } of families())
     for (const _rule of await listed('ip', flag, 'rule', 'show', 'iif', tap))
       await run('ip', flag, 'rule', 'del', 'iif', tap);
 }
 
-/** Nothing is forwarded. IPv6 has no such switch for one device, so it is off. */
+/**
+ * Connects a tap that may only talk to the host, so nothing is forwarded. IPv6 cannot turn forwarding off for
+ * a single device, so IPv6 is disabled on the tap.
+ */
 async function attachToHost(tap: string, addresses: readonly string[]): Promise<void> {
   for (const { flag, conf } of families())
     if (flag === '-4') await writeFile(`${conf}/${tap}/forwarding`, '0');
@@ -60,11 +63,13 @@ async function attachToHost(tap: string, addresses: readonly string[]): Promise<
 /** The guest's IPv6 router on every host. */
 const link_local_gateway = 'fe80::1';
 
-/** Unlike proxy ARP, the NDP proxy answers only for addresses that it has been given. */
+/**
+ * Makes the host answer for the guest's IPv6 gateway. Unlike proxy ARP, the NDP proxy answers only for
+ * addresses that were added explicitly.
+ */
 async function answerAsGateway6(tap: string, { network }: NicSpec): Promise<void> {
   await writeFile(`/proc/sys/net/ipv6/conf/${tap}/accept_ra`, '0');
-  // While the tap's own address is being checked for duplicates, the host could not ask for the guest's MAC
-  // address.
+  // Skip duplicate address detection, during which the host could not ask for the guest's MAC address.
   await run('ip', 'address', 'replace', `${link_local_gateway}/64`, 'dev', tap, 'nodad');
   const gateway = network?.gateway6 ?? link_local_gateway;
   if (gateway === link_local_gateway) return;
@@ -99,7 +104,10 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
   await route(tap, nic, addresses);
 }
 
-/** Everything but the rules. It may be repeated without interrupting traffic. */
+/**
+ * Sets up the tap's settings, addresses and routes, but not its routing rules. It may be repeated without
+ * interrupting traffic.
+ */
 async function route(tap: string, nic: NicSpec, addresses: readonly string[]): Promise<void> {
   if (nic.link === communication_link) return attachToHost(tap, addresses);
   for (const { conf, proxy } of families())
@@ -139,7 +147,8 @@ async function hasRoute(address: string, nic: NicSpec, host: Listing): Promise<b
   const command = `${address.includes(':') ? -6 : -4} route show table ${hasOwnTable(nic) ? nic.link : 'main'} proto static`;
   // Listing a table fails if it has never had a route.
   const routes = await host.rows<{ dst: string; dev?: string }>('ip', command, 'dst').catch(() => null);
-  // If two guests have the same address, the route stays with the one that got it last.
+  // Accept a route to any guest's tap. If two guests have the same address, the route stays with the guest
+  // that got it last.
   return routes?.get(canonical(address))?.some(({ dev = '' }) => isGuestInterface({ ifname: dev })) === true;
 }
 
@@ -171,7 +180,6 @@ async function inspect(tap: Device, nic: NicSpec, host: Listing): Promise<readon
   return text === null ? faults : [...faults, { text, restore: () => route(ifname, nic, addressesOf(nic)) }];
 }
 
-/** Creates the driver of NIC mode `routed`. */
 export function createRoutedNetworkDriver(options: TapOptions = {}): NetworkDriver {
   return createTapDriver({ mode: 'routed', attracts: true, check, attach, inspect, forget }, options);
 }

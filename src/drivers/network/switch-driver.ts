@@ -20,7 +20,10 @@ interface Link {
   readonly addr_info: readonly { readonly local: string }[];
 }
 
-/** `errors` has Open vSwitch's complaint about each interface that it cannot use. */
+/**
+ * Reads the ports of all switches. `errors` has Open vSwitch's error message for each interface that it
+ * cannot use.
+ */
 async function readSwitches() {
   const [bridges = [], port_rows = [], interfaces = []] = await readTables({
     Bridge: 'name,ports',
@@ -39,7 +42,10 @@ async function readSwitches() {
   return { ports, errors: new Map(interfaces.map(([, name, error]) => [String(name), membersOf(error)[0]])) };
 }
 
-/** A routed host may have its address on the loopback device, and only routes on its uplinks. */
+/**
+ * Returns whether the interface has routes that the kernel did not add. That shows that it is in use, because
+ * a routed host may have its address on the loopback device and only routes on its uplinks.
+ */
 async function hasRoutes(ifname: string): Promise<boolean> {
   for (const family of hasIpv6() ? ['-4', '-6'] : ['-4']) {
     const routes = await listed<{ protocol?: string }>(
@@ -103,7 +109,7 @@ async function create(wanted: NodeSwitch): Promise<void> {
 }
 
 export function createSwitchDriver(): SwitchDriver {
-  /** A plan must not be made from a half-finished change. */
+  /** Serializes the calls, so that no plan is made while a change is half finished. */
   const queue = createQueue();
   const inTurn = (act: () => Promise<unknown>): Promise<void> => queue.take(act).then(() => undefined);
   return { check: (wanted) => inTurn(() => plan(wanted)), create: (wanted) => inTurn(() => create(wanted)) };

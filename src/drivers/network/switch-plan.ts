@@ -6,12 +6,12 @@
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import { DriverError } from '../types.ts';
 
-/** A port of any switch. A switch has a port of its own name. */
+/** A port of any switch. Each switch also has a port with its own name. */
 export interface SwitchPort {
   readonly bridge: string;
   readonly name: string;
   readonly interfaces: readonly string[];
-  /** Skein has added it for `ovs_link`. */
+  /** True if Skein added this port for the node parameter `ovs_link`. */
   readonly is_uplink: boolean;
 }
 
@@ -62,7 +62,10 @@ function checkChangeable(uplink: SwitchPort, ports: readonly SwitchPort[], host:
   );
 }
 
-/** Two separate uplinks into one network forward its broadcasts to each other without end. */
+/**
+ * Refuses a second uplink. Two separate uplinks into one network would forward its broadcasts to each other
+ * endlessly.
+ */
 function checkNoLoop(
   { name, links }: NodeSwitch,
   ports: readonly SwitchPort[],
@@ -82,11 +85,14 @@ function addUplink({ name, links }: NodeSwitch): Transaction {
   const mark = `external_ids:${uplink_mark}=true`;
   if (links.length === 0) return [];
   if (links.length === 1) return [['add-port', name, ...links, mark]];
-  // This is the only mode that needs nothing from the physical switches.
+  // `active-backup` is the only bond mode that needs no configuration on the physical switches.
   return [['add-bond', name, `${name}-bond`, ...links, 'bond_mode=active-backup', mark]];
 }
 
-/** The bond keeps the mode and the VLANs that the administrator has given it. */
+/**
+ * Changes the members of an existing bond in place, so that it keeps the mode and the VLANs that the
+ * administrator has given it.
+ */
 function changeBond(bond: SwitchPort, links: readonly string[]): Transaction {
   return [
     ...links

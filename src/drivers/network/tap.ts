@@ -1,7 +1,7 @@
 /**
- * What all NIC modes with a tap have in common: it is made, handed to the mode's {@link Wiring} or to the
- * operator's script, and removed. Its name follows from the NIC's uuid alone, so that it can be found and
- * removed whoever made it.
+ * The common part of all NIC modes that use a tap. It creates the tap, passes it to the mode's {@link Wiring}
+ * or to the operator's script, and removes it. A tap's name depends only on the NIC's UUID, so any process
+ * can find and remove it.
  */
 
 import { createHash } from 'node:crypto';
@@ -16,25 +16,28 @@ import { type Device, isUp, type Listing } from './restore/listing.ts';
 import type { Fault, NetworkDriver, NicLink, NicSpec } from './types.ts';
 import { runVifScript } from './vif-script.ts';
 
-/** What a mode does with a tap. Each may be done twice. */
+/** The operations of one NIC mode on a tap. Each must be safe to repeat. */
 export interface Wiring {
   readonly mode: string;
-  /** Attached, it draws the guest's traffic to this host, whether the guest is here or not. */
+  /**
+   * True if an attached tap attracts the guest's traffic to this host, even while the guest still runs
+   * elsewhere.
+   */
   readonly attracts?: true;
   check(link: NicLink): Promise<unknown>;
-  /** Leaves it up. */
+  /** Connects the tap to the NIC's link, and leaves it up. */
   attach(tap: string, nic: NicSpec): Promise<void>;
   /** How the tap differs from what {@link attach} set up, apart from its MTU. */
   inspect(tap: Device, nic: NicSpec, host: Listing): Promise<readonly Fault[]>;
   /** Whether the NIC's `link` is a device whose MTU the tap gets. */
   readonly has_link_mtu?: true;
-  /** Removes what does not go with the tap by itself. */
+  /** Removes the settings that do not disappear by themselves with the tap. */
   forget?(tap: string): Promise<void>;
 }
 
-/** Of every mode that has a tap. */
+/** The options that all NIC modes with a tap accept. */
 export interface TapOptions {
-  /** Where the operator's `kvm-vif-bridge` is, if there is one. */
+  /** The path of the operator's script `kvm-vif-bridge`. It is used only if it exists. */
   readonly script?: string;
   readonly onWarning?: (text: string) => void;
 }
@@ -47,8 +50,8 @@ export function tapName(nic_uuid: string): string {
 }
 
 /**
- * High, since a bridge takes the lowest of its ports; the same on every host, since a routed guest remembers
- * it.
+ * Returns the tap's MAC address. It is high, because a bridge adopts the lowest address among its ports. It
+ * is the same on every host, because a routed guest caches it as its gateway's address.
  */
 export const tapMac = (nic_uuid: string): string =>
   `fe${digest(nic_uuid).slice(0, 10).replace(/../g, ':$&')}`;
@@ -68,14 +71,14 @@ export function vlansOf({ vlan = '' }: NicLink): Vlans {
   return vlans;
 }
 
-/** The alias of a NIC's tap, with which those of its other devices begin. */
+/** Returns the interface alias of a NIC's tap. The aliases of the NIC's other devices begin with it. */
 export const nicLabel = (instance_name: string, { index }: NicSpec): string =>
   `skein ${instance_name} nic ${index}`;
 
 export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }> {
   const tap = tapName(nic.uuid);
   const queues = nic.queues === undefined ? [] : ['multi_queue'];
-  // Any user may open a tap that has no owner.
+  // Always set a group, because any user may open a tap that has no owner.
   const owner = ['group', String(nic.group ?? 0)];
   if (!(await interfaceExists(tap)))
     await run('ip', 'tuntap', 'add', 'dev', tap, 'mode', 'tap', ...owner, ...queues);
@@ -86,7 +89,10 @@ export async function makeTap(instance_name: string, nic: NicSpec): Promise<{ re
   return { ifname: tap };
 }
 
-/** The hypervisor cannot be given a new tap for a NIC that the guest already has. */
+/**
+ * The fault for a deleted tap. It cannot be repaired, because the hypervisor cannot be given a new tap for a
+ * NIC that the guest already has.
+ */
 export const deletedTap = (tap: string): Fault => ({
   text: `its tap ${tap} was deleted, so the instance must be migrated or rebooted`,
 });
@@ -107,10 +113,10 @@ export function checkTun(): void {
   }
 }
 
-/** The driver of a mode. Needs root and /dev/net/tun. */
+/** Creates the network driver of a NIC mode. It needs root and /dev/net/tun. */
 export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDriver {
   const ownScript = async () => (options.script === undefined ? null : findProgram(options.script));
-  /** Each interface as it was once it had been connected, or when this agent first saw it. */
+  /** The state of each interface right after it was connected, or when this agent first saw it. */
   const connected = new Map<string, Device>();
   const readDevice = async (ifname: string): Promise<Device> =>
     (await listed<Device>('ip', 'address', 'show', 'dev', ifname))[0]!;
@@ -125,8 +131,8 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
   }
 
   /**
-   * Only the script knows what is right, so it runs again only if the tap has plainly lost what the script
-   * gave it.
+   * Returns the faults of a tap that the operator's script connected. Only the script knows the correct
+   * setup, so it is run again only if the tap has clearly lost its bridge or has gone down.
    */
   async function scriptFaults(
     tap: Device,
@@ -136,7 +142,7 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
     const before = connected.get(tap.ifname)!;
     const hasLeft = ({ master }: Device): boolean => before.master !== undefined && master === undefined;
     if (!hasLeft(tap) && (isUp(tap) || !isUp(before))) {
-      // Another program may finish the script's work later.
+      // Remember the current state, because another program may finish the script's work later.
       connected.set(tap.ifname, tap);
       return [];
     }
@@ -153,8 +159,9 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
   }
 
   /**
-   * The MTU is only ever raised. A bridge takes the lowest MTU of its ports, so lowering that of a tap could
-   * end jumbo frames for the host, and a bridge that has followed a tap down does not show what is right.
+   * Returns a fault if the tap's MTU is too low. The MTU is only ever raised. A bridge takes the lowest MTU
+   * of its ports, so lowering a tap's MTU could disable jumbo frames for the host. And a bridge whose MTU has
+   * dropped with a tap's no longer shows the correct value.
    */
   async function mtuFaults({ ifname, mtu }: Device, nic: NicSpec, host: Listing): Promise<readonly Fault[]> {
     const link = wiring.has_link_mtu ? await host.device(nic.link) : undefined;
@@ -183,7 +190,8 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
 
   async function disconnect(ifname: string): Promise<void> {
     connected.delete(ifname);
-    // What is left carries nothing without its interface, so a stop must not fail for it.
+    // Only warn if the clean-up fails. The leftovers carry no traffic without their interface, so they must
+    // not make a stop fail.
     for (const forget of [wiring.forget, forgetLimits])
       await forget?.(ifname).catch((error: Error) =>
         options.onWarning?.(`the cleanup of tap ${ifname} may be incomplete: ${error.message}`),
@@ -204,7 +212,7 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
       return { available: true, reason: '', details: {} };
     },
     async check(link) {
-      // What a link means to a script only the script knows.
+      // With an operator's script the link is not checked, because only the script knows what it means.
       if ((await ownScript()) === null) await wiring.check(link);
       if (link.rates !== undefined) await checkCanLimit();
     },
@@ -216,7 +224,8 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
         await connect(ifname, instance_name, nic, tags);
         return { ifname };
       } catch (error) {
-        // One that QEMU has open cannot be replaced at the next attempt.
+        // Remove the tap only if this call created it. An existing tap may be open in QEMU, and the next
+        // attempt could not replace it.
         if (!was_there) await down(instance_name, nic);
         throw error;
       }

@@ -7,11 +7,11 @@ import type { Listing } from './restore/listing.ts';
 
 export type { NicRates };
 
-/** A network as scripts are told of it. */
+/** The description of a NIC's network that scripts receive. */
 export interface NicNetwork {
   readonly name: string;
   readonly uuid: string;
-  /** Prefix; null: none of that family. */
+  /** The IPv4 prefix, or null if the network has no IPv4. `network6` is the same for IPv6. */
   readonly network: string | null;
   readonly gateway: string | null;
   readonly network6: string | null;
@@ -26,25 +26,26 @@ export interface NicSpec {
   readonly name: string | null;
   readonly mac: string;
   readonly ip: string | null;
-  /** Absent: none but `ip`. */
+  /** Additional IP addresses. Undefined if the NIC has none besides `ip`. */
   readonly more_ips?: readonly string[];
-  /** Absent: it is in none. */
+  /** Undefined if the NIC is not in a network. */
   readonly network?: NicNetwork;
   /**
-   * Filled: `bridged`, `routed`, `openvswitch`, or `user` (QEMU's user-mode network, for hosts without root).
+   * The mode, with defaults filled in: `bridged`, `routed`, `openvswitch`, or `user` (QEMU's user-mode
+   * network, for hosts without root).
    */
   readonly mode: string;
   readonly link: string;
   readonly vlan: string;
   /** Absent if its traffic is not limited. */
   readonly rates?: NicRates;
-  /** As that of a disk. */
+  /** The NIC's slot on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed slot. */
   readonly slot?: number;
-  /** Where it is to be at the next start, if the guest's bus has slots. */
+  /** The slot that the NIC should get at the next start, if the guest's bus has slots. */
   readonly wanted_slot?: number;
-  /** Of its tap. Absent: one. */
+  /** The number of queues of the NIC's tap. The default is 1. */
   readonly queues?: number;
-  /** The group that may open its tap. Absent: only root may. */
+  /** The ID of the group that may open the NIC's tap. If it is undefined, only root may. */
   readonly group?: number;
 }
 
@@ -60,18 +61,27 @@ export type NicLink = Pick<NicSpec, 'mode' | 'link'> &
 export interface NetworkDriver {
   readonly mode: string;
   capabilities(): Promise<Capabilities>;
-  /** Changes nothing. @throws DriverError when this host has nothing that such a NIC could be connected to */
+  /**
+   * Checks that a NIC could be connected, without changing anything.
+   * @throws DriverError if this host lacks the link, or a feature that the NIC needs
+   */
   check(link: NicLink): Promise<void>;
-  /** The MTU of a bridge or switch, if this host has it. Absent in modes whose link is no device. */
+  /**
+   * Returns the MTU of a bridge or switch, or undefined if this host lacks it. Modes whose link is not a
+   * device omit this method.
+   */
   mtuOf?(link: string): Promise<number | undefined>;
-  /** Only the mode `bridged` has it. */
+  /** Returns the state of this host's bridges. Only the mode `bridged` has this method. */
   bridges?(): Promise<Bridges>;
   /**
-   * The tap alone, of a guest that still runs elsewhere; `up` follows once it is here. Absent: `up` does no
-   * harm before.
+   * Creates only the tap, for a guest that still runs on another host. `up` is called once the guest runs
+   * here. A mode omits this method if calling `up` early does no harm.
    */
   prepare?(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }>;
-  /** Makes the tap and connects it (nothing for `user`). Answers what QEMU needs. */
+  /**
+   * Creates the tap and connects it, and returns its name for QEMU. In the mode `user` it does nothing, and
+   * the name is null.
+   */
   up(
     instance_name: string,
     nic: NicSpec,
@@ -98,7 +108,7 @@ export interface NetworkDriver {
     tags: readonly string[],
     host: Listing,
   ): Promise<readonly Fault[]>;
-  /** Removes what this mode still has of interfaces that no longer exist, as after a power cut. */
+  /** Removes this mode's leftover settings for interfaces that no longer exist, as after a power cut. */
   removeLeftovers?(): Promise<void>;
 }
 
@@ -133,28 +143,28 @@ export interface EnforcedNic {
  * impossible.
  */
 export interface SwitchDriver {
-  /** Changes nothing. */
+  /** Checks that the switch could be set up, without changing anything. */
   check(wanted: NodeSwitch): Promise<void>;
   /** Creates or changes the switch and its uplink. It may be repeated. */
   create(wanted: NodeSwitch): Promise<void>;
 }
 
-/** A host name as a resolver has it. */
+/** The result of resolving a host name. */
 export interface FoundName {
   readonly full_name: string;
   readonly address: string;
-  /** Somebody was asked there, and has answered. */
+  /** True if the address was probed and a machine answered. */
   readonly in_use: boolean;
 }
 
-/** The link of routed NICs that lead to the guest's own host, and no further. Ganeti's name. */
+/** The special link of routed NICs that reach only the guest's own host. The name comes from Ganeti. */
 export const communication_link = 'communication_rt';
 
-/** What every host is on that link. */
+/** The address that every host has on {@link communication_link}. */
 export const communication_address = '169.254.169.254';
 
 export interface BridgeState {
-  /** Release 0.2.0 does not report it. */
+  /** The bridge's MAC address. Release 0.2.0 does not report it. */
   readonly mac?: string;
   readonly is_up: boolean;
   readonly filters_vlans: boolean;
@@ -163,7 +173,7 @@ export interface BridgeState {
   /** The ports that do not lead to a guest, and whether any of them has a carrier. */
   readonly uplinks: readonly string[];
   readonly has_carrier: boolean;
-  /** The smallest of the bridge and its uplinks. */
+  /** The smallest MTU among the bridge and its uplinks. */
   readonly mtu: number;
 }
 
@@ -175,10 +185,10 @@ export interface BridgeFrames {
   send(bridge: string): Promise<void>;
   /** The source addresses of the frames that have arrived on these ports of the bridge within that time. */
   heard(bridge: string, uplinks: readonly string[], within_ms: number): Promise<readonly string[]>;
-  /** The MTUs by bridge that were last remembered, also before a reboot. */
+  /** Returns the MTU of each bridge as it was last passed to {@link remember}, even before a reboot. */
   recall(): Promise<Readonly<Record<string, number>>>;
   remember(bridges: Readonly<Record<string, number>>): Promise<void>;
 }
 
-/** By name. */
+/** The state of each bridge, by its name. */
 export type Bridges = Readonly<Record<string, BridgeState>>;

@@ -1,11 +1,11 @@
 /**
- * NIC mode `user`: QEMU's own user-mode network, for hosts without root. Guests reach out; nobody reaches
- * them.
+ * The network driver for the NIC mode `user`, which is QEMU's own user-mode network, for hosts without root.
+ * Guests can open outgoing connections, but cannot be reached from outside.
  */
 import { DriverError } from '../types.ts';
 import type { NetworkDriver } from './types.ts';
 
-/** Creates the driver of NIC mode `user`: there is nothing to make or remove. */
+/** Creates the driver. It has no devices to create or remove. */
 export function createUserNetworkDriver(): NetworkDriver {
   return {
     mode: 'user',

@@ -1,4 +1,7 @@
-/** The operator's `kvm-vif-bridge`, which connects a tap in our place. Its environment is Ganeti's. */
+/**
+ * Runs the operator's script `kvm-vif-bridge`, which connects a tap instead of Skein. The script gets the
+ * same environment as under Ganeti.
+ */
 import { networkEnvironment } from '../os/os-environment.ts';
 import { default_path } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
@@ -6,7 +9,7 @@ import type { NicSpec } from './types.ts';
 
 const timeout_ms = 20_000;
 
-/** @throws DriverError with what the script said, unless it ends well and in time */
+/** @throws DriverError with the script's output, if it fails or times out */
 export async function runVifScript(
   script: string,
   tap: string,

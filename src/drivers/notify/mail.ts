@@ -10,9 +10,10 @@ export async function sendMail(
   timeout_ms: number,
 ): Promise<readonly string[]> {
   const { host, port, tls, from, to, login, ca } = settings;
-  // Most agents never send a mail, and need not load the library.
+  // Import the library only here, because most agents never send a mail.
   const { createTransport } = await import('nodemailer');
-  // The library limits only the time between two packets. With our own socket we can end the whole exchange.
+  // The library's timeouts limit only the time between two packets. With a socket of its own, this function
+  // can end the whole exchange.
   const socket = new Socket();
   const transport = createTransport({
     host,

@@ -1,4 +1,4 @@
-/** Chooses the way to send a message. */
+/** Sends a notification by mail or by webhook, depending on its settings. */
 import { sendMail } from './mail.ts';
 import type { Notify } from './types.ts';
 import { postWebhook } from './webhook.ts';

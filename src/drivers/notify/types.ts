@@ -1,4 +1,4 @@
-/** How a message reaches people: by webhook or by mail. */
+/** The types for notifications, which are sent by webhook or by mail. */
 import type { Alert, WebhookFormat } from '../../config/alerts/alert-schemas.ts';
 
 export interface WebhookSettings {
@@ -34,7 +34,7 @@ export interface Message {
   readonly subject: string;
   /** Plain text. */
   readonly body: string;
-  /** Absent in a test message. */
+  /** The alerts that the message is about. Undefined in a test message. */
   readonly alerts?: readonly LinkedAlert[];
   /** Further fields of a webhook's JSON. */
   readonly fields: Readonly<Record<string, unknown>>;

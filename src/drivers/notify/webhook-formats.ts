@@ -12,7 +12,10 @@ export interface Post {
 const ntfy_bytes = 4_000;
 /** Teams refuses a message of more than 28 kB, and the card's markup counts too. */
 const teams_bytes = 9_000;
-/** Alertmanager ends an alert that is not repeated within this time. The courier repeats it every minute. */
+/**
+ * Alertmanager resolves an alert that is not repeated within this time. Skein repeats each alert every
+ * minute.
+ */
 const alert_lifetime_s = 300;
 
 const json = (url: URL, value: unknown): Post => ({
@@ -42,7 +45,9 @@ function plainJson(url: URL, { subject, body, fields }: Message): Post {
   return json(url, { text, title: subject, ...fields });
 }
 
-/** Unlike a TextBlock, a TextRun is not read as Markdown. */
+/**
+ * Returns one line of a Teams card. It uses a TextRun, because a TextBlock would be interpreted as Markdown.
+ */
 const cardLine = (text: string, spacing: string, style: object = {}): object => ({
   type: 'RichTextBlock',
   spacing,

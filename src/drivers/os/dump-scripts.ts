@@ -1,4 +1,7 @@
-/** The scripts `export` and `import`, whose standard output or input is the dump of one disk. */
+/**
+ * Runs the `export` and `import` scripts of an OS definition, whose standard output or input is the dump of
+ * one disk.
+ */
 
 import { PassThrough, Readable } from 'node:stream';
 import { type RunOptions, runCommand } from '../process/run-command.ts';
@@ -8,11 +11,11 @@ type Environment = Readonly<Record<string, string>>;
 
 /** How one script of a definition differs from the others. */
 export interface Script {
-  /** `verify`: no other than that. */
+  /** The script to run. With `verify`, only the parameters are verified, and no other script runs. */
   readonly name: 'create' | 'rename' | 'verify' | 'export' | 'import';
-  /** Its own variables, given those that all scripts get. */
+  /** Returns the script's own environment variables, given the variables that all scripts get. */
   env?(common: Environment): Environment;
-  /** Comes before the script in its command line. */
+  /** The arguments that come before the script in its command line. */
   readonly wrapper?: readonly string[];
   run?(argv: readonly string[], options: RunOptions & { readonly signal: AbortSignal }): Promise<unknown>;
 }
@@ -20,7 +23,8 @@ export interface Script {
 const size_mark = 'skein-expected-size: ';
 
 /**
- * Node connects a child by sockets, which a script cannot open as /dev/stdout. `cat` gives it pipes, as under
+ * Returns a wrapper that runs a script in a shell pipeline. Node connects a child process through sockets,
+ * which a script cannot open as /dev/stdout. With `cat` in the pipeline the script gets pipes, as under
  * Ganeti.
  */
 const piped = (line: string): readonly string[] => [
@@ -84,7 +88,8 @@ export function importScript(index: number, dump: AsyncIterable<Uint8Array>): Sc
     wrapper: piped('cat | "$@"'),
     async run(argv, options) {
       const stop = new AbortController();
-      // The script is killed, because it would take the end of its input for the end of the dump.
+      // If reading the dump fails, kill the script. Otherwise it would take the end of its input for the end
+      // of the dump.
       const input = Readable.from(dump, { objectMode: false }).on('error', (error) => stop.abort(error));
       try {
         await runCommand(argv, { ...options, input, signal: AbortSignal.any([options.signal, stop.signal]) });
@@ -98,7 +103,10 @@ export function importScript(index: number, dump: AsyncIterable<Uint8Array>): Sc
   };
 }
 
-/** The dump could not be stored or read, so the script's last lines do not explain the failure. */
+/**
+ * A failure to store or read the dump. It is not the script's fault, so the script's last lines of output do
+ * not explain it.
+ */
 export class DumpError extends Error {
   constructor(cause: unknown) {
     super((cause as Error).message, { cause });

@@ -1,6 +1,6 @@
 /**
- * What a helper guest is served to install an instance with, in Ganeti's forms. Nothing private or secret is
- * written to a file.
+ * Builds the files that the metadata service serves to a helper guest for installing an instance, in Ganeti's
+ * formats. Private and secret parameters are never written to a file.
  */
 import { mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,11 +14,13 @@ import { createEnvironment } from './os-environment.ts';
 import type { HelperRun, OsDefinition } from './types.ts';
 
 const pack_timeout_ms = 120_000;
-/** It is kept in memory. */
+/** The size limit for the package, which is kept in memory. */
 const max_package_bytes = 64 << 20;
 const script = 'create_untrusted';
 
-/** A helper that has fetched one of these has what it is to run. */
+/**
+ * The paths that contain the installation script. Once a helper has fetched one of them, it can do its work.
+ */
 export const work_paths = [
   'os/os-install-package',
   'os/package',
@@ -26,7 +28,10 @@ export const work_paths = [
   'os/scripts/create',
 ] as const;
 
-/** Lines `NAME=value`, unquoted. The helper's own image is its first disk. */
+/**
+ * Returns the script's environment as unquoted lines `NAME=value`. The instance's disks begin at /dev/vdb,
+ * because the helper's own image is its first disk.
+ */
 function environmentText(run: HelperRun, definition: OsDefinition): string {
   const disks = run.guest.disks.map((disk, at) => ({
     ...disk,
@@ -77,7 +82,7 @@ async function pack(definition: OsDefinition, environment: string, signal: Abort
   }
 }
 
-/** By path, after `/ganeti/latest/`. */
+/** Returns the contents of the served files, keyed by their path after `/ganeti/latest/`. */
 export async function installAnswers(
   run: HelperRun,
   definition: OsDefinition,

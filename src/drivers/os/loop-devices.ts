@@ -1,7 +1,8 @@
 /**
- * Shows disks that are files as block devices, which many OS definitions need. A small process holds each
- * loop device open and has detached it already, so the kernel releases it when the last user has ended. That
- * process ends with its input, and therefore also when the agent dies.
+ * Provides loop devices for disks that are files, because many OS definitions need block devices. A small
+ * process holds each loop device open and has already detached it, so the kernel releases the device when its
+ * last user has ended. That process ends when its standard input is closed, and therefore also when the agent
+ * dies.
  */
 
 import { PassThrough } from 'node:stream';
@@ -9,10 +10,16 @@ import { outputTail, runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 
 const attach_timeout_ms = 60_000;
-/** The script that uses the device has a shorter limit. */
+/**
+ * The maximum lifetime of the holding process. It is only a fallback, because the script that uses the device
+ * has a shorter timeout.
+ */
 const lifetime_ms = 24 * 86_400_000;
 
-/** A script that was killed may have left the mappings of kpartx, which would keep the device. */
+/**
+ * The shell script that holds a loop device. At its end it removes the device's kpartx mappings. An OS script
+ * that was killed may have left them, and they would keep the device in use.
+ */
 const holder = `
 device=$(losetup --find --show "$@") || exit
 command exec 9<"$device"
@@ -27,20 +34,23 @@ sync "$device"
 `;
 
 export interface LoopOptions {
-  /** The start of the command line of a program that sees the files. */
+  /** The command line prefix that makes the disk files visible to a program. */
   readonly prefix: readonly string[];
   readonly read_only: boolean;
-  /** Told why a file got no device. It is then used as it is, as under Ganeti. */
+  /** Receives the reason why a file got no loop device. The file is then used directly, as under Ganeti. */
   onProblem(text: string): void;
 }
 
 interface LoopDevice {
   readonly path: string;
-  /** Resolves with why its data did not reach the file, or with null. */
+  /**
+   * Releases the device. Resolves with the reason if its data did not reach the file, and otherwise with
+   * null.
+   */
   release(): Promise<string | null>;
 }
 
-/** Resolves with a text if there can be no device. */
+/** Attaches a file to a loop device. If that fails, it resolves with the error text instead. */
 async function attach(file: string, { prefix, read_only }: LoopOptions): Promise<LoopDevice | string> {
   const input = new PassThrough();
   const attached = Promise.withResolvers<string>();
@@ -70,8 +80,8 @@ async function attach(file: string, { prefix, read_only }: LoopOptions): Promise
 }
 
 /**
- * `use` gets a device for each file, and null for each null. What it wrote is in the files when this
- * resolves.
+ * Calls `use` with a loop device for each file. An entry is null if the file was null or got no device.
+ * Everything that `use` wrote has reached the files when this resolves.
  */
 export async function withLoopDevices(
   files: readonly (string | null)[],

@@ -1,7 +1,8 @@
 /**
- * The metadata service, on 169.254.169.254:80 for as long as a guest of this host is being installed by a
- * helper. A guest is known by its address, and answered only while the route to that is its own tap: who
- * borrows an address hears nothing.
+ * The metadata service for helper guests. It listens on 169.254.169.254:80 for as long as a helper is
+ * installing an instance on this host. A guest is identified by its IP address, and is answered only while
+ * the route to that address goes through its own tap. A guest that spoofs another's address therefore
+ * receives nothing.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -10,7 +11,10 @@ import { communication_address } from '../network/types.ts';
 import { DriverError } from '../types.ts';
 
 const port = 80;
-/** The address comes with the first tap, which is made just before its guest starts. */
+/**
+ * The interval for retrying to listen. The host gets the service's address only with the first tap, which is
+ * created just before its guest starts.
+ */
 const bind_again_ms = 50;
 const idle_ms = 30_000;
 const max_connections_each = 8;
@@ -19,22 +23,27 @@ const max_connections_each = 8;
 export interface Metadata {
   readonly ip: string;
   readonly tap: string;
-  /** By path, after `/ganeti/latest/`. */
+  /** The contents of the served files, keyed by their path after `/ganeti/latest/`. */
   readonly answers: ReadonlyMap<string, Uint8Array>;
 }
 
-/** Of one guest. */
+/** The handle for serving one guest. */
 export interface Serving {
-  /** The paths that it was sent. @throws DriverError when it cannot be served */
+  /**
+   * Returns the paths that have been sent to the guest.
+   * @throws DriverError if the service has failed
+   */
   sent(): ReadonlySet<string>;
-  /** Ends its connections, too. */
+  /** Stops serving the guest, and closes its connections. */
   close(): void;
 }
 
 interface Guest extends Metadata {
   readonly sent: Set<string>;
   readonly sockets: Set<Socket>;
-  /** Those with a request that is being judged, which takes a process. */
+  /**
+   * The sockets whose request is being checked. Their number is limited, because each check starts a process.
+   */
   readonly busy: Set<Socket>;
   failure: Error | null;
 }
@@ -44,7 +53,7 @@ async function isBehindItsTap({ ip, tap }: Metadata): Promise<boolean> {
   return route?.dev === tap;
 }
 
-/** Creates the service of a host. Answers the function that has one more guest served. */
+/** Creates the service of a host. Returns a function that starts serving one more guest. */
 export function createMetadataService(): (metadata: Metadata) => Serving {
   const guests = new Map<string, Guest>();
   let server: Server | null = null;

@@ -1,6 +1,7 @@
 /**
- * Reads OS definitions, the directories in which a script installs an operating system: Ganeti's interface,
- * in the versions 10, 15 and 20. An invalid definition is reported with the reason, never left out.
+ * Reads OS definitions, which are directories of scripts that install an operating system. They follow
+ * Ganeti's OS interface, in the versions 10, 15 and 20. An invalid definition is reported with the reason,
+ * and is never left out.
  */
 import { constants } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +14,10 @@ import type { OsDefinition } from './types.ts';
 
 export const known_api_versions: readonly number[] = [10, 15, 20];
 
-/** Where Ganeti looks, in its order; the first definition of a name wins. Ours come last. */
+/**
+ * Ganeti's search path in its order, followed by the definitions that come with Skein. The first definition
+ * of a name is used.
+ */
 export const default_os_paths: readonly string[] = [
   '/srv/ganeti/os',
   '/usr/local/lib/ganeti/os',
@@ -40,7 +44,10 @@ async function readLines(path: string): Promise<readonly string[] | null> {
   }
 }
 
-/** Only a path that does not exist is missing; one that cannot be looked at is an error to tell. */
+/**
+ * Returns null only if the path does not exist. Any other failure makes the definition invalid, so that it is
+ * reported.
+ */
 async function statOrNull(path: string): Promise<FileStats | null> {
   try {
     return await filesFor(path).stat(path);
@@ -92,12 +99,15 @@ async function apiVersions(directory: string): Promise<readonly number[]> {
   return versions;
 }
 
-/** The highest API version that the definition and we have in common; 0 if there is none. */
+/** Returns the highest API version that both the definition and Skein support, or 0 if there is none. */
 export function commonApiVersion(definition: Pick<OsDefinition, 'api_versions'>): number {
   return Math.max(0, ...definition.api_versions.filter((version) => known_api_versions.includes(version)));
 }
 
-/** Before version 20 definitions could not list their parameters: as in Ganeti, they are given any. */
+/**
+ * Returns whether a definition accepts an OS parameter. Before API version 20, definitions could not list
+ * their parameters, so they accept any, as in Ganeti.
+ */
 export function takesParameter(
   definition: Pick<OsDefinition, 'api_versions' | 'parameters'>,
   key: string,
@@ -114,7 +124,7 @@ function parameterOf(line: string): { readonly name: string; readonly descriptio
   return { name: name.toLowerCase(), description };
 }
 
-/** Reads one definition; what is wrong with it is in `reason`. */
+/** Reads one definition. If it is invalid, `reason` says why. */
 export async function readOsDefinition(path: string, name: string): Promise<OsDefinition> {
   const found: { -readonly [K in keyof OsDefinition]: OsDefinition[K] } = {
     name,
@@ -148,7 +158,10 @@ export async function readOsDefinition(path: string, name: string): Promise<OsDe
   return found;
 }
 
-/** Null: nothing there, or no directory. An entry that cannot be looked at is told, not left out. */
+/**
+ * Returns null if the path does not exist or is not a directory. An entry that cannot be examined is returned
+ * as an invalid definition.
+ */
 async function definitionAt(path: string, name: string): Promise<OsDefinition | null> {
   try {
     if (!(await statOrNull(path))?.is_directory) return null;
@@ -167,7 +180,7 @@ async function definitionAt(path: string, name: string): Promise<OsDefinition | 
   return readOsDefinition(path, name);
 }
 
-/** All definitions in `paths`, by name; directories that do not exist are passed over. */
+/** Returns all definitions in `paths`, sorted by name. Directories that do not exist are skipped. */
 export async function listOsDefinitions(paths: readonly string[]): Promise<readonly OsDefinition[]> {
   const found = new Map<string, OsDefinition>();
   for (const path of paths) {

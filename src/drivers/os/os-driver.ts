@@ -1,7 +1,8 @@
 /**
- * Runs the scripts of OS definitions. Guarantees a clean environment, the definition's directory as the
- * working directory, a log of everything said, an end by timeout or cancellation, and that nothing a script
- * started outlives it or us: a left-over writer could write to a disk that somebody else owns by then.
+ * Runs the scripts of OS definitions. Each script gets a clean environment and the definition's directory as
+ * its working directory. Its output is logged, and it can be ended by a timeout or a cancellation. No process
+ * that a script starts outlives the script or the agent, because such a process could write to a disk that
+ * another host owns by then.
  */
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -21,19 +22,24 @@ import { withScriptDisks } from './script-disks.ts';
 import type { HelperRun, Installation, OsDefinition, OsDriver, OsRun } from './types.ts';
 
 export interface OsDriverOptions {
-  /** Directories of definitions; the first that has a name wins. */
+  /** The directories of definitions. If several have a definition of the same name, the first is used. */
   readonly paths: readonly string[];
-  /** For runs that name no log file. */
+  /** The directory for the logs of runs that do not name a log file. */
   readonly log_dir: string;
 }
 
 const max_log_bytes = 16 << 20;
 const tail_lines = 10;
-/** Striking shorter values would garble the log, and tell them by what is missing. */
-const least_hidden_chars = 4;
+/**
+ * Shorter secret values are not redacted. That would garble the log, and the gaps would reveal the values.
+ */
+const min_hidden_chars = 4;
 const verify_timeout_ms = 60_000;
 
-/** Throws `not-found` or `invalid`, saying what would be right. */
+/**
+ * Checks the OS name, the variant and the parameters of a run. Throws `not-found` or `invalid`, with a
+ * message that lists the valid choices.
+ */
 function checkRun(
   run: OsRun,
   definition: OsDefinition | undefined,
@@ -51,7 +57,7 @@ function checkRun(
     throw new DriverError('invalid', `OS "${name}" in ${definition.path} is not valid: ${definition.reason}`);
   const { variants, parameters } = definition;
   const choices = variants.map((one) => `${name}+${one}`).join(', ');
-  // It becomes part of the names of files.
+  // Even a forced variant is limited to safe characters, because it becomes part of file names.
   const forced = run.force_variant === true && /^[\w.-]*$/.test(variant);
   if (!forced && variants.length === 0 && variant !== '')
     throw new DriverError('invalid', `OS "${run.os}": ${name} has no variants`, `use ${name}`);
@@ -70,13 +76,14 @@ function checkRun(
 }
 
 /**
- * Takes `values` out of a line, as a script under `set -x` prints them. Each line of a value counts for
- * itself, and the longest first, since one may be part of another.
+ * Returns a function that redacts secret values in a line of output, such as a script prints under `set -x`.
+ * Values are split at line breaks and quotes, and each part is redacted separately. The longest parts go
+ * first, because one may contain another.
  */
-function striker(values: readonly string[]): (line: string) => string {
+function redactor(values: readonly string[]): (line: string) => string {
   const parts = values
     .flatMap((value) => value.split(/[\r\n']/))
-    .filter((part) => part.length >= least_hidden_chars)
+    .filter((part) => part.length >= min_hidden_chars)
     .sort((a, b) => b.length - a.length);
   return (line) => parts.reduce((text, part) => text.replaceAll(part, '<redacted>'), line);
 }
@@ -112,7 +119,6 @@ class Log {
   }
 }
 
-/** Creates the driver for the definitions found in `paths`. */
 export function createOsDriver(options: OsDriverOptions): OsDriver {
   async function runScript(
     script: Script,
@@ -123,31 +129,32 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     signal: AbortSignal,
   ): Promise<void> {
     const version = commonApiVersion(definition);
-    const strike = striker(run.hidden ?? []);
-    const hear = (said: string): void => {
-      const line = strike(said);
+    const redact = redactor(run.hidden ?? []);
+    const logLine = (output: string): void => {
+      const line = redact(output);
       log.add(line);
       onLine(line);
     };
-    // The child changes its directory by itself: spawn() would block the event loop on a share that hangs.
+    // `env -C` changes the directory in the child process. With its option `cwd`, spawn() would block the
+    // event loop if the directory is on a share that hangs.
     const command = async (wrapper: readonly string[], name: string, ...args: readonly string[]) => [
       '/usr/bin/env',
       '-C',
       definition.path,
       ...(await containedArgv([...wrapper, join(definition.path, name), ...args])),
     ];
-    // An export has no secret parameters, which `verify` may insist on.
+    // Skip `verify` for an export. An export does not have the secret parameters, which `verify` may require.
     if (version >= 20 && script.name !== 'export') {
       const argv = await command([], 'verify', 'parameters');
       await runCommand(argv, {
         timeout_ms: Math.min(verify_timeout_ms, run.timeout_ms),
         env: { ...siteVariables(), ...verifyEnvironment(run, version) },
-        onLine: hear,
+        onLine: logLine,
         signal,
       });
     }
     if (script.name === 'verify') return;
-    const options = { signal, read_only: script.name === 'export', onProblem: hear };
+    const options = { signal, read_only: script.name === 'export', onProblem: logLine };
     await withScriptDisks(run, definition, options, async ({ paths, block_devices, prefix }) => {
       const common = createEnvironment(run, version, block_devices, paths);
       await (script.run ?? runCommand)([...prefix, ...(await command(script.wrapper ?? [], script.name))], {
@@ -155,7 +162,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
         progress: movedGib,
         admit: run.admit,
         env: { ...siteVariables(), ...common, ...script.env?.(common) },
-        onLine: hear,
+        onLine: logLine,
         signal,
       });
     });
@@ -187,7 +194,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       return definition;
     } catch (error) {
       const code = error instanceof DriverError ? error.code : 'failed';
-      const said =
+      const output =
         log.tail.length === 0 || error instanceof DumpError ? (error as Error).message : log.tail.join('\n');
       const how =
         code === 'timeout'
@@ -197,7 +204,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
             : 'failed';
       throw new DriverError(
         code,
-        `OS ${run.os} on ${run.guest.name} ${how}: ${said}`,
+        `OS ${run.os} on ${run.guest.name} ${how}: ${output}`,
         `the full log is in ${log_file}`,
       );
     } finally {

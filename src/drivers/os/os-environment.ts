@@ -1,6 +1,6 @@
 /**
- * The environment of an OS definition's scripts, as Ganeti gives it: complete, clean, and with Python's
- * spelling of True, False and None, which existing scripts compare with. A pure function.
+ * Builds the environment of an OS definition's scripts exactly as Ganeti does. That includes Python's
+ * spelling of True, False and None, which existing scripts compare with. This module does no I/O.
  */
 
 import type { NicNetwork } from '../network/types.ts';
@@ -15,16 +15,19 @@ const python = (value: unknown): string => {
   return String(value);
 };
 
-/** `name` or `name+variant` taken apart. */
+/** Splits `name` or `name+variant` into its parts. */
 export function splitOsName(os: string): { readonly name: string; readonly variant: string } {
   const at = os.indexOf('+');
   return at === -1 ? { name: os, variant: '' } : { name: os.slice(0, at), variant: os.slice(at + 1) };
 }
 
-/** OSP_NAME of an OS parameter. */
+/** Returns the name of the environment variable for an OS parameter, such as `OSP_NAME`. */
 export const parameterVariable = (name: string): string => `OSP_${name.toUpperCase().replaceAll('-', '_')}`;
 
-/** What `verify` gets: the OS and its parameters, nothing of an instance. */
+/**
+ * Returns the environment of the `verify` script. It has the OS and its parameters, but nothing about an
+ * instance.
+ */
 export function verifyEnvironment(
   run: Pick<OsRun, 'os' | 'osparams'>,
   api_version: number,
@@ -36,13 +39,13 @@ export function verifyEnvironment(
     OS_NAME: name,
     DEBUG_LEVEL: '0',
   };
-  // Always set, as by Ganeti: scripts that run with `set -u` read it.
+  // The variable is always set, as in Ganeti, because scripts that run with `set -u` read it.
   env.OS_VARIANT = api_version >= 15 ? variant : '';
   for (const [key, value] of Object.entries(run.osparams)) env[parameterVariable(key)] = value;
   return env;
 }
 
-/** What scripts are told of a NIC's network; `prefix` goes before each name. */
+/** Returns the variables that describe a NIC's network to scripts. `prefix` is put before each name. */
 export function networkEnvironment(network: NicNetwork, prefix: string): Readonly<Record<string, string>> {
   const values = {
     NAME: network.name,
@@ -62,8 +65,9 @@ export function networkEnvironment(network: NicNetwork, prefix: string): Readonl
 }
 
 /**
- * What `create` gets. `block_devices` tells for each disk whether it is one (otherwise it is a file), and
- * `paths` where a disk with a URI is shown as a file.
+ * Returns the environment of the `create` script.
+ * @param block_devices Whether each disk is a block device. Otherwise it is a file.
+ * @param paths The path at which the script sees each disk, such as the file that stands for a URI.
  */
 export function createEnvironment(
   run: OsRun,
@@ -88,7 +92,8 @@ export function createEnvironment(
   for (const [index, disk] of guest.disks.entries()) {
     const prefix = `DISK_${index}_`;
     env[`${prefix}PATH`] = paths[index] ?? disk.path;
-    // A script that opened a capture by itself could get the guest's later writes.
+    // Do not reveal the URI of a capture. A script that opened it directly could read the guest's later
+    // writes.
     if (isDiskUri(disk.path) && !isCaptureUri(disk.path)) env[`${prefix}URI`] = disk.path;
     env[`${prefix}ACCESS`] = disk.mode;
     env[`${prefix}UUID`] = disk.uuid;

@@ -9,7 +9,9 @@ import { type DiskFiles, withDiskFiles } from '../storage/uri/uri-files.ts';
 import { type LoopOptions, withLoopDevices } from './loop-devices.ts';
 import type { OsDefinition, OsRun } from './types.ts';
 
-/** A definition with this file gets disks that are files as they are. */
+/**
+ * If a definition contains this file, disks that are files are passed to it directly, without loop devices.
+ */
 const files_marker = 'skein_takes_files';
 
 export interface ScriptDisks extends DiskFiles {

@@ -20,18 +20,18 @@ export interface OsRun {
   /** `name` or `name+variant`. */
   readonly os: string;
   readonly osparams: Readonly<Record<string, string>>;
-  /** Values of private and secret parameters: they are struck from what the scripts say. */
+  /** The values of private and secret parameters. They are redacted from the scripts' output. */
   readonly hidden?: readonly string[];
   readonly hypervisor: string;
   readonly disk_sizes_mib: readonly number[];
   readonly beparams: Readonly<Record<string, unknown>>;
   readonly primary_node: string;
   readonly secondary_nodes: readonly string[];
-  /** Of each disk; null: it has none. */
+  /** The name of each disk, or null for a disk without a name. */
   readonly disk_names: readonly (string | null)[];
   /** For each NIC, the gateways of its network that must not become the guest's default route. */
   readonly no_route?: readonly (readonly ('gateway' | 'gateway6')[])[];
-  /** When the instance was made, and last changed. */
+  /** When the instance was created (`ctime`) and last changed (`mtime`). */
   readonly ctime: number;
   readonly mtime: number;
   readonly reinstall: boolean;
@@ -40,8 +40,8 @@ export interface OsRun {
   readonly log_file: string;
   readonly timeout_ms: number;
   /**
-   * The script that is given the disks waits, as this process, until that resolves; if it rejects, it never
-   * begins.
+   * Called with the PID of the script that gets the disks. The script does not start until the promise
+   * resolves, and never starts if it rejects.
    */
   readonly admit?: ((pid: number) => Promise<void>) | undefined;
   /** Runs when the disks are open on this host, before the script. */
@@ -50,38 +50,45 @@ export interface OsRun {
 
 /** An installation by a helper guest. */
 export interface HelperRun extends OsRun {
-  /** Those of `osparams` that are not public. */
+  /** The visibility of each parameter in `osparams` that is not public. */
   readonly visibility: Readonly<Record<string, 'private' | 'secret'>>;
-  /** uuid of the NIC that it is served on. */
+  /** The UUID of the NIC through which the helper reaches the metadata service. */
   readonly nic: string;
 }
 
-/** What the metadata service has for one helper guest. */
+/** The handle of an installation that the metadata service is offering to one helper guest. */
 export interface Installation {
-  /** Whether it has been sent what it is to run. @throws DriverError when it cannot be served */
+  /**
+   * Returns whether the helper has fetched the installation script.
+   * @throws DriverError if the metadata service has failed
+   */
   isFetched(): boolean;
   close(): void;
 }
 
 /** Where the output of an export script goes. */
 export interface DumpSink {
-  /** The script has predicted the size of its output. */
+  /** Called when the script announces the expected size of its output. */
   expect(size_bytes: number): void;
-  /** The dump is valid only if the script then succeeds. */
+  /** Consumes the script's output. The dump is valid only if the script also succeeds. */
   take(dump: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
 export interface OsDriver {
   /**
-   * Has the parameters verified here, then serves them and the definition to the helper guest of `run`, until
-   * that is closed.
+   * Verifies the OS parameters on this host, and then serves them and the definition to the helper guest of
+   * `run`, until the returned installation is closed.
    */
   offer(run: HelperRun, signal: AbortSignal): Promise<Installation>;
   list(): Promise<readonly OsDefinition[]>;
-  /** Runs `create`; rejects with the last lines of its log. `onLine` sees its output as it comes. */
+  /**
+   * Runs the `create` script. If that fails, the error has the last lines of its log. `onLine` receives each
+   * line of output as it is printed.
+   */
   create(run: OsRun, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
   /**
-   * Runs `rename`, which tells what is installed its new name, that of `run`. Otherwise like {@link create}.
+   * Runs the `rename` script, which sets the instance's new name, that of `run`, in the installed system.
+   * Otherwise it is like {@link create}.
    */
   rename(run: OsRun, old_name: string, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
   /** Runs `export` for the disk with this index. It gets read-only loop devices where that is possible. */

@@ -28,11 +28,14 @@ function isExempt(host: string, entry: string): boolean {
   return network.check(host, family);
 }
 
-/** @param name stands for the text in an error, because the text may have a password */
+/**
+ * @param name The name to use for the URL in an error message, because the URL itself may contain a password.
+ */
 export function parseProxy(text: string, name: string): ProxyServer {
   const [, given = 'http', rest] = /^(?:(\w+):\/\/)?(.*)$/.exec(text.trim()) ?? [];
   const scheme = given.toLowerCase().replace('socks5h', 'socks5');
-  // With its real scheme, the parser would drop port 80, which is not the default of a proxy.
+  // Parse it with a dummy scheme. With `http`, the parser would drop an explicit port 80, which is not the
+  // default port of a proxy.
   const url = URL.parse(`proxy://${rest}`);
   if (!url?.hostname || (scheme !== 'http' && scheme !== 'https' && scheme !== 'socks5'))
     throw new Error(`${name} in the agent's environment is invalid: expected an http, https or socks5 URL`);

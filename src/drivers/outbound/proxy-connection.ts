@@ -8,11 +8,14 @@ import { connect as connectTls } from 'node:tls';
 import { hostOf, type ProxyServer, portOf } from './proxy-choice.ts';
 import { hostTrust } from './site-settings.ts';
 
-/** TLS allows no address as the name of a server. */
+/**
+ * Returns the TLS options for a host. `servername` is omitted for an IP address, which TLS does not allow as
+ * a server name.
+ */
 export const tlsNames = (host: string): { host: string; servername?: string } =>
   isIP(host) === 0 ? { host, servername: host } : { host };
 
-/** The socket is still connecting. */
+/** Starts to connect to a proxy. The returned socket is not connected yet. */
 export async function connectToProxy({ scheme, host, port }: ProxyServer): Promise<Socket> {
   if (scheme !== 'https') return connect({ host, port });
   return connectTls({ ...tlsNames(host), port, secureContext: await hostTrust() });
@@ -32,7 +35,8 @@ export async function askHttpProxy(
   const path = `${url.hostname}:${portOf(url)}`;
   const headers = { host: path, connection: 'keep-alive', ...proxyHeaders(proxy) };
   const asked = request({ method: 'CONNECT', path, headers, createConnection: () => socket });
-  // An abort ends the wait first, and the request fails afterwards.
+  // Ignore late errors. After an abort, the wait below ends first, and the request then fails with no other
+  // listener.
   asked.on('error', () => undefined).end();
   const [{ statusCode }] = await once(asked, 'connect', { signal });
   if (statusCode < 200 || statusCode > 299) throw new Error(`it answered with HTTP status ${statusCode}`);
@@ -63,7 +67,7 @@ export async function askSocksProxy(socket: Socket, { login }: ProxyServer, url:
   socket.write(Buffer.from([5, 1, 0, 3, ...withLength(hostOf(url)), port >> 8, port & 0xff]));
   const [, status, , address_kind, name_bytes = 0] = await read(5);
   if (status !== 0) throw new Error(`it answered with SOCKS status ${status}`);
-  // The rest of the proxy's own address, and its port.
+  // Skip the rest of the reply, which is the proxy's own address and its port.
   await read((address_kind === 1 ? 3 : address_kind === 4 ? 15 : name_bytes) + 2);
   await chunks.return?.();
 }

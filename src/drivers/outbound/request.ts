@@ -31,11 +31,14 @@ export interface OutboundRequest {
   readonly onConnected?: () => void;
 }
 
-/** The error for a name with several addresses has no message. */
+/**
+ * Returns an error's message, or its code if the message is empty. That happens when connecting to a name
+ * with several addresses fails.
+ */
 const reasonOf = ({ message, code }: NodeJS.ErrnoException): string => message || String(code);
 
 async function throughProxy(proxy: ProxyServer, url: URL, signal: AbortSignal): Promise<Socket> {
-  // Each stage that uses the socket reports its errors.
+  // This listener only prevents an unhandled error. Each stage that uses the socket reports its own errors.
   const socket = addAbortSignal(signal, await connectToProxy(proxy)).on('error', () => undefined);
   try {
     await once(socket, proxy.scheme === 'https' ? 'secureConnect' : 'connect');
@@ -55,7 +58,9 @@ async function trustFor(
   return url.protocol === 'https:' && { ...(ca ? { ca } : { secureContext: await hostTrust() }), ...tls };
 }
 
-/** Opens a connection for another protocol than plain requests. The socket is still connecting. */
+/**
+ * Opens a connection for a protocol other than plain HTTP requests. The returned socket is not connected yet.
+ */
 export async function connectTo(
   url: URL,
   options: Pick<OutboundRequest, 'ca' | 'tls' | 'signal'>,
@@ -78,11 +83,12 @@ export async function sendRequest(
   const trust = await trustFor(url, security);
   const socket = proxy === null ? undefined : await throughProxy(proxy, url, signal);
   const server = { ...tlsNames(hostOf(url)), port: portOf(url) };
-  // Most proxies allow CONNECT only to port 443, so they get a plain request with the whole URL.
+  // Most proxies allow CONNECT only to port 443. For an http URL, the proxy therefore gets a plain request
+  // with the whole URL.
   const is_forwarded = proxy !== null && proxy.scheme !== 'socks5' && !trust;
   return new Promise((resolve, reject) => {
     request(url, {
-      // The socket does the TLS.
+      // The protocol is `http:` even for https, because `createConnection` returns a TLS socket.
       protocol: 'http:',
       method: method ?? (body === undefined ? 'GET' : 'POST'),
       path: `${is_forwarded ? url.origin : ''}${url.pathname}${url.search}`,

@@ -26,13 +26,17 @@ export function siteVariables(): Record<string, string> {
   return { ...variables(/^(https?|ftp|all|no)_proxy$/i), ...caVariables() };
 }
 
-/** Parsing hundreds of certificates blocks the agent, so it is repeated only when the bundle changes. */
+/**
+ * The cached TLS context. Parsing hundreds of certificates blocks the agent, so it is repeated only when the
+ * bundle changes.
+ */
 let parsed: { readonly bundle: string; readonly context: SecureContext } | undefined;
 
 /** Trusts the host's CAs as well as those of Node.js, on which earlier releases relied. */
 export async function hostTrust(): Promise<SecureContext> {
   const path = caVariables()['SSL_CERT_FILE'] ?? system_bundle;
-  // A remote command has its own CA, and should not spend time on loading this module.
+  // Load `node:fs/promises` only here. A remote command imports this file but has its own CA, so it should
+  // not spend time on loading that module.
   const { readFile } = process.getBuiltinModule('node:fs/promises');
   const bundle = await readFile(path)
     .then((bytes) => cleanPem(decodeText(bytes, { lenient: true })))

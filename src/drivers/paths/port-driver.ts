@@ -1,6 +1,6 @@
 /**
- * Tries TCP ports, and briefly listens on idle ones: otherwise a firewall that rejects would look like a
- * closed port.
+ * Tests whether TCP ports can be reached. It can also listen briefly on an unused port, because a firewall
+ * that rejects connections would otherwise look the same as a closed port.
  */
 import { readFile } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
@@ -21,7 +21,8 @@ const results: Readonly<Record<string, ConnectResult>> = {
 function tryConnect({ host, port }: Address, timeout_ms: number): Promise<ConnectResult> {
   return new Promise((resolve) => {
     const socket = connect({ host, port });
-    // After a stall of this process, timers run before the answer that has long arrived is read.
+    // Report the timeout only after pending I/O has been handled. After a stall of this process, timers fire
+    // before an answer that arrived long ago is read.
     const timer = setTimeout(() => setImmediate(end, 'timeout'), timeout_ms);
     function end(result: ConnectResult): void {
       clearTimeout(timer);

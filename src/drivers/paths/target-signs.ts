@@ -1,4 +1,7 @@
-/** Cheap signs that something has happened to a backup target. They start no program, and touch no share. */
+/**
+ * Cheap fingerprints that change when something has happened to a backup target. Computing them starts no
+ * program and does not touch any share.
+ */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hostOf, portOf, proxyFor } from '../outbound/proxy-choice.ts';

@@ -14,7 +14,9 @@ import type { TunnelDriver } from './types.ts';
 
 /** A VXLAN header with the identifier 0, and an Ethernet header with addresses that no interface has. */
 const headers = Buffer.from(['0800000000000000', '02534b0000fe', '02534b0000fd', '0800'].join(''), 'hex');
-/** One lost packet is no broken path. */
+/**
+ * Each test packet is sent this many times, so that a single lost packet is not mistaken for a broken path.
+ */
 const copies = 3;
 const send_timeout_ms = 1_000;
 const path_errors: readonly string[] = ['EPERM', 'EACCES', 'ENETUNREACH', 'EHOSTUNREACH', 'ENETDOWN'];

@@ -1,11 +1,14 @@
-/** The driver with which a host tries its network paths. Every call ends in bounded time. */
+/** The driver interface with which a host tests its network paths. Every call ends in bounded time. */
 
 export interface Address {
   readonly host: string;
   readonly port: number;
 }
 
-/** `unknown`: this host could not try, for example because it has no free file descriptor. */
+/**
+ * The outcome of a connection attempt. `unknown` means that this host could not make the attempt, for example
+ * because it has no free file descriptor.
+ */
 export type ConnectResult = 'open' | 'refused' | 'timeout' | 'unreachable' | 'unknown';
 
 export interface PortDriver {
@@ -14,8 +17,8 @@ export interface PortDriver {
   /** The TCP ports on which any program of this host listens. */
   listening(): Promise<ReadonlySet<number>>;
   /**
-   * Listens until one connection for each call has arrived, or for `hold_ms`. False if the port cannot be
-   * had.
+   * Listens on a port until one connection has arrived for each call of this method, or until `hold_ms` has
+   * passed. Resolves with false if the port cannot be opened.
    */
   expect(at: Address, hold_ms: number): Promise<boolean>;
   close(): void;
@@ -46,7 +49,7 @@ export interface TargetSigns {
   ofFile(path: string): Promise<string>;
   /** A text that changes when one of the programs is installed or removed. */
   ofPrograms(names: readonly string[]): Promise<string>;
-  /** Where this host connects to for a URL, which may be a proxy. */
+  /** Returns the address to which this host connects for a URL, which may be that of a proxy. */
   serverOf(url: string): Address;
 }
 

@@ -1,9 +1,9 @@
 /**
- * Takes hosts down and up again: this one by the operator's program, another one by Ganeti's out-of-band
- * program.
+ * Reboots and powers off hosts. This host is controlled through the operator's programs, and other hosts
+ * through Ganeti's out-of-band program.
  *
- * Only an operator's program can reboot a host. `systemctl poweroff` runs without one, because a UPS cannot
- * wait.
+ * A reboot always needs an operator's program. A power-off falls back to `systemctl poweroff`, because it
+ * must work when a UPS is running out.
  */
 import { findProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
@@ -12,17 +12,18 @@ import { type OobCommand, type OobPayload, oob_health_states, type PowerDriver }
 
 export interface PowerDriverOptions {
   /**
-   * Absolute path of the program that reboots this host; it is given the node's name, and `hard` if it is to
-   * be at once.
+   * The absolute path of the program that reboots this host. Its arguments are the node's name, and `hard`
+   * for an immediate reboot.
    */
   readonly reboot_program: string;
   /**
-   * Absolute path of the program that switches this host off. Absent: {@link default_poweroff_program} if it
-   * exists.
+   * The absolute path of the program that switches this host off. The default is
+   * {@link default_poweroff_program}, if that exists.
    */
   readonly poweroff_program?: string | undefined;
   /**
-   * For one run of the reboot program; the most for asking an out-of-band program whether a host has power.
+   * The timeout for one run of the reboot or power-off program. It is also an upper limit for asking an
+   * out-of-band program whether a host has power.
    */
   readonly timeout_ms: number;
 }
@@ -38,26 +39,27 @@ async function need(program: string, hint: string): Promise<string> {
   return found;
 }
 
-/** Somebody waits to know whether guests may be started elsewhere. */
-const most_status_ms = 10_000;
+/** The limit for a power status query. It is short, because a failover may be waiting for the answer. */
+const max_status_ms = 10_000;
 const oob_hint = 'install it on every node, or correct oob_program of the node';
 
 /**
- * Ganeti's forms: `{"powered": true}`, `[["item", "OK"], …]`.
- * @throws DriverError for anything else: it is no answer
+ * Parses the output of an out-of-band program, in Ganeti's formats: `{"powered": true}` or
+ * `[["item", "OK"], …]`.
+ * @throws DriverError for any other output
  */
 function parsePayload(program: string, command: OobCommand, text: string): OobPayload {
   if (command !== 'power-status' && command !== 'health') return null;
-  let said: unknown;
+  let answer: unknown;
   try {
-    said = JSON.parse(text);
+    answer = JSON.parse(text);
   } catch {
-    said = null;
+    answer = null;
   }
   if (command === 'health') {
-    if (isHealth(said)) return said;
+    if (isHealth(answer)) return answer;
   } else {
-    const powered = (said as { readonly powered?: unknown } | null)?.powered;
+    const powered = (answer as { readonly powered?: unknown } | null)?.powered;
     if (typeof powered === 'boolean') return { powered };
   }
   const expected =
@@ -70,11 +72,11 @@ function parsePayload(program: string, command: OobCommand, text: string): OobPa
   );
 }
 
-function isHealth(said: unknown): said is Extract<OobPayload, readonly unknown[]> {
+function isHealth(answer: unknown): answer is Extract<OobPayload, readonly unknown[]> {
   return (
-    Array.isArray(said) &&
-    said.length <= most_items &&
-    said.every(
+    Array.isArray(answer) &&
+    answer.length <= max_items &&
+    answer.every(
       (pair: unknown) =>
         Array.isArray(pair) &&
         pair.length === 2 &&
@@ -84,8 +86,11 @@ function isHealth(said: unknown): said is Extract<OobPayload, readonly unknown[]
   );
 }
 
-/** It becomes the result of a job, which is in every log. */
-const most_items = 1_000;
+/**
+ * The limit on the items of a health report. The report becomes the result of a job, which is stored in the
+ * Raft log of every node.
+ */
+const max_items = 1_000;
 
 async function outOfBand(
   program: string,
@@ -98,7 +103,6 @@ async function outOfBand(
   return parsePayload(program, command, stdout);
 }
 
-/** Creates the power driver of this host. */
 export function createPowerDriver({
   reboot_program,
   poweroff_program,
@@ -114,8 +118,8 @@ export function createPowerDriver({
     },
 
     async powerOff(node) {
-      // A program that was named but is missing is an error: a lab must never switch off the machine that it
-      // runs on.
+      // If a configured program is missing, fail instead of falling back to systemctl. A lab must never
+      // switch off the machine that it runs on.
       const program =
         poweroff_program === undefined
           ? await findProgram(default_poweroff_program)
@@ -126,9 +130,9 @@ export function createPowerDriver({
     outOfBand,
 
     async isPowered(program, node) {
-      const most_ms = Math.min(timeout_ms, most_status_ms);
-      const said = await outOfBand(program, 'power-status', node, most_ms);
-      return (said as { readonly powered: boolean }).powered;
+      const most_ms = Math.min(timeout_ms, max_status_ms);
+      const answer = await outOfBand(program, 'power-status', node, most_ms);
+      return (answer as { readonly powered: boolean }).powered;
     },
   };
 }

@@ -5,7 +5,10 @@ export type OobCommand = 'power-on' | 'power-off' | 'power-cycle' | 'power-statu
 
 export const oob_health_states = ['OK', 'WARNING', 'CRITICAL', 'UNKNOWN'] as const;
 
-/** Of `power-status`, of `health`, and of the commands that have nothing to say. */
+/**
+ * The result of an out-of-band command: the power state for `power-status`, a list of items for `health`, and
+ * null for the other commands.
+ */
 export type OobPayload =
   | { readonly powered: boolean }
   | readonly (readonly [string, (typeof oob_health_states)[number]])[]
@@ -17,15 +20,15 @@ export const bmc_programs = {
   redfish: ['/usr/sbin/fence_redfish'],
 } as const;
 
-/** A BMC as the state holds it, but with its password in the clear. */
+/** A BMC's settings as in the cluster state, but with the password decrypted. */
 export type BmcLogin = Bmc;
 
-/** No error of it contains the password. */
+/** Controls a BMC. Its errors never contain the password. */
 export interface BmcDriver {
   /**
-   * Logs in to a BMC that is about to be set, and adds what later calls need: its IP address, and its cipher
-   * suite or system.
-   * @throws DriverError unless it tells whether its host has power
+   * Logs in to a BMC that is about to be configured, and adds what later calls need: its IP address, and its
+   * IPMI cipher suite or Redfish system.
+   * @throws DriverError unless the BMC reports whether its host has power
    */
   discover(given: Omit<BmcLogin, 'ip'>): Promise<{ readonly bmc: BmcLogin; readonly powered: boolean }>;
   /**
@@ -39,9 +42,9 @@ export interface PowerDriver {
   /** Absent on a simulated host. */
   readonly bmc?: BmcDriver;
   /**
-   * Runs the operator's program that reboots this host, `PROGRAM NODE`. The host may be gone before this
+   * Runs the operator's program that reboots this host, as `PROGRAM NODE`. The host may go down before this
    * resolves.
-   * @param hard `PROGRAM NODE hard`: at once, whatever runs there
+   * @param hard If true, it runs `PROGRAM NODE hard`, which reboots at once, whatever is running on the host.
    */
   reboot(node: string, hard: boolean): Promise<void>;
   /**
@@ -49,9 +52,9 @@ export interface PowerDriver {
    */
   powerOff(node: string): Promise<void>;
   /**
-   * Runs Ganeti's out-of-band program, `PROGRAM COMMAND NODE`, for another host, and reads what it says.
-   * @throws DriverError when it fails, takes longer than `timeout_ms`, or says what Ganeti's interface does
-   * not know
+   * Runs Ganeti's out-of-band program for another host, as `PROGRAM COMMAND NODE`, and parses its output.
+   * @throws DriverError if it fails, takes longer than `timeout_ms`, or prints something that Ganeti's
+   * interface does not define
    */
   outOfBand(program: string, command: OobCommand, node: string, timeout_ms: number): Promise<OobPayload>;
   /**

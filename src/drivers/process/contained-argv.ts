@@ -1,9 +1,9 @@
 /**
- * Wraps a command so that nothing of it outlives its end or ours: it gets a PID namespace of its own, which
- * the kernel empties when the command ends, is killed, or the process that started it dies. Used for programs
- * that write to disks: a job step's program that went on by itself could write to a disk that somebody else
- * owns by then. Without root only the command itself is tied to us. It sees a /proc of its own, and what it
- * mounts is unmounted with it.
+ * Wraps a command so that none of its processes outlives the command or the calling process. The command gets
+ * its own PID namespace, which the kernel empties when the command ends or is killed, or when the caller
+ * dies. This is used for programs that write to disks, because a leftover process could write to a disk that
+ * another host owns by then. The command also sees its own /proc, and its mounts end with it. Without root
+ * there is no namespace, and only the command itself is killed with the caller.
  */
 import { findProgram } from './program-path.ts';
 

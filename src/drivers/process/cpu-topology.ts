@@ -1,6 +1,6 @@
 /**
- * Which CPUs this host has, as the kernel says now: CPUs that share a core (SMT siblings), cores that share a
- * NUMA node.
+ * Reads this host's CPU topology and NUMA memory from the kernel: which CPUs share a core (SMT siblings), and
+ * which cores share a NUMA node.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,17 +8,17 @@ import { type CpuSet, parseCpuList, showCpuList } from '../../config/hypervisors
 import { DriverError } from '../types.ts';
 
 export interface CpuCore {
-  /** Its threads. */
+  /** The logical CPUs (threads) of the core. */
   readonly cpus: CpuSet;
   readonly numa: number;
 }
 
 export interface CpuTopology {
-  /** All that are switched on. */
+  /** All CPUs that are online. */
   readonly online: CpuSet;
   /**
-   * Of those that this process may use itself: what is kept from it (`CPUAffinity=` of its unit, `isolcpus`)
-   * is not shared out.
+   * The cores that this process may use. CPUs that are withheld from it, by `CPUAffinity=` in its unit or by
+   * `isolcpus`, are not given to guests.
    */
   readonly cores: readonly CpuCore[];
 }
@@ -29,7 +29,7 @@ function cpuList(text: string, where: string): CpuSet {
   return cpus;
 }
 
-/** null: the kernel does not say, as in some containers. */
+/** Reads a list of CPUs from a file. Returns null if the file does not exist, as in some containers. */
 const listIn = (path: string): CpuSet | null =>
   existsSync(path) ? cpuList(readFileSync(path, 'latin1').trim(), path) : null;
 
@@ -38,7 +38,10 @@ export function allowedCpus(status: string): CpuSet {
   return cpuList(/^Cpus_allowed_list:\s*(.*)$/m.exec(status)?.[1] ?? '', 'Cpus_allowed_list');
 }
 
-/** @param sys where sysfs is @param allowed what this process may use */
+/**
+ * @param sys The system directory of sysfs.
+ * @param allowed The CPUs that this process may use.
+ */
 export function readCpuTopology(
   sys = '/sys/devices/system',
   allowed: CpuSet = allowedCpus(readFileSync('/proc/self/status', 'latin1')),
@@ -57,7 +60,7 @@ export function readCpuTopology(
   return { online, cores: [...cores.values()] };
 }
 
-/** How many sockets those CPUs are in; one where the kernel does not say. */
+/** Returns the number of sockets that these CPUs are in, or 1 if the kernel does not report that. */
 export function countSockets(cpus: CpuSet, sys = '/sys/devices/system'): number {
   const paths = cpus.map((cpu) => join(sys, 'cpu', `cpu${cpu}`, 'topology', 'physical_package_id'));
   return Math.max(1, new Set(paths.filter(existsSync).map((path) => readFileSync(path, 'latin1'))).size);
@@ -65,12 +68,15 @@ export function countSockets(cpus: CpuSet, sys = '/sys/devices/system'): number 
 
 function numaNodes(sys: string): readonly number[] {
   const directory = join(sys, 'node');
-  // A kernel without NUMA has none.
+  // A kernel without NUMA support has no such directory.
   if (!existsSync(directory)) return [];
   return readdirSync(directory).flatMap((name) => (/^node\d+$/.test(name) ? [Number(name.slice(4))] : []));
 }
 
-/** MiB that a NUMA node has, and that it could give away: free, or a cache of files. */
+/**
+ * Returns the total and the available memory of a NUMA node in MiB. Available memory is free memory and
+ * reclaimable caches.
+ */
 export function numaMemory(
   node: number,
   sys = '/sys/devices/system',
@@ -134,7 +140,10 @@ export function numaNodesOf({ cores }: CpuTopology, cpus: CpuSet): readonly numb
 
 let first_topology: CpuTopology | undefined;
 
-/** For reports. It is read once, because that takes several files per CPU. */
+/**
+ * Returns the topology as it was first read, for reports. It is cached, because reading it takes several
+ * files per CPU.
+ */
 export function knownCpuTopology(): CpuTopology {
   first_topology ??= readCpuTopology();
   return first_topology;

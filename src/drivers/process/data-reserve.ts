@@ -1,29 +1,30 @@
 /**
- * Space and inodes that are set aside in the data directory for the writes that guests depend on. Whatever
- * has filled the file system would also take a reserve that is released at once, so each write gets only
- * about what it needs. The keeper and the agent share it, and its files are its only state.
+ * A reserve of space and inodes in the data directory, for the writes that guests depend on when the file
+ * system is full. Each failed write releases only about as much as it needs. If the whole reserve were
+ * released at once, the program that filled the file system would take that too. The keeper and the agent
+ * share the reserve, and its files are its only state.
  */
 import { mkdir, readdir, rm, stat, statfs, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-const most_bytes = 128 << 20;
+const max_bytes = 128 << 20;
 const first_piece_bytes = 16 << 10;
 const inode_names = Array.from({ length: 64 }, (_, at) => `inode-${at}`);
-const most_attempts = 16;
+const max_attempts = 16;
 const longest_chain = 8;
 
 let data_dir: string | null = null;
 
 const inReserve = (name: string): string => join(data_dir!, 'reserve', name);
 
-/** From now on, this process draws on the reserve of that directory. */
+/** Makes this process use the reserve in that data directory from now on. */
 export function useReserveOf(directory: string): void {
   data_dir = directory;
 }
 
 /**
- * Whether the error or one of its causes reports a full disk or quota. LevelDB passes on only the system's
- * words.
+ * Whether the error or one of its causes reports a full disk or quota. The message is checked too, because
+ * LevelDB passes on only the system's error text.
  */
 export function isDiskFull(error: unknown): boolean {
   let at: unknown = error;
@@ -38,7 +39,7 @@ export function isDiskFull(error: unknown): boolean {
 interface Usage {
   readonly wanted_bytes: number;
   readonly held_bytes: number;
-  /** What the reserve may take. It is negative on a full file system. */
+  /** The free space that may be added to the reserve. It is negative on a full file system. */
   readonly spare_bytes: number;
   readonly free_inodes: number;
   readonly held_inodes: readonly string[];
@@ -47,7 +48,7 @@ interface Usage {
 async function measure(): Promise<Usage> {
   const { blocks, bavail, bsize, files, ffree } = await statfs(data_dir!);
   const file = await stat(inReserve('space')).catch(() => null);
-  const wanted_bytes = Math.min(most_bytes, Math.floor(blocks / 16) * bsize);
+  const wanted_bytes = Math.min(max_bytes, Math.floor(blocks / 16) * bsize);
   return {
     wanted_bytes,
     // Two releases at the same time can leave a hole at the end of the file, which holds no space.
@@ -58,7 +59,7 @@ async function measure(): Promise<Usage> {
   };
 }
 
-/** Resolves with false if nothing is left that would help. */
+/** Releases space or an inode from the reserve. Resolves with false if nothing is left that would help. */
 async function release(bytes: number): Promise<boolean> {
   const { held_bytes, spare_bytes, free_inodes, held_inodes } = await measure();
   const lacks_inodes = free_inodes < 4;
@@ -70,8 +71,9 @@ async function release(bytes: number): Promise<boolean> {
 }
 
 /**
- * Repeats `write` with growing pieces of the reserve while the disk is full. It must write all of its data
- * again each time, because a sync that is merely repeated can succeed without the data.
+ * Runs `write`. While it fails because the disk is full, growing pieces of the reserve are released and it is
+ * retried. `write` must write all of its data again each time, because a repeated sync alone can succeed
+ * although the data was lost.
  */
 export async function withReserve<T>(path: string, write: () => Promise<T>): Promise<T> {
   for (let attempt = 0; ; attempt += 1) {
@@ -79,7 +81,7 @@ export async function withReserve<T>(path: string, write: () => Promise<T>): Pro
       return await write();
     } catch (error) {
       const may_draw = data_dir !== null && join(path, '/').startsWith(join(data_dir, '/'));
-      if (!may_draw || !isDiskFull(error) || attempt === most_attempts) throw error;
+      if (!may_draw || !isDiskFull(error) || attempt === max_attempts) throw error;
       if (!(await release(first_piece_bytes * 2 ** attempt).catch(() => false))) throw error;
     }
   }

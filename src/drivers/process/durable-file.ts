@@ -1,6 +1,6 @@
 /**
- * Small files that must survive a crash: written whole, synced, then renamed into place, with the directory
- * synced after it. A reader sees the old content or the new, never a part.
+ * Helpers for small files that must survive a crash. A file is written completely, synced and renamed into
+ * place, and then its directory is synced. A reader sees the old content or the new, never a part.
  */
 import { randomBytes } from 'node:crypto';
 import { cp, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -53,15 +53,15 @@ export async function readJson(path: string): Promise<unknown> {
   }
 }
 
-/** Gone already: fine. Durable when it resolves. */
+/** Removes a file or directory, which need not exist. The removal is durable when the promise resolves. */
 export async function removeDurable(path: string): Promise<void> {
   await rm(path, { force: true, recursive: true });
   await syncDirectory(dirname(path));
 }
 
 /**
- * Copies those of `names` that exist in `from`, with all that is in them, into a new directory `to`. Durable
- * when it resolves.
+ * Copies those entries of `names` that exist in `from`, recursively, into a new directory `to`. The copy is
+ * durable when the promise resolves.
  */
 export async function copyDurable(from: string, names: readonly string[], to: string): Promise<void> {
   await mkdir(to, { mode: 0o700 });
@@ -71,7 +71,7 @@ export async function copyDurable(from: string, names: readonly string[], to: st
       await cp(join(from, name), join(to, name), { recursive: true, errorOnExist: true });
   }
   for (const entry of await readdir(to, { recursive: true, withFileTypes: true })) {
-    // A directory is synced like a file.
+    // `syncDirectory` also works for files.
     if (entry.isFile() || entry.isDirectory()) await syncDirectory(join(entry.parentPath, entry.name));
   }
   await syncDirectory(to);

@@ -1,4 +1,7 @@
-/** Tells a killed process that waits for I/O from one whose memory the kernel is freeing. */
+/**
+ * Distinguishes a killed process that is blocked on I/O from one that is only slow to exit because the kernel
+ * is freeing its memory.
+ */
 
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-/** The end of a log file: what goes into an error message when a program died. */
+/** Reads the end of a log file, for the error message about a program that has died. */
 import { open } from 'node:fs/promises';
 
 const log_tail_bytes = 2_048;

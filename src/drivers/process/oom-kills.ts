@@ -1,6 +1,6 @@
 /**
- * Asks the kernel's log whether the OOM killer has ended a process. Guests have no memory cgroup that could
- * tell.
+ * Searches the kernel's log for whether the OOM killer has ended a process. Guests have no memory cgroup that
+ * would record that.
  */
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { uptime } from 'node:os';

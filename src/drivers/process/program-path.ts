@@ -1,6 +1,6 @@
 /**
- * Where a program is, and which Debian package brings it. Guarantees that a missing program is always
- * reported with the package to install; never runs anything.
+ * Finds external programs, and knows which Debian package provides each. A missing program is reported with
+ * the package to install. This module never runs a program.
  */
 import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
@@ -8,8 +8,7 @@ import { basename, join } from 'node:path';
 import { DriverError } from '../types.ts';
 
 /**
- * The path that external programs are looked up on: Ganeti's, with the places of local administrators in
- * front.
+ * The search path for external programs. It is Ganeti's path, with the directories in /usr/local in front.
  */
 export const default_path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
@@ -59,7 +58,7 @@ const debian_packages: Readonly<Record<string, string>> = {
   xl: 'xen-system-amd64',
 };
 
-/** The Debian package that brings a program; undefined when we know none. */
+/** Returns the Debian package that provides a program, or undefined if none is known. */
 export function debianPackageOf(program: string): string | undefined {
   return debian_packages[basename(program)];
 }
@@ -79,7 +78,7 @@ async function isExecutableFile(path: string): Promise<boolean> {
     await access(path, constants.X_OK);
     return (await stat(path)).isFile();
   } catch {
-    // Not there or not permitted: both mean that it cannot be run from here.
+    // The file is missing or not executable. In either case it cannot be run.
     return false;
   }
 }

@@ -2,16 +2,16 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 
-/** A script that only polls for something reads far less than this in an hour. */
+/** One unit of progress. A script that is only polling for something reads far less than this in an hour. */
 const step_bytes = 2 ** 30;
 
-/** A process may end at any moment. */
+/** Reads a file in /proc/PID. Returns '' on failure, because a process may end at any moment. */
 const readOf = (pid: string, name: string): Promise<string> =>
   readFile(`/proc/${pid}/${name}`, 'latin1').catch(() => '');
 
 /**
- * How many GiB a program and its process group have read and written. Linux adds a child that has ended to
- * its parent.
+ * Returns how many GiB a program and its process group have read and written. Children that have ended are
+ * included, because Linux adds their counters to their parent's.
  */
 export async function movedGib({ pid }: { readonly pid: number }): Promise<number> {
   let bytes = 0;
@@ -25,6 +25,6 @@ export async function movedGib({ pid }: { readonly pid: number }): Promise<numbe
   return bytes / step_bytes;
 }
 
-/** The last percentage that a program has printed in the way of `rbd`. */
+/** Returns the last percentage that a program has printed in the format of `rbd`, such as "42% complete". */
 export const printedPercent = async ({ stderr }: { readonly stderr: string }): Promise<number> =>
   Number(stderr.match(/\d+(?=% complete)/g)?.at(-1) ?? 0);

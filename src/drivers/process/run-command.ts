@@ -1,7 +1,7 @@
 /**
- * Runs one external program to its end. Guarantees: an argument list, never a shell string; a timeout; the
- * whole process group is killed on timeout and abort; the error carries the tail of what the program said. It
- * never waits for a grandchild that merely kept our pipes open.
+ * Runs an external program to its end. It always takes an argument list, never a shell string, and always has
+ * a timeout. On a timeout or an abort, the whole process group is killed. An error includes the end of the
+ * program's output. It never waits for a grandchild process that has merely kept the pipes open.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -18,8 +18,8 @@ interface Running {
 export interface RunOptions {
   readonly timeout_ms: number;
   /**
-   * It is asked when the time is up. If its figure has grown by at least 1, the program gets the same time
-   * again.
+   * Called when the timeout expires. If its result has grown by at least 1 since the last call, the program
+   * gets the same time again.
    */
   readonly progress?: ((running: Running) => Promise<number>) | undefined;
   /** The complete environment; by default only PATH and LC_ALL=C. */
@@ -28,11 +28,14 @@ export interface RunOptions {
   /** Written to standard input, which is empty otherwise. */
   readonly input?: string | Uint8Array | Readable | undefined;
   /**
-   * Gets standard output, which is then neither kept nor split into lines. It may be written after the
-   * program has succeeded.
+   * Receives standard output, which is then neither kept nor split into lines. Data may still be written to
+   * it after `runCommand` has resolved.
    */
   readonly output?: Writable | undefined;
-  /** Its process does nothing until this resolves. If it rejects, that is killed and the error passed on. */
+  /**
+   * Called with the PID before the program starts. The process does nothing until the promise resolves. If it
+   * rejects, the process is killed and the error is passed on.
+   */
   readonly admit?: ((pid: number) => Promise<void>) | undefined;
   /**
    * Sees each line of stdout and stderr as it comes. If it throws, the program is killed and the error passed
@@ -40,9 +43,9 @@ export interface RunOptions {
    */
   readonly onLine?: ((line: string, stream: 'stdout' | 'stderr') => void) | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Of each stream the last so many bytes are kept (default 1 MiB). */
+  /** How many bytes are kept of the end of each output stream. The default is 1 MiB. */
   readonly max_output_bytes?: number | undefined;
-  /** true: an exit status other than 0 is a result, not an error. */
+  /** If true, a nonzero exit status is returned as a result instead of being an error. */
   readonly allow_failure?: boolean | undefined;
 }
 
@@ -58,7 +61,7 @@ const max_line_bytes = 64 << 10;
 const close_grace_ms = 100;
 const kill_grace_ms = 5_000;
 const tail_lines = 12;
-/** Becomes the program once it has read a line. */
+/** The arguments of a shell that waits for a line on its standard input, and then executes the program. */
 const waiter = ['-c', 'read -r _ && exec "$@"', 'sh'];
 
 /** The last lines of some output, for an error message. */
@@ -66,7 +69,7 @@ export function outputTail(text: string, lines = tail_lines): string {
   return text.trimEnd().split('\n').slice(-lines).join('\n').slice(-4_000);
 }
 
-/** SIGKILL to a process group; a group that is gone already is fine. */
+/** Sends SIGKILL to a process group. A group that is already gone is not an error. */
 export function killGroup(pid: number): void {
   try {
     process.kill(-pid, 'SIGKILL');
@@ -103,7 +106,7 @@ class Collector {
   }
 }
 
-/** Calls `expire` when the program has had its time. Returns a function that ends the watch. */
+/** Calls `expire` when the program has timed out. Returns a function that cancels the timer. */
 function watchTime(
   { timeout_ms, progress }: RunOptions,
   running: () => Running,
@@ -177,7 +180,8 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
       if (verdict !== null || exit !== null) return;
       verdict = why;
       killGroup(pid);
-      // A process in uninterruptible sleep does not even die of SIGKILL: do not wait for it for ever.
+      // A process in uninterruptible sleep does not die even of SIGKILL, so wait for it only for a limited
+      // time.
       grace = setTimeout(finish, kill_grace_ms);
     };
     const guarded = (line: string, stream: 'stdout' | 'stderr'): void => {
@@ -215,13 +219,13 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
       child.stderr?.destroy();
       stdout.end();
       stderr.end();
-      const said = outputTail(stderr.text || stdout.text);
+      const output_tail = outputTail(stderr.text || stdout.text);
       if (verdict instanceof DriverError) {
         const alive = exit === null ? ' (the process still exists; it may be blocked on disk I/O)' : '';
         reject(
           new DriverError(
             verdict.code,
-            `${verdict.message}${alive}${said === '' ? '' : `: ${said}`}`,
+            `${verdict.message}${alive}${output_tail === '' ? '' : `: ${output_tail}`}`,
             verdict.hint,
           ),
         );
@@ -231,7 +235,12 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
         resolve({ code: exit.code as number, stdout: stdout.text, stderr: stderr.text });
       } else {
         const how = exit?.signal ? `was killed by ${exit.signal}` : `failed with status ${exit?.code}`;
-        reject(new DriverError('failed', `"${argv.join(' ')}" ${how}${said === '' ? '' : `: ${said}`}`));
+        reject(
+          new DriverError(
+            'failed',
+            `"${argv.join(' ')}" ${how}${output_tail === '' ? '' : `: ${output_tail}`}`,
+          ),
+        );
       }
     }
 
@@ -267,7 +276,8 @@ function startChild(
   input: boolean,
 ): Promise<ChildProcess> {
   return new Promise((resolve, reject) => {
-    // Its own session and process group, so that everything it starts can be ended together.
+    // `detached` gives the child its own session and process group, so that everything that it starts can be
+    // killed together.
     const child = withoutOomProtection(() =>
       spawn(program, args, {
         cwd,

@@ -1,11 +1,12 @@
-/** Processes that a signal such as SIGSTOP has stopped. */
+/** Returns whether a signal such as SIGSTOP has stopped the process. */
 import { readFileSync } from 'node:fs';
 import { readThread } from './threads.ts';
 
 export const isStoppedBySignal = (pid: number): boolean => readThread(pid, pid)?.state === 'T';
 
 /**
- * A keeper without cgroups fences with SIGSTOP itself, so only a process in a keeper's cgroup is continued.
+ * Sends SIGCONT to a stopped process, and returns whether it did. Only a process in a keeper's cgroup is
+ * continued, because a keeper without cgroups uses SIGSTOP itself for fencing.
  */
 export function continueProcess(pid: number): boolean {
   if (!isStoppedBySignal(pid)) return false;

@@ -1,6 +1,6 @@
 /**
- * Reads the state of a process's threads. It uses only /proc, so it never waits for the storage that they
- * wait for.
+ * Reads the state of a process's threads. It uses only /proc, so it does not block even if the threads are
+ * waiting for storage that hangs.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 
@@ -8,7 +8,7 @@ export interface Thread {
   readonly id: number;
   /** A letter of proc(5), such as R for running and D for an uninterruptible wait. */
   readonly state: string;
-  /** It is exiting or has SIGKILL pending, so it never returns from the kernel. */
+  /** True if the thread is exiting or has SIGKILL pending, so that it never returns to user space. */
   readonly is_dying: boolean;
 }
 

@@ -1,18 +1,25 @@
 /** The driver interface for processes that outlive the agent. */
 
 /**
- * Starts and ends processes that outlive the agent. The keeper implements it; a fake does in tests. Names are
- * unique on a host: `guest/INSTANCE`.
+ * Starts and ends processes that outlive the agent. The keeper, which is the host's supervisor process,
+ * implements it, and tests use a fake. Each process has a name that is unique on its host, such as
+ * `guest/INSTANCE`.
  */
 export interface ProcessKeeper {
-  /** Starts unless one of that name and `tag` runs already; resolves with its pid once exec succeeded. */
+  /**
+   * Starts a process, unless one with that name and `tag` is already running. Resolves with its PID once the
+   * exec has succeeded.
+   */
   spawn(spec: ProcessSpec): Promise<{ readonly pid: number }>;
-  /** SIGKILL to everything in its group; resolves when proven gone. Gone already: fine. */
+  /**
+   * Sends SIGKILL to the process and its whole group, and resolves when they are provably gone. A process
+   * that is already gone is not an error.
+   */
   kill(name: string, timeout_ms: number): Promise<void>;
   list(): Promise<readonly KeptProcess[]>;
   /** Freezes a process. With `fenced_io`, threads that wait in the kernel count as frozen. */
   hold?(name: string, fenced_io?: boolean): Promise<void>;
-  /** Called when a kept process ended by itself or was killed. */
+  /** Registers a handler that is called when a kept process has exited or was killed. */
   onExit(
     handler: (exit: {
       name: string;
@@ -20,13 +27,16 @@ export interface ProcessKeeper {
       code: number | null;
       signal: string | null;
       log_tail: string;
-      /** Who has killed it, if that is known. Older keepers do not tell. */
+      /** What killed the process, if that is known. Older keepers do not report it. */
       killer?: 'keeper' | 'oom';
     }) => void,
   ): void;
 }
 
-/** Lists as the kernel writes them, such as `0-3,8`. An empty list means all. */
+/**
+ * The cpuset of a process. Both fields are lists in the kernel's format, such as `0-3,8`. An empty list means
+ * no restriction.
+ */
 export interface Cpuset {
   readonly cpus: string;
   /** The NUMA nodes that memory may come from. */
@@ -36,36 +46,39 @@ export interface Cpuset {
 /** A Xen domain that the keeper pauses and destroys together with the process that creates it. */
 export interface KeptDomain {
   readonly uuid: string;
-  /** The driver that it belongs to. */
+  /** The name of the hypervisor driver that the domain belongs to. */
   readonly hypervisor: string;
 }
 
 export interface ProcessSpec {
   readonly name: string;
-  /** Carried along and reported: an instance's `uuid:epoch`. */
+  /** An opaque text that the keeper stores and reports with the process. For a guest it is `uuid:epoch`. */
   readonly tag: string;
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly cwd: string;
-  /** stdout and stderr go here (truncated at start). */
+  /** The file for stdout and stderr. It is truncated when the process starts. */
   readonly log_file: string;
-  /** Subject to the lease: the keeper freezes and kills it when the lease has run out. */
+  /**
+   * If true, the process depends on the node's lease. The keeper freezes and kills it when the lease has
+   * expired.
+   */
   readonly protected: boolean;
   /**
-   * It may send its listening sockets to the keeper: the next one of its name is given them, as
-   * `--fd N=PATH`.
+   * If true, the process may pass its listening sockets to the keeper. The next process of the same name then
+   * inherits them, with arguments `--fd N=PATH`.
    */
   readonly holds_sockets?: boolean;
   /** Ignored by old keepers, and on hosts without the cpuset controller. */
   readonly cpuset?: Cpuset;
   /**
-   * It changes its user, and so outlives a keeper that is killed: refused if protected, or if the next one
-   * could not find it.
+   * True if the process changes its user, and therefore survives if the keeper is killed. The keeper refuses
+   * such a process if it is `protected`, or if the next keeper could not find it.
    */
   readonly untied?: boolean;
   /**
-   * It may have writes in flight while it is frozen, so it must be stopped through its monitor before it is
-   * held.
+   * True if the process may still have writes in flight while it is frozen. It must then be stopped through
+   * its QEMU monitor before the keeper freezes it.
    */
   readonly needs_drain?: boolean;
   readonly domain?: KeptDomain;
@@ -77,7 +90,10 @@ export interface KeptProcess {
   readonly pid: number;
   readonly protected: boolean;
   readonly frozen: boolean;
-  /** Frozen as it was, until it is let go by name. Absent: no, or a keeper that never does so. */
+  /**
+   * True if the keeper has frozen the process on request. It stays frozen until it is released by name.
+   * Undefined if it is not held, or if the keeper does not support that.
+   */
   readonly held?: boolean;
   readonly domain?: KeptDomain;
 }

@@ -27,7 +27,7 @@ export async function askProvider(
     });
     return JSON.parse(stdout) as Answer[];
   } catch {
-    // The error quotes the output, which may contain refresh tokens.
+    // The original error is not passed on, because it quotes the output, which may contain refresh tokens.
     return questions.map(() => ({ type: 'failed', reason: 'the sign-on process failed or timed out' }));
   }
 }

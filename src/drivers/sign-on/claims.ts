@@ -4,7 +4,8 @@ const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /**
- * A dot leads into a nested claim. Names may contain dots too, as URLs do, and the whole name comes first.
+ * Returns the claim at a path, in which a dot selects a nested claim. A claim's name may itself contain dots,
+ * as URLs do, so the whole path is tried as a name first.
  */
 export function claimAt(claims: unknown, path: string): unknown {
   if (!isObject(claims)) return undefined;
@@ -18,7 +19,10 @@ export function claimAt(claims: unknown, path: string): unknown {
 export const stringsOf = (claim: unknown): readonly string[] =>
   [claim].flat().filter((value) => typeof value === 'string');
 
-/** Zitadel sends roles as keys. A key with a value such as false is not a membership. */
+/**
+ * Returns the groups in a claim. Zitadel sends its roles as the keys of an object. A key whose value is
+ * neither true nor an object is not a membership.
+ */
 export function groupsOf(claim: unknown): readonly string[] {
   if (!isObject(claim)) return stringsOf(claim);
   return Object.keys(claim).filter((key) => claim[key] === true || isObject(claim[key]));

@@ -32,14 +32,17 @@ async function open({ settings: { url, bind_dn }, secret, ca }: Provider<LdapSet
   return client;
 }
 
-/** It takes one pass, because a value may itself contain a placeholder. */
+/**
+ * Fills in the placeholders of a search filter. It does so in a single pass, because a value may itself
+ * contain a placeholder.
+ */
 function fill(filter: string, values: Readonly<Record<string, string>>): string {
   return filter.replace(/\{(dn|name)\}/g, (all, key: string) => Filter.escape(values[key] ?? all));
 }
 
 /**
- * The values of the first of these attributes that the entry has. A directory spells their names in its own
- * case.
+ * Returns the values of the first of these attributes that the entry has. Names are compared without regard
+ * to case, because a directory may spell them differently.
  */
 function valuesOf(entry: Entry, attributes: readonly string[]): readonly string[] {
   for (const attribute of attributes) {
@@ -53,8 +56,8 @@ function valuesOf(entry: Entry, attributes: readonly string[]): readonly string[
 }
 
 /**
- * A DN will not do, because it may be given to another person later. Another order would change the IDs of
- * users.
+ * The attributes that give a user a permanent ID. A DN is not suitable, because it may be given to another
+ * person later. Do not change the order, because that would change the IDs of existing users.
  */
 const id_attributes = ['entryUUID', 'objectGUID', 'ipaUniqueID', 'nsUniqueId'];
 
@@ -67,7 +70,10 @@ function needValues(entry: Entry, attributes: readonly string[]): readonly strin
   return values;
 }
 
-/** The name comes from the entry. What the user has typed may differ in case, or be a mail address. */
+/**
+ * Builds the filter for the user's groups. The user's name is taken from the entry, because the name that was
+ * typed may differ in case, or be a mail address.
+ */
 function groupFilter(settings: LdapSettings, entry: Entry): string {
   const { group_filter } = settings;
   const names = group_filter.includes('{name}') ? needValues(entry, nameAttributes(settings)) : [''];
@@ -75,14 +81,17 @@ function groupFilter(settings: LdapSettings, entry: Entry): string {
   return filters.length === 1 ? filters[0]! : `(|${filters.join('')})`;
 }
 
-/** By the result code of a bind. 389 Directory Server and FreeIPA use 19 and 53. */
+/**
+ * The reason for a refused login, by the result code of the bind. 389 Directory Server and FreeIPA use 19 and
+ * 53.
+ */
 const refusals: Readonly<Record<number, string>> = {
   19: 'the account is locked after too many attempts',
   49: 'the password is wrong',
   53: 'the account is disabled',
 };
 
-/** The attribute 1.1 stands for none. */
+/** In LDAP, requesting the attribute `1.1` returns no attributes. */
 const no_attributes = ['1.1'];
 
 /** The library's message for a missing entry is only its result code. */
@@ -108,14 +117,17 @@ async function checkBases(
   }
 }
 
-/** The connection ends with the process. */
+/**
+ * Answers one question from the LDAP directory. The connection is never closed explicitly, because it ends
+ * with this process.
+ */
 export async function askDirectory(
   provider: Provider<LdapSettings>,
   question: Question,
   note: NoteStep,
 ): Promise<Answer> {
   if (question.type === 'code') throw new Error('the realm does not use OpenID Connect');
-  // A directory may accept an empty password as an anonymous bind.
+  // Refuse an empty password here, because a directory may accept it as an anonymous bind.
   if (question.type === 'password' && question.password === '')
     return { type: 'refused', reason: 'the password is empty' };
   const { settings } = provider;

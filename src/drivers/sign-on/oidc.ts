@@ -18,7 +18,8 @@ import {
 type Tokens = oidc.TokenEndpointResponse & oidc.TokenEndpointResponseHelpers;
 
 function outboundFetch(ca: string): oidc.CustomFetch {
-  // This ends before the process gives up, so that a new refresh token is still reported if UserInfo hangs.
+  // This timeout is shorter than that of the whole process, so that a new refresh token is still reported if
+  // the UserInfo request hangs.
   const signal = AbortSignal.timeout(provider_timeout_ms - 500);
   return async (url, { method, headers, body }) => {
     const answer = await sendRequest(new URL(url), {
@@ -35,13 +36,19 @@ function outboundFetch(ca: string): oidc.CustomFetch {
   };
 }
 
-/** The library also encodes "-", "." and "_". That is never needed, and some providers do not decode them. */
+/**
+ * HTTP Basic authentication for the client. The library's own version also percent-encodes "-", "." and "_",
+ * which is never needed and which some providers do not decode.
+ */
 function basicAuth(secret: string): oidc.ClientAuth {
   return (_server, { client_id }, _body, headers) =>
     headers.set('authorization', `Basic ${btoa([client_id, secret].map(encodeURIComponent).join(':'))}`);
 }
 
-/** Basic comes first, because a provider that announces both methods may allow each client only that one. */
+/**
+ * Chooses how the client authenticates. Basic is preferred, because a provider that announces both methods
+ * may still allow a client only Basic.
+ */
 function clientAuth({ client_auth }: OidcSettings, secret: string): oidc.ClientAuth {
   if (secret === '') return oidc.None();
   return (server, ...rest) => {
@@ -51,7 +58,10 @@ function clientAuth({ client_auth }: OidcSettings, secret: string): oidc.ClientA
   };
 }
 
-/** Providers omit an empty claim, so a missing one means no groups, except in these cases. */
+/**
+ * Returns why the user's groups are unknown, or null if they are known. Providers omit an empty claim, so a
+ * missing claim normally means that the user has no groups. This function detects the exceptions.
+ */
 function whyGroupsAreUnknown(claim: string, id_token?: object, info?: object): string | null {
   const has = (path: string): boolean =>
     [id_token, info].some((claims) => claimAt(claims, path) !== undefined);

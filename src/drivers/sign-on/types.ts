@@ -1,4 +1,7 @@
-/** What the agent asks an identity provider, and what it learns. Secrets are not sealed here. */
+/**
+ * The questions that the agent asks an identity provider, and the answers. Secrets in these types are in
+ * plain text.
+ */
 import type { Realm } from '../../config/access/realm-schemas.ts';
 
 export interface Provider<Settings = Realm['settings']> {
@@ -8,7 +11,7 @@ export interface Provider<Settings = Realm['settings']> {
   readonly reports_steps?: boolean;
 }
 
-/** What `skein realm test` shows. It never contains a secret. */
+/** One step of a login, as `skein realm test` shows it. It never contains a secret. */
 export interface Step {
   readonly name: string;
   readonly detail: string;
@@ -36,8 +39,8 @@ export type Question =
   | ({ readonly type: 'renew' } & Omit<Identity, 'groups'>);
 
 /**
- * `refused` is the provider's decision. `failed` means that there is none, but the refresh token may have
- * been replaced.
+ * `refused` means that the provider has rejected the login. `failed` means that no decision was obtained,
+ * although the provider may already have replaced the refresh token.
  */
 export type Answer = { readonly steps?: readonly Step[] } & (
   | { readonly type: 'endpoint'; readonly url: string }
@@ -47,7 +50,7 @@ export type Answer = { readonly steps?: readonly Step[] } & (
       readonly type: 'failed';
       readonly reason: string;
       readonly refresh_token?: string | null;
-      /** The reason is our own text, which the user may see. */
+      /** True if the reason is Skein's own text, which may be shown to the user. */
       readonly is_public?: true;
     }
 );

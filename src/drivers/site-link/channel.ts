@@ -13,7 +13,10 @@ import { parseJson } from '../../text/decode.ts';
 const header_bytes = 8;
 export const max_frame_bytes = 4 << 20;
 export const max_open_calls = 8;
-/** Ticks are counted in place of time, so that a pause of this process is not blamed on the link. */
+/**
+ * The connection is closed after this many ticks without data. Ticks are counted instead of time, so that a
+ * pause of this process is not blamed on the link.
+ */
 const max_silent_ticks = 8;
 
 const large_json_bytes = 64 * 1024;
@@ -85,7 +88,10 @@ function createReader(onFrame: (body: Buffer, json_bytes: number) => void): (chu
 
 const large_messages = createQueue();
 
-/** Large messages of all connections are parsed one at a time, with pauses in which leases are renewed. */
+/**
+ * Handles a large message in a queue that all connections share. Such messages are parsed one at a time, with
+ * pauses in between, so that the agent can still renew its lease.
+ */
 function takeInTurn(socket: Duplex, take: () => void): void {
   socket.pause();
   void large_messages.take(async () => {

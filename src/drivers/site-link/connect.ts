@@ -29,8 +29,8 @@ export async function openSocket(address: string, key: LinkKey): Promise<TLSSock
   socket.setNoDelay().on('error', () => undefined);
   try {
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(handshake_timeout_ms) });
-    // A server may ignore the key and present a certificate. Only the use of the key counts as a reused
-    // session.
+    // A server may ignore the pre-shared key and present a certificate instead. The session counts as reused
+    // only if the key was really used.
     if (!socket.isSessionReused()) throw keyRefused();
     return socket;
   } catch (error) {

@@ -13,11 +13,15 @@ const max_handshakes = 128;
 const max_connections_per_key = 64;
 
 function answerCalls(socket: TLSSocket, key: LinkKey, service: LinkService, tick_ms: number): void {
-  /** A call counts until its answer has left, which also limits a caller that does not read. */
+  /**
+   * The number of open calls. A call counts until its answer has been written, which also limits a caller
+   * that does not read its answers.
+   */
   let open = 0;
   runChannel(socket.setNoDelay(), tick_ms, {
     message({ id, call = '', value }) {
-      // The next call can arrive just before this process learns that an answer has left.
+      // Allow twice the caller's limit, because its next call can arrive just before this process learns that
+      // an answer has been written.
       if (++open > 2 * max_open_calls) throw new Error('too many open calls');
       void service
         .answer(key, call, value)

@@ -4,8 +4,8 @@ import { because, withInfo } from '../../errors/error-info.ts';
 export interface LinkKey {
   readonly secret: string;
   /**
-   * The UUID of the cluster that accepts the connection, so that nobody can send a cluster's calls back to
-   * it.
+   * The UUID of the cluster that accepts the connection. It goes into the key, so that an attacker cannot
+   * reflect a cluster's calls back to that cluster.
    */
   readonly server: string;
 }
@@ -17,7 +17,10 @@ export class CallRefused extends Error {}
 
 /** Parameters and results are JSON. An object may also have one field `bytes` with a Uint8Array. */
 export interface LinkConnection {
-  /** Rejects when the connection ends, which it does by itself if the other side falls silent. */
+  /**
+   * Calls the other site. It rejects when the connection ends, which also happens when the other side stops
+   * responding.
+   */
   call(name: string, params: unknown): Promise<unknown>;
   isOpen(): boolean;
   close(): void;
@@ -31,7 +34,7 @@ export interface LinkService {
 }
 
 export interface LinkListener {
-  /** Also ends its connections. */
+  /** Stops listening, and closes all accepted connections. */
   close(): void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Sends audit records to a syslog server as in RFC 5424. Nobody waits for it, and what the server does not
- * take is dropped.
+ * Sends audit records to a syslog server in the format of RFC 5424. Sending never blocks the caller, and
+ * records that the server does not accept are dropped.
  */
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
@@ -10,7 +10,10 @@ import { parseSyslogAddress, type SyslogAddress, syslog_address_hint } from '../
 const priority = 13 * 8 + 5;
 const max_unsent_bytes = 1 << 20;
 const idle_timeout_ms = 30_000;
-/** Servers may take the rest of a longer message for a new one. The default of rsyslog is 8,096 bytes. */
+/**
+ * The length limit for a message. Servers may treat the rest of a longer message as a new one. The default
+ * limit of rsyslog is 8,096 bytes.
+ */
 const max_message_chars = 7_500;
 
 interface Loggable {

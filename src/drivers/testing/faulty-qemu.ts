@@ -1,9 +1,12 @@
-/** A disk that fails under a real guest. */
+/** A test helper that makes the disks of a real guest fail. */
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { requireProgram } from '../process/program-path.ts';
 
-/** A `kvm_path`: QEMU with something before each image that answers errors. */
+/**
+ * Writes a wrapper script for QEMU, and returns its path for use as `kvm_path`. The wrapper puts a `blkdebug`
+ * node in front of each image, which injects these errors.
+ */
 export async function faultyQemu(dir: string, errors: readonly object[]): Promise<string> {
   const path = join(dir, 'qemu');
   const head = '{"node-name":"file';

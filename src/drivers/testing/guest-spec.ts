@@ -2,7 +2,7 @@
 import type { GuestSpec } from '../hypervisor/types.ts';
 import type { NicSpec } from '../network/types.ts';
 
-/** A small diskless guest; give what matters to the test. */
+/** Returns a small diskless guest. `given` overrides the fields that matter to the test. */
 export function guestSpec(given: Partial<GuestSpec> = {}): GuestSpec {
   return {
     uuid: '6f1d3ad4-9b0e-4a6e-8a53-1f0a3c1d2b11',
@@ -19,7 +19,7 @@ export function guestSpec(given: Partial<GuestSpec> = {}): GuestSpec {
   };
 }
 
-/** A NIC in user mode; give what matters to the test. */
+/** Returns a NIC in user mode. `given` overrides the fields that matter to the test. */
 export function nicSpec(given: Partial<NicSpec> = {}): NicSpec {
   return {
     uuid: '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c01',

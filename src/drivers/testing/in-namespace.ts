@@ -1,6 +1,6 @@
 /**
- * For tests that change the network: runs the test file once more in a network and mount namespace of its
- * own, which the kernel removes with its last process. Nothing of it is ever seen outside.
+ * A helper for tests that change the network. It runs the test file again in new network and mount
+ * namespaces, which the kernel removes with their last process. No change is visible outside.
  */
 
 import assert from 'node:assert/strict';
@@ -12,7 +12,7 @@ import { findProgram } from '../process/program-path.ts';
 const marker = 'SKEIN_TEST_NAMESPACE';
 const timeout_ms = 120_000;
 
-/** Why such tests cannot run here; false when they can. */
+/** Returns why tests in namespaces cannot run here, or false if they can. */
 export async function missingForNamespaces(...programs: readonly string[]): Promise<string | false> {
   if (process.getuid?.() !== 0) return 'needs root';
   for (const program of ['unshare', 'ip', ...programs]) {

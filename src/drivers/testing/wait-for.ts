@@ -1,4 +1,4 @@
-/** Waits for a condition, never for a time. */
+/** A test helper that polls for a condition, so that tests need no fixed sleeps. */
 
 const poll_ms = 20;
 
@@ -9,11 +9,11 @@ const poll_ms = 20;
 export async function waitFor<T>(
   what: string,
   timeout_ms: number,
-  look: () => Promise<T | undefined | null | false> | T | undefined | null | false,
+  check: () => Promise<T | undefined | null | false> | T | undefined | null | false,
 ): Promise<T> {
   const deadline_ms = Date.now() + timeout_ms;
   for (;;) {
-    const value = await look();
+    const value = await check();
     if (value !== undefined && value !== null && value !== false) return value;
     if (Date.now() >= deadline_ms) throw new Error(`${what}: not within ${timeout_ms} ms`);
     await new Promise((resolve) => setTimeout(resolve, poll_ms));

@@ -1,15 +1,15 @@
 /**
- * What two clusters know each other by when an instance goes from one to the other: each signs what it tells
- * with a secret that both have, Ganeti's *cluster domain secret*, as Ganeti does (HMAC-SHA-1 over a salt and
- * the text, in hexadecimal digits). The texts travel through whoever moves the instance, and may be read by
- * anybody; nobody else can make them.
+ * Signs and verifies the messages with which two clusters authenticate each other when an instance moves
+ * between them. Both clusters have the same secret, Ganeti's *cluster domain secret*. Signatures have
+ * Ganeti's format: HMAC-SHA-1 over a salt and the text, in hexadecimal. The messages pass through the client
+ * that moves the instance. Anybody may read them, but only a holder of the secret can create them.
  */
 import { createHmac, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
 
 /** A digest and its salt. */
 type Signature = readonly [digest: string, salt: string];
 
-/** Where a disk is taken, and what its data begin with. */
+/** The address that receives a disk, and the magic string with which its data must begin. */
 export interface TransferTarget {
   readonly host: string;
   readonly port: number;
@@ -43,13 +43,16 @@ function isSigned(secret: string, text: string, digest: unknown, salt: unknown):
   return given.length === expected.length && timingSafeEqual(given, expected);
 }
 
-/** What an exporting cluster proves itself by to the importing one. */
+/** Creates the handshake with which an exporting cluster authenticates itself to the importing cluster. */
 export const makeHandshake = (secret: string): readonly [version: number, digest: string, salt: string] => [
   protocol,
   ...sign(secret, `${protocol}:${greeting}`),
 ];
 
-/** @throws Error that says what is wrong with it */
+/**
+ * Verifies a handshake from {@link makeHandshake}.
+ * @throws Error if its signature or its protocol version is wrong
+ */
 export function checkHandshake(secret: string, [version, digest, salt]: readonly unknown[]): void {
   if (!isSigned(secret, `${version}:${greeting}`, digest, salt))
     throw new Error(`the handshake is signed with a different secret: ${other_secret}`);
@@ -62,7 +65,10 @@ export const signName = (
   name: string,
 ): readonly [name: string, digest: string, salt: string] => [name, ...sign(secret, name)];
 
-/** @throws Error unless it is what {@link signName} gave */
+/**
+ * Verifies a name that {@link signName} has signed, and returns it.
+ * @throws Error if the signature is wrong
+ */
 export function readName(secret: string, [name, digest, salt]: readonly unknown[]): string {
   if (typeof name === 'string' && isSigned(secret, name, digest, salt)) return name;
   throw new Error(
@@ -70,14 +76,17 @@ export function readName(secret: string, [name, digest, salt]: readonly unknown[
   );
 }
 
-/** @param cert PEM */
+/** @param cert The certificate in PEM format. */
 export function signCertificate(secret: string, cert: string): string {
   const pem = new X509Certificate(cert).toString();
   const [digest, salt] = sign(secret, pem);
   return `${header}: ${salt}/${digest}\n\n${pem}`;
 }
 
-/** The certificate alone (PEM). @throws Error that says what is wrong with it */
+/**
+ * Verifies a signed certificate, and returns it in PEM format without the signature.
+ * @throws Error if it is malformed or the signature is wrong
+ */
 export function readCertificate(secret: string, text: string): string {
   const [, salt = '', digest, cert] = signed_certificate.exec(text) ?? [];
   if (cert === undefined)
@@ -91,7 +100,10 @@ export function readCertificate(secret: string, text: string): string {
 const targetText = (index: number, host: unknown, port: unknown, magic: unknown): string =>
   `${index}:${host}:${port}:${magic}`;
 
-/** As Ganeti tells it: host, port, magic, digest, salt. @param index of the disk */
+/**
+ * Signs a disk's target, in Ganeti's format: host, port, magic, digest, salt.
+ * @param index The index of the disk.
+ */
 export const signTarget = (
   secret: string,
   index: number,
@@ -101,7 +113,10 @@ export const signTarget = (
   ...sign(secret, targetText(index, host, port, magic)),
 ];
 
-/** @throws Error that says what is wrong with it */
+/**
+ * Verifies a target that {@link signTarget} has signed, and returns it.
+ * @throws Error if the signature or one of its fields is invalid
+ */
 export function readTarget(
   secret: string,
   index: number,

@@ -1,6 +1,7 @@
 /**
- * Ports at which disks from another cluster arrive: one for each, open until the one that is expected has
- * come or the time is over. Whoever else comes gets no further than the handshake.
+ * Opens the TLS ports that receive disks from another cluster, one port for each disk. A port stays open
+ * until the expected peer has connected or the timeout expires. Any other client is rejected in the
+ * handshake.
  */
 import { X509Certificate } from 'node:crypto';
 import type { AddressInfo } from 'node:net';
@@ -10,18 +11,21 @@ import { idle_timeout_ms } from './stream.ts';
 import type { TransferKey } from './transfer-keys.ts';
 
 const handshake_timeout_ms = 20_000;
-/** At a time, and port: more than one is somebody else. */
-const most_connections = 16;
+/** The limit on simultaneous connections to one port. Only one of them can be the expected peer. */
+const max_connections = 16;
 
 export interface Port {
   readonly number: number;
-  /** Rejects when nobody came in time, or it was closed. */
+  /**
+   * Resolves with the peer's connection. Rejects if the peer does not connect in time, or if the port is
+   * closed.
+   */
   readonly peer: Promise<TLSSocket>;
-  /** Ends the connection, too. */
+  /** Closes the port and the peer's connection. */
   close(): void;
 }
 
-/** @param peer_cert PEM: of the only one that is let in */
+/** @param peer_cert The certificate, in PEM format, of the only client that is accepted. */
 export async function openPort(
   host: string,
   own: TransferKey,
@@ -35,10 +39,11 @@ export async function openPort(
     requestCert: true,
     rejectUnauthorized: true,
     handshakeTimeout: handshake_timeout_ms,
-    // The answer comes after all is on the disk.
+    // The socket must stay writable after the sender has finished, because the receipt is sent only when all
+    // data is on the disk.
     allowHalfOpen: true,
   });
-  server.maxConnections = most_connections;
+  server.maxConnections = max_connections;
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
     server.listen({ host, port: 0 }, resolve);
@@ -54,7 +59,7 @@ export async function openPort(
         return;
       }
       connected = socket;
-      // Whoever reads it next hears of the error, too.
+      // This listener only prevents an unhandled error. The code that reads the socket gets the error too.
       socket.on('error', () => undefined);
       socket.setTimeout(idle_timeout_ms, () =>
         socket.destroy(new DriverError('timeout', `no data received for ${idle_timeout_ms / 1000} s`)),

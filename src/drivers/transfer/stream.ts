@@ -1,10 +1,11 @@
 /**
- * A disk as a stream: its magic, then all of its bytes, compressed by gzip if that was agreed on. Exactly as
- * many as the disk has are taken: one more or less fails the transfer.
+ * Streams a disk to or from another cluster. The stream is the magic string followed by all of the disk's
+ * bytes, compressed with gzip if both sides agreed on that. The receiver expects exactly the disk's size, and
+ * fails the transfer if there is one byte more or less.
  *
- * But for Ganeti's: it removes its own disks once it has sent them, and does not ask whether they arrived. So
- * nothing may fail at the end that could be known before, and a volume that is larger than it says, by the
- * rest of an extent of LVM, is taken whole.
+ * A sender that is Ganeti is an exception. Ganeti removes its own disks once it has sent them, without
+ * checking that they arrived. So any failure that can be detected early must not be left for the end. And a
+ * volume that is larger than its stated size, by the rest of an LVM extent, is accepted completely.
  */
 import { Readable, type Transform, Writable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
@@ -12,20 +13,21 @@ import { bytes_per_mib } from '../../text/quantities.ts';
 import { DriverError } from '../types.ts';
 import type { TransferDisk } from './types.ts';
 
-/** A connection over which nothing comes or goes for so long is given up. */
+/** A connection is closed if no data moves in either direction for this long. */
 export const idle_timeout_ms = 120_000;
-/** What a receiver of Skein's says when all is durable. */
+/** The message that a Skein receiver sends when all data is durable. */
 export const receipt = 'received\n';
 
 const chunk_bytes = 1 << 20;
 /**
- * What is not on the disk yet when the last byte comes is at most so much; of Ganeti's little more than is on
- * its way.
+ * The disk is synced after this many bytes, which bounds the unsynced data when the last byte arrives. It is
+ * also synced `tail_bytes` before the end, because Ganeti does not wait for a receipt, and little may then be
+ * left to fail.
  */
 const sync_every_bytes = 256 * bytes_per_mib;
 const tail_bytes = 16 * bytes_per_mib;
-/** Of a volume of Ganeti's. */
-const most_surplus_mib = 128;
+/** How much larger than its stated size a volume from Ganeti may be. */
+const max_surplus_mib = 128;
 const zeros = Buffer.alloc(chunk_bytes);
 
 const beginning = (magic: string): Buffer => Buffer.from(`M=${magic}`);
@@ -49,8 +51,9 @@ export function diskSource(
 }
 
 /**
- * Of a new disk, which is all zeros: zeros are not written, so that holes stay holes.
- * @param ended is told how many MiB came, when they are durable
+ * Returns a stream that writes to a new disk. The disk must read as zeros, because zeros are not written, so
+ * that holes stay holes.
+ * @param ended Called with the number of MiB received, once they are durable.
  */
 export function diskSink(
   { storage, disk }: TransferDisk,
@@ -60,7 +63,7 @@ export function diskSink(
   ended: (size_mib: number) => void,
 ): Writable {
   const size_bytes = disk.size * bytes_per_mib;
-  const most_bytes = size_bytes + (from_ganeti ? most_surplus_mib * bytes_per_mib : 0);
+  const max_bytes = size_bytes + (from_ganeti ? max_surplus_mib * bytes_per_mib : 0);
   const head = beginning(magic);
   const what = `disk ${disk.index}`;
   let head_left = head;
@@ -73,7 +76,7 @@ export function diskSink(
     const bytes = held.length === 1 ? held[0]! : Buffer.concat(held);
     held = [];
     held_bytes = 0;
-    if (offset + bytes.length > most_bytes)
+    if (offset + bytes.length > max_bytes)
       throw new DriverError('invalid', `received too much data for ${what}: expected ${disk.size} MiB`);
     if (!bytes.equals(zeros.subarray(0, bytes.length))) await storage.write(disk, offset, bytes);
     offset += bytes.length;
@@ -119,7 +122,10 @@ export function diskSink(
   });
 }
 
-/** What is between the disk and the connection; none unless it is compressed. */
+/**
+ * Returns the transforms between the disk and the connection: gzip if the transfer is compressed, and
+ * otherwise none.
+ */
 export const packing = (compress: boolean): readonly Transform[] =>
   compress ? [createGzip({ level: 1 })] : [];
 export const unpacking = (compress: boolean): readonly Transform[] => (compress ? [createGunzip()] : []);

@@ -1,6 +1,7 @@
 /**
- * Disks to and from other clusters, as Ganeti's clusters send them to one another: a connection for each, TLS
- * with a certificate at both ends, each checked by the other against the very one that it was told of.
+ * Sends disks to other clusters and receives disks from them, with the protocol that Ganeti's clusters use.
+ * Each disk has its own TLS connection. Both ends present a certificate, and each accepts only the exact
+ * certificate that it was given beforehand.
  */
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { pipeline } from 'node:stream/promises';
@@ -19,7 +20,10 @@ interface Opened {
   readonly magics: readonly string[];
 }
 
-/** All at once; when one fails, the others are ended before this rejects with what it said. */
+/**
+ * Runs `work` for all disks in parallel. If one fails, the others are aborted, and the call then rejects with
+ * the first error.
+ */
 async function together(
   count: number,
   options: TransferOptions,
@@ -46,7 +50,7 @@ async function together(
   if (first !== null) throw first;
 }
 
-/** @param keys_dir where keys of exports wait */
+/** @param keys_dir The directory that stores the keys of prepared exports. */
 export function createTransferDriver(keys_dir: string): TransferDriver {
   const keys = createTransferKeys(keys_dir);
   const opened = new Map<string, Opened>();
@@ -144,7 +148,8 @@ function connectTo(
       ...own,
       ca: [peer_cert],
       rejectUnauthorized: true,
-      // Certificates are for one transfer, and say nothing of addresses.
+      // Compare the certificate itself instead of the host name. Each certificate is made for one transfer,
+      // and names no address.
       checkServerIdentity: (_host, { raw }) =>
         raw.equals(new X509Certificate(peer_cert).raw)
           ? undefined
@@ -175,18 +180,18 @@ function connectTo(
   });
 }
 
-/** What the other end says before it ends. */
+/** Resolves with the text that the receiver sends before it closes the connection. */
 function answerOf(socket: TLSSocket): Promise<string> {
   const answer = new Promise<string>((resolve, reject) => {
-    let said = '';
+    let received = '';
     socket.on('data', (bytes: Buffer) => {
-      said = (said + bytes.toString('latin1')).slice(0, 2 * receipt.length);
+      received = (received + bytes.toString('latin1')).slice(0, 2 * receipt.length);
     });
     socket.on('error', reject);
-    socket.on('close', () => resolve(said));
-    socket.on('end', () => resolve(said));
+    socket.on('close', () => resolve(received));
+    socket.on('end', () => resolve(received));
   });
-  // Whoever sends hears of it first.
+  // Prevent an unhandled rejection. The sending pipeline gets the same error first.
   answer.catch(() => undefined);
   return answer;
 }

@@ -1,7 +1,7 @@
 /**
- * Keys that transfers between clusters prove themselves by: each made for one transfer, good for a day. That
- * of an export is made before anybody knows where it goes, and waits in a file of its own; it never leaves
- * its host.
+ * The TLS keys with which clusters authenticate a disk transfer. Each key is created for one transfer and is
+ * valid for a day. An export's key is created before the destination is known, and is stored in its own file
+ * until then. A private key never leaves its host.
  */
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -10,7 +10,7 @@ import { requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 
-/** PEM. */
+/** A certificate and its private key, both in PEM format. */
 export interface TransferKey {
   readonly cert: string;
   readonly key: string;
@@ -18,13 +18,16 @@ export interface TransferKey {
 
 const openssl_timeout_ms = 30_000;
 const day_s = 86_400;
-/** Seconds since 1970, and chance. */
+/** A key's name has its creation time in seconds since 1970, and a random part. */
 const name_rule = /^x509-(\d{1,12})-[0-9a-f]{16}$/;
-/** Ganeti's senders look for this name, whoever they send to. */
+/** Ganeti expects this common name in the certificate of every receiver. */
 const common_name = 'ganeti.example.com';
 const organisation = 'Skein';
 
-/** Whether a certificate is Skein's, which says when all is on its disk; Ganeti's does not. */
+/**
+ * Returns whether Skein created the certificate. A Skein receiver confirms when all data is on its disk,
+ * whereas Ganeti does not.
+ */
 export const isSkeins = (cert: string): boolean =>
   new X509Certificate(cert).subject.split('\n').includes(`O=${organisation}`);
 
@@ -49,19 +52,19 @@ function split(text: string): TransferKey {
 }
 
 export interface TransferKeys {
-  /** A new one; older ones than a day go. */
+  /** Creates a new key, and deletes the keys that are older than a day. */
   add(): Promise<{ readonly name: string; readonly cert: string }>;
   /** @throws DriverError `not-found` */
   get(name: string): Promise<TransferKey>;
   remove(name: string): Promise<void>;
 }
 
-/** @param dir is made with the first key */
+/** @param dir The directory for the keys. It is created with the first key. */
 export function createTransferKeys(dir: string): TransferKeys {
   async function removeOld(): Promise<void> {
     for (const name of await readdir(dir)) {
-      const made_s = Number(name_rule.exec(name)?.[1] ?? 0);
-      if (Date.now() / 1000 - made_s > day_s) await rm(join(dir, name), { force: true });
+      const created_s = Number(name_rule.exec(name)?.[1] ?? 0);
+      if (Date.now() / 1000 - created_s > day_s) await rm(join(dir, name), { force: true });
     }
   }
   return {

@@ -2,7 +2,7 @@
 
 import type { DiskSpec, StorageDriver } from '../storage/types.ts';
 
-/** A disk that goes to another cluster or comes from one, as raw bytes. */
+/** A disk that is sent to another cluster or received from one, as raw bytes. */
 export interface TransferDisk {
   readonly storage: Pick<StorageDriver, 'read' | 'write' | 'sync'>;
   readonly disk: DiskSpec;
@@ -11,23 +11,30 @@ export interface TransferDisk {
 export interface TransferOptions {
   readonly compress: boolean;
   readonly signal: AbortSignal;
-  /** Of all disks together. */
+  /** Called with the total number of bytes transferred for all disks. */
   readonly progress: (done_bytes: number) => void;
 }
 
 /**
- * Disks on their way between clusters: over TLS, each end proving itself by a key that the other was told of.
+ * Transfers disks between clusters over TLS. Each end authenticates itself with a certificate that the other
+ * end was given beforehand.
  */
 export interface TransferDriver {
-  /** A key of this host for one export, kept for a day; its certificate is PEM. */
+  /**
+   * Creates a key on this host for one export, and keeps it for a day. Returns its name and its certificate
+   * in PEM format.
+   */
   addKey(): Promise<{ readonly name: string; readonly cert: string }>;
-  /** Resolves when the key is there. @throws DriverError `not-found` */
+  /**
+   * Checks that this host has the key.
+   * @throws DriverError `not-found`
+   */
   needKey(name: string): Promise<void>;
   removeKey(name: string): Promise<void>;
   /**
-   * Opens a port at `host` for each of `disks` disks, for whoever proves itself by `peer_cert`. They are
-   * closed when that has come, after `timeout_ms`, and by {@link close}. `cert` identifies this end. Ports
-   * that are open under this `id` are reopened.
+   * Opens one port on `host` for each of `disks` disks. Only a client with the certificate `peer_cert` is
+   * accepted. A port is closed when that client has connected, after `timeout_ms`, or by {@link close}. The
+   * returned `cert` identifies this end. Any ports that are already open under this `id` are closed first.
    */
   listen(
     id: string,
@@ -42,15 +49,18 @@ export interface TransferDriver {
     readonly ports: readonly { readonly port: number; readonly magic: string }[];
   }>;
   /**
-   * Fills new, empty disks with what comes. Resolves when all of it is durable, with how many MiB each has:
-   * exactly as many as it was to have, but for volumes of Ganeti's, which may be a little larger than they
-   * say.
+   * Writes the incoming data to new, empty disks. Resolves when all of it is durable, with the number of MiB
+   * received for each disk. That is exactly the disk's size, except that a volume from Ganeti may be slightly
+   * larger than its stated size.
    */
   receive(id: string, disks: readonly TransferDisk[], options: TransferOptions): Promise<readonly number[]>;
-  /** Whether a certificate is one of Skein's, which sends disks as they are; Ganeti has scripts for that. */
+  /**
+   * Returns whether Skein created the certificate. Skein sends disks as raw bytes, whereas Ganeti uses the
+   * export scripts of the OS definition.
+   */
   isSkeins(cert: string): boolean;
   close(id: string): void;
-  /** Resolves when the other end has taken all. */
+  /** Sends the disks. Resolves when the other end has received all of the data. */
   send(
     key_name: string,
     peer_cert: string,

@@ -22,7 +22,10 @@ export async function needProgram(name: 'age' | 'zstd'): Promise<string> {
   );
 }
 
-/** age reads its key from a file. This one is in memory and has no name, so it cannot outlive the process. */
+/**
+ * Writes the key to a file, because age reads keys only from files, and returns its descriptor. The file is
+ * in memory and is unlinked, so it cannot outlive the process.
+ */
 export function openKeyFile(key: string): number {
   const name = `/dev/shm/skein-${randomUUID()}`;
   const fd = openSync(name, 'wx', 0o600);
@@ -36,7 +39,7 @@ export function openKeyFile(key: string): number {
   }
 }
 
-/** The first line, because age follows each error with a request to report it. */
+/** Returns only the first line of an error, because age follows each error with a request to report it. */
 export const firstLine = (stderr: string): string => stderr.trim().split('\n')[0]!.slice(0, 300);
 
 async function runAge(key: string, args: readonly string[], input: string): Promise<CommandResult> {
@@ -64,7 +67,7 @@ export async function encryptText(key: string, path: string, text: string): Prom
   throw new DriverError('failed', `cannot encrypt: ${why}`);
 }
 
-/** Null unless the file was written to this path with this key. */
+/** Decrypts a text. Returns null unless the file was written to this path with this key. */
 export async function decryptText(key: string, path: string, encrypted: string): Promise<string | null> {
   const { code, stdout } = await runAge(key, ['-d'], encrypted);
   const [mac, text] = [Buffer.from(stdout.slice(0, mac_line_bytes)), stdout.slice(mac_line_bytes)];

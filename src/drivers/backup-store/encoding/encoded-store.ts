@@ -1,7 +1,7 @@
 /**
- * A store that compresses and encrypts the files in its folders. Callers use the names without suffixes.
- * Releases that do not know the suffixes ignore such files. With a key, no plain text in a folder is ever
- * believed.
+ * A backup store that compresses and encrypts the files in its folders. Callers use the file names without
+ * suffixes. Releases that do not know the suffixes ignore such files. If there is a key, unencrypted texts in
+ * a folder are never trusted.
  */
 
 import { DriverError } from '../../types.ts';
@@ -15,7 +15,10 @@ const zstd_args = { write: ['-q', '-c', '-3'], read: ['-q', '-c', '-d', '--memor
 
 const plainName = (name: string): string => name.replace(/(?:\.zst\.age|\.zst|\.age|\.v2)(\.new)?$/, '$1');
 const isManifest = (name: string): boolean => /^[^.]+\.json$/.test(name);
-/** The other files in the root are read by clusters that have no key. */
+/**
+ * Returns whether a text file is encrypted. In the root, only the key check file is, because clusters that
+ * have no key must be able to read the other files there.
+ */
 const isPrivate = (folder: string, name: string): boolean => folder !== '' || name === key_check_name;
 
 async function filtersFor(
@@ -97,7 +100,8 @@ export function createEncodedStore(store: BackupStore, { key, compress }: Encodi
     async files(folder) {
       const files = await store.files(folder);
       if (folder === '') return files;
-      // If somebody has unpacked a file beside the original, the original counts.
+      // If somebody has unpacked a file beside the original, the original's size is reported, because its
+      // longer name sorts last.
       const sorted = files.toSorted((a, b) => a.name.length - b.name.length);
       const sizes = new Map(sorted.map(({ name, size_bytes }) => [plainName(name), size_bytes]));
       return [...sizes].map(([name, size_bytes]) => ({ name, size_bytes }));

@@ -30,12 +30,12 @@ interface Chain {
 }
 
 async function failureOf(child: ChildProcess): Promise<string | null> {
-  let said = '';
+  let stderr = '';
   child.stderr!.on('data', (chunk: Buffer) => {
-    said = `${said}${chunk}`.slice(0, 1_000);
+    stderr = `${stderr}${chunk}`.slice(0, 1_000);
   });
   const [code, signal] = await once(child, 'close');
-  return code === 0 ? null : firstLine(said) || `${child.spawnfile} ended with ${signal ?? code}`;
+  return code === 0 ? null : firstLine(stderr) || `${child.spawnfile} ended with ${signal ?? code}`;
 }
 
 /** The programs are connected directly, so the data between them does not pass through this process. */
@@ -51,7 +51,7 @@ function startChain(filters: Filters, output: number | 'pipe'): Chain {
   const ended = Promise.all(children.map(failureOf)).then((failures) => {
     if (failures.some(Boolean)) throw new Error(failures.filter(Boolean).join('; '));
   });
-  // The exit status says more than the broken pipe.
+  // Ignore a broken pipe, because the program's exit status explains the failure better.
   const input = children[0]!.stdin!.on('error', () => undefined);
   return { input, output: children.at(-1)!.stdout, ended: forLater(ended) };
 }
@@ -59,7 +59,7 @@ function startChain(filters: Filters, output: number | 'pipe'): Chain {
 const send = (input: Writable, bytes: Buffer): Promise<Error | null | undefined> =>
   new Promise((resolve) => input.write(bytes, resolve));
 
-/** @param ended explains a broken pipe */
+/** @param ended Rejects with the programs' own error, which is thrown in preference to a broken pipe. */
 async function write(input: Writable, bytes: Buffer, ended: Promise<unknown>): Promise<void> {
   const error = await send(input, bytes);
   if (error) await ended.then(() => Promise.reject(error));
@@ -107,7 +107,10 @@ export function filterTo(filters: Filters, sink: Output, alive: () => void): Fil
   };
 }
 
-/** The programs wait for the reader, so no more is unpacked than it asks for. */
+/**
+ * Yields the decoded contents of a stored file. The programs block until their output is read, so no more is
+ * unpacked than the reader asks for.
+ */
 export async function* filterFrom(filters: Filters, stored: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const { input, output, ended } = startChain(filters, 'pipe');
   async function feed(): Promise<void> {
@@ -115,7 +118,8 @@ export async function* filterFrom(filters: Filters, stored: AsyncIterable<Buffer
   }
   const fed = forLater(feed().finally(() => input.end()));
   yield* output!;
-  // An outage of the target must not be reported as damage.
+  // Report a failure of the download first, so that an outage of the target is not reported as a damaged
+  // file.
   await fed;
   await ended.catch((error: Error) => {
     throw new Error(`it is damaged or was changed (${error.message})`);

@@ -1,7 +1,7 @@
 /** How the files of a target are compressed and encrypted. */
 
 export interface Encoding {
-  /** An age identity. */
+  /** The secret key (an age identity), or null if the files are not encrypted. */
   readonly key: string | null;
   readonly compress: boolean;
 }
@@ -18,5 +18,8 @@ export interface StoredAs {
   readonly size_bytes: number;
 }
 
-/** In the root of an encrypted target. Only the right key decrypts it. */
+/**
+ * The name of the file that tests the key. It is in the root of an encrypted target, and only the right key
+ * decrypts it.
+ */
 export const key_check_name = '_skein-key-check.txt';

@@ -1,5 +1,6 @@
 /**
- * Builds a qcow2 file and its checksum file from its metadata and the held blocks. Both inputs are untrusted.
+ * Builds a qcow2 file and its checksum file from the file's metadata and the blocks that a transfer has
+ * stored ("held"). Both inputs are untrusted.
  */
 
 import { constants } from 'node:fs';
@@ -24,7 +25,7 @@ async function needSpace(path: string, bytes: number): Promise<void> {
   if (missing_mib > 0) throw new Error(`the backup target needs ${missing_mib} MiB more free space`);
 }
 
-/** A block that was never written is zeros. */
+/** Reads a piece from the files of held blocks. A block that was never written reads as zeros. */
 async function readHeld(held: string, { bytes, offset: start }: Piece): Promise<void> {
   const clusters = Array.from(
     { length: bytes.length / cluster_bytes },

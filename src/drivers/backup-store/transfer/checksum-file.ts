@@ -1,6 +1,6 @@
 /**
- * The file beside a qcow2 file that has a header, and a checksum for each cluster that the qcow2 file
- * defines.
+ * Reads and writes the checksum file that accompanies a qcow2 file. It has a header, followed by a checksum
+ * for each cluster that the qcow2 file defines.
  */
 
 import { createHash } from 'node:crypto';
@@ -25,12 +25,15 @@ export interface ChecksumSource {
 }
 
 const header = Buffer.from('skein-checksums-1 sha256 65536\n');
-/** Checksums arrive slowly. They are sent in large parts, because S3 drops an upload that idles. */
+/**
+ * Checksums are produced slowly, so they are buffered and sent in large parts. S3 drops an upload that stays
+ * idle.
+ */
 const buffer_bytes = 8 << 20;
 const records_per_read = 128;
 const nowhere: Sink = { write: async () => undefined, end: async () => null };
 
-/** One call at a time. */
+/** Writes a checksum file. Calls must not overlap. */
 export class ChecksumWriter {
   readonly #map: ClusterMap;
   readonly #size_bytes: number;
@@ -40,7 +43,7 @@ export class ChecksumWriter {
   #used = header.copy(this.#buffer);
   #sink: Sink | undefined;
 
-  /** @param to null: only the size and the checksum of the file are wanted */
+  /** @param to Where to write the file, or null to compute only its size and its checksum. */
   constructor(to: Endpoint | null, map: ClusterMap, alive: () => void) {
     this.#map = map;
     this.#size_bytes = header.length + (map.clusters - map.count(cluster_states.absent)) * record_bytes;
@@ -64,7 +67,10 @@ export class ChecksumWriter {
     }
   }
 
-  /** Adds the map's zero clusters. The caller must have added all that have data. */
+  /**
+   * Adds the checksums of the map's zero clusters and finishes the file. The caller must already have added
+   * those of all clusters with data.
+   */
   async end(): Promise<Written> {
     for (let cluster = 0; cluster < this.#map.clusters; cluster++)
       if (this.#map.get(cluster) === cluster_states.zero) await this.add([{ cluster, sum: zero_sum }]);
@@ -73,7 +79,10 @@ export class ChecksumWriter {
   }
 }
 
-/** The file is untrusted, so what this yields counts only if it ends without an error. */
+/**
+ * Yields the checksums in a file. The file is untrusted, so the results are valid only if the iteration ends
+ * without an error.
+ */
 export async function* readChecksums({ from, file }: ChecksumSource): AsyncGenerator<BlockChecksum[]> {
   const damaged = withInfo(new Error(`the checksum file ${file.name} is damaged`), because('bad-checksums'));
   const source = await openSource(from).catch((error: NodeJS.ErrnoException) => {

@@ -1,13 +1,13 @@
 /**
- * What a qcow2 file says about each 64 KiB of a disk. It takes two bits for each, which is 4 MiB for a disk
- * of 1 TiB.
+ * A map of the state of each 64 KiB cluster of a disk in a qcow2 file. It takes two bits per cluster, which
+ * is 4 MiB for a disk of 1 TiB.
  */
 
 import type { Extent } from '../../nbd/nbd-connection.ts';
 
 export const cluster_bytes = 1 << 16;
 
-/** `absent`: the backing file has the cluster, or else it reads as zeros. */
+/** `absent` means that the cluster comes from the backing file, or reads as zeros if there is none. */
 export const cluster_states = { absent: 0, data: 1, zero: 2 } as const;
 export type ClusterState = (typeof cluster_states)[keyof typeof cluster_states];
 

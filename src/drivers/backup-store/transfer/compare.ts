@@ -9,9 +9,11 @@ import { forLater } from './pipelining.ts';
 const clusters_in_flight = 128;
 
 /**
- * Reads each cluster at most once, and keeps no checksums in memory.
- * @param map marks the disk's data on entry, and the differences afterwards
- * @param earlier the first checksum of a cluster counts, and a cluster without one was zeros
+ * Reduces `map` to the clusters that differ from the earlier copy. It reads each cluster at most once, and
+ * keeps no checksums in memory.
+ * @param map On entry it marks the clusters that hold data. Afterwards it marks only the differences.
+ * @param earlier The checksums of the earlier copy. Only the first checksum of each cluster is used. A
+ * cluster without a checksum held zeros.
  */
 export async function keepDifferences(
   disk: DiskReader,

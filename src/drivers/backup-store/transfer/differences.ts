@@ -31,7 +31,8 @@ export async function differences(job: DifferencesJob, alive: () => void): Promi
     await keepDifferences(disk, map, checksumsIn(job), alive);
     return (map.clusters - map.count(cluster_states.absent)) * cluster_bytes;
   } catch (error) {
-    // A bad sector is damage too, and writing it again usually cures it.
+    // Report a read error as a difference. A bad sector is damage too, and writing it again usually repairs
+    // it.
     if (hasReason(error, 'read-error')) return cluster_bytes;
     throw error;
   } finally {

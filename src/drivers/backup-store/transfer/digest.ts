@@ -11,8 +11,9 @@ export interface DigestJob {
 }
 
 /**
- * It adds up a hash for each cluster with data, so neither their order nor their files matter. It detects
- * accidents only.
+ * Computes a digest of a chain's data by adding up a hash for each cluster with data. The result therefore
+ * depends neither on the order of the clusters nor on the file that holds each. It detects accidental
+ * differences, but not deliberate ones.
  */
 export async function digest({ chain, size_bytes }: DigestJob, alive: () => void): Promise<string> {
   const seen = new ClusterMap(size_bytes);

@@ -26,7 +26,9 @@ async function* receive(path: string): AsyncGenerator<Buffer> {
   if (error) throw error;
 }
 
-/** @param alive is called while the target takes data that was written earlier */
+/**
+ * @param alive Called to report progress while the target is still taking in data that was written earlier.
+ */
 export async function openSink(endpoint: Endpoint, size_bytes: number, alive: () => void): Promise<Sink> {
   const { filters = [], ...unfiltered } = endpoint;
   if (filters.length > 0)

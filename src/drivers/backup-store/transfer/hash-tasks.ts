@@ -1,4 +1,4 @@
-/** The hashing of one file, which is the same in the main thread and in another one. */
+/** The hashing tasks for one file. The same code runs them in the main thread and in a worker thread. */
 
 import { createHash } from 'node:crypto';
 import { recordsOf } from '../../nbd/block-checksums.ts';
@@ -9,8 +9,8 @@ export type HashTask =
   | { readonly kind: 'blocks'; readonly bytes: Uint8Array; readonly offset: number };
 
 /**
- * The answer is empty for `update`, the sum of all updates for `digest`, and the checksums' records for
- * `blocks`.
+ * Returns a function that runs the tasks. Its result is empty for `update`, the SHA-256 of all updates for
+ * `digest`, and the records of the blocks' checksums for `blocks`.
  */
 export function createTaskRunner(): (task: HashTask) => Uint8Array {
   const hash = createHash('sha256');

@@ -1,4 +1,4 @@
-/** The thread of a hasher. It answers each task in order. */
+/** The worker thread of a `Hasher` (hasher.ts). It answers the tasks in order. */
 
 import { parentPort } from 'node:worker_threads';
 import { createTaskRunner, type HashTask } from './hash-tasks.ts';

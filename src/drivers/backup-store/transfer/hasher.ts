@@ -7,7 +7,10 @@ import type { Piece } from './pipelining.ts';
 
 type Runner = (task: HashTask) => Uint8Array | Promise<Uint8Array>;
 
-/** A smaller file is hashed in less time than a thread needs to start. */
+/**
+ * Only files of at least this size are hashed in threads. A smaller file is hashed in less time than a thread
+ * needs to start.
+ */
 export const threaded_from_bytes = 64 << 20;
 const entry = new URL(
   import.meta.url.endsWith('.ts') ? './hash-thread.ts' : './backup-hash-thread.mjs',
@@ -15,8 +18,8 @@ const entry = new URL(
 );
 
 /**
- * The thread ends with the transfer process, which the agent kills if it stalls. The batches in flight bound
- * its queue.
+ * Starts a hashing thread. It needs no timeout, because it ends with the transfer process, which the agent
+ * kills if it stalls. Its queue is bounded by the number of batches in flight.
  */
 function startThread(): Runner {
   const waiting: PromiseWithResolvers<Uint8Array>[] = [];
@@ -36,11 +39,14 @@ function startThread(): Runner {
   };
 }
 
-/** Shared buffers are not copied, so they must not change until the call has resolved. */
+/**
+ * Computes the checksums of a file and of its blocks. Shared buffers are not copied, so they must not change
+ * until the call has resolved.
+ */
 export class Hasher {
   readonly #start: () => Runner;
   readonly #runForFile: Runner;
-  /** It starts on demand, because a restore needs no checksums of blocks. */
+  /** Computes the checksums of blocks. It is started on demand, because a restore does not need them. */
   #runForBlocks: Runner | undefined;
 
   constructor(size_bytes: number) {

@@ -1,6 +1,7 @@
 /**
- * Reads one qcow2 file of a chain, checks it, and writes what it has to a disk. The file is untrusted. No
- * name or offset in it is followed: the manifest says what the chain is, and the file must agree.
+ * Reads one qcow2 file of a chain, checks it, and writes its data to a disk. The file is untrusted, so no
+ * file name or offset in it is followed. The manifest defines the chain, and the file must match the
+ * manifest.
  */
 
 import { createHash } from 'node:crypto';
@@ -19,13 +20,13 @@ export interface LoadJob {
   readonly from: Endpoint;
   readonly layer: Layer;
   readonly backing: string | null;
-  /** Of the disk that was backed up. */
+  /** The size of the disk that was backed up. */
   readonly size_bytes: number;
-  /** null: the file is only checked. */
+  /** The disk to write to, or null to only check the file. */
   readonly to: NbdExport | null;
   /** Everything below this offset for which the file has no data is zeroed. */
   readonly clear_bytes: number;
-  /** What reads as zeros already is not zeroed again. */
+  /** True for a thin volume. Parts that already read as zeros are then not zeroed again. */
   readonly is_thin?: boolean;
   /** Where to write the file's checksum file. */
   readonly checksums_to?: Endpoint;

@@ -9,12 +9,15 @@ import { isShared } from '../../storage/shared-buffer.ts';
 import { Flusher } from './pipelining.ts';
 import type { Sink, Source } from './types.ts';
 
-/** Other file systems need the cache, for example to hide the delay of a network or to compress. */
+/**
+ * The file systems on which direct I/O is used, with their magic numbers. Other file systems need the page
+ * cache, for example to hide network latency or to compress.
+ */
 const direct_file_systems = { ext4: 0xef53, xfs: 0x5846_5342 } as const;
 
 /**
- * Opens the same file again, even if its name has been replaced. Resolves to null if it should use the page
- * cache.
+ * Opens the same file again for direct I/O, even if its name has been replaced. Resolves with null if the
+ * page cache should be used instead.
  */
 async function reopenDirect(file: FileHandle, flags: number): Promise<FileHandle | null> {
   const path = `/proc/self/fd/${file.fd}`;
@@ -28,8 +31,8 @@ async function reopenDirect(file: FileHandle, flags: number): Promise<FileHandle
 }
 
 /**
- * The kernel refuses a direct request that is not aligned as the device needs it. That request uses the page
- * cache.
+ * Tries a request with direct I/O. If the kernel refuses it because it is not aligned for the device, it is
+ * repeated through the page cache.
  */
 async function preferDirect<T>(
   direct: FileHandle | null,

@@ -56,6 +56,7 @@ try {
   process.exit(0);
 } catch (error) {
   print({ error: (error as Error).message, info: infoOf(error) });
-  // The whole process group: rclone would take the end of its input for the end of the file.
+  // Kill the whole process group. After an ordinary exit, rclone would take the end of its input for the end
+  // of the file, and would store an incomplete file.
   process.kill(0, 'SIGKILL');
 }

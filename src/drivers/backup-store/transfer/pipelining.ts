@@ -8,7 +8,7 @@ export const batch_bytes = 2 << 20;
 const batches_in_flight = 6;
 const flush_bytes = 128 << 20;
 
-/** A range of the disk, and the part of a buffer that is for it. */
+/** A range of the disk, and the part of a buffer that holds its data. */
 export interface Piece {
   readonly offset: number;
   readonly bytes: Buffer;
@@ -22,13 +22,16 @@ function piecesOf(buffer: Buffer, extents: readonly Extent[]): readonly Piece[] 
   });
 }
 
-/** Its failure is reported when it is awaited, not before. */
+/** Marks a promise as handled, so that its rejection is reported only when it is awaited later. */
 export function forLater<T>(work: Promise<T>): Promise<T> {
   work.catch(() => undefined);
   return work;
 }
 
-/** Calls `work` for each batch of the map's data, in order, without waiting for the few batches before it. */
+/**
+ * Calls `work` for each batch of the map's data, in order. Up to `batches_in_flight` calls run at the same
+ * time.
+ */
 export async function forEachBatch(
   map: ClusterMap,
   work: (buffer: Buffer, pieces: readonly Piece[]) => Promise<void>,

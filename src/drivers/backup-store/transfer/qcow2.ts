@@ -38,7 +38,7 @@ export function layoutOf(map: ClusterMap): Layout {
     cluster = (tables.at(-1)! + 1) * entries_per_table - 1;
   }
   const data_clusters = map.count(cluster_states.data);
-  // The refcount blocks also count themselves.
+  // Try increasing numbers of refcount blocks, because the blocks must also cover themselves.
   for (let blocks = 1; ; blocks++) {
     const refcount_blocks = 1 + clustersFor(blocks);
     const l1 = refcount_blocks + blocks;
@@ -70,7 +70,7 @@ function header(map: ClusterMap, layout: Layout, backing: string | null): Buffer
   return bytes;
 }
 
-/** Everything before the data, in order. */
+/** Yields all of the file's contents before the data, in order. */
 export function* metadata(map: ClusterMap, layout: Layout, backing: string | null): Generator<Buffer> {
   const { refcount_blocks, l1, l2, end, tables } = layout;
   yield header(map, layout, backing);
@@ -98,9 +98,9 @@ export function* metadata(map: ClusterMap, layout: Layout, backing: string | nul
 }
 
 /**
- * Reads everything before the data, and returns what it seems to say. The caller must check that
- * {@link metadata} gives the same bytes for the result, which proves that the file names no other file and
- * that qemu-img would read the same data.
+ * Reads all of the file's contents before the data, and returns the unverified cluster map that they
+ * describe. The caller must check that {@link metadata} produces the same bytes for that map. That proves
+ * that the file refers to no other file, and that qemu-img would read the same data.
  */
 export async function readClusterMap(size_bytes: number, next: () => Promise<Buffer>): Promise<ClusterMap> {
   const map = new ClusterMap(size_bytes);

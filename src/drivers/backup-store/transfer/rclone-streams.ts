@@ -19,40 +19,51 @@ export interface Channel {
 }
 
 /** S3 allows 10,000 parts in an upload. */
-const most_parts = 9_900;
-const least_part_mib = 8;
-const most_parts_in_flight = 3;
-/** rclone keeps each part in memory until it is stored, so fewer large parts are sent at a time. */
+const max_parts = 9_900;
+const min_part_mib = 8;
+const max_parts_in_flight = 3;
+/**
+ * The memory budget for the parts in flight. rclone keeps each part in memory until it is stored, so fewer
+ * parts are sent at a time if they are large.
+ */
 const buffer_mib = 256;
 /**
- * rclone doubles its pause from 30 ms, and goes through the series twice. That lasts for at least a minute.
+ * The number of retries of an upload request. rclone doubles its pause from 30 ms, and goes through the
+ * series twice, so the retries last for at least a minute.
  */
 const upload_retries = 10;
-/** Some services copy the parts to join them, and send nothing meanwhile. */
+/**
+ * The lowest expected speed at which a service joins the uploaded parts. Some services copy the parts to join
+ * them, and send nothing meanwhile.
+ */
 const slowest_join_mib_s = 128;
-/** If rclone cannot look a file up, it takes the name for an empty folder and succeeds. */
-const most_empty_downloads = 3;
+/**
+ * An empty download is tried this many times before it is believed. If rclone cannot look a file up, it takes
+ * the name for an empty folder and succeeds.
+ */
+const max_empty_downloads = 3;
 
 function start({ program, env }: RcloneEndpoint, args: readonly string[]): Channel {
   const child = spawn(program, args, { env });
-  let said = '';
+  let stderr_tail = '';
   child.stderr.on('data', (chunk: Buffer) => {
-    said = `${said}${chunk}`.slice(-4_000);
+    stderr_tail = `${stderr_tail}${chunk}`.slice(-4_000);
   });
-  // The exit status says more than the broken pipe.
+  // Ignore a broken pipe, because rclone's exit status explains the failure better.
   child.stdin.on('error', () => undefined);
   const ended = once(child, 'close').then(
-    ([code, signal]) => (code === 0 ? null : new Error(rcloneSaid(said) || `${program}: ${signal ?? code}`)),
+    ([code, signal]) =>
+      code === 0 ? null : new Error(rcloneSaid(stderr_tail) || `${program}: ${signal ?? code}`),
     (error: Error) => error,
   );
   return { input: child.stdin, output: child.stdout, ended };
 }
 
 export function partsFor(size_bytes: number): { readonly part_mib: number; readonly in_flight: number } {
-  const part_mib = Math.max(least_part_mib, Math.ceil(size_bytes / most_parts / bytes_per_mib));
+  const part_mib = Math.max(min_part_mib, Math.ceil(size_bytes / max_parts / bytes_per_mib));
   return {
     part_mib,
-    in_flight: Math.max(1, Math.min(most_parts_in_flight, Math.floor(buffer_mib / part_mib))),
+    in_flight: Math.max(1, Math.min(max_parts_in_flight, Math.floor(buffer_mib / part_mib))),
   };
 }
 
@@ -69,8 +80,8 @@ export async function startUpload(
     `--s3-chunk-size=${part_mib}M`,
     `--s3-upload-concurrency=${in_flight}`,
     `--low-level-retries=${upload_retries}`,
-    // The tunnel ends silent connections. rclone would count the time that data spends in the tunnel's
-    // buffers.
+    // Turn rclone's own timeout off in effect, because it would count the time that data spends in the
+    // tunnel's buffers. The tunnel closes idle connections instead.
     '--timeout=24h',
     to.remote,
   ]);
@@ -84,7 +95,10 @@ export async function startUpload(
   return { ...upload, ended };
 }
 
-/** Continues where a broken download has ended, which rclone does by itself only from version 1.63. */
+/**
+ * Downloads a file, and resumes a broken download at the offset where it ended. rclone does that by itself
+ * only from version 1.63.
+ */
 export async function* download(from: RcloneEndpoint): AsyncGenerator<Buffer> {
   let pauseAfter = retryPauses(from.timeout_s);
   for (let offset = 0, empty = 0; ; ) {
@@ -95,7 +109,7 @@ export async function* download(from: RcloneEndpoint): AsyncGenerator<Buffer> {
       yield chunk;
     }
     const error = await ended;
-    if (error === null && (offset > begun || ++empty === most_empty_downloads)) return;
+    if (error === null && (offset > begun || ++empty === max_empty_downloads)) return;
     if (offset > begun) [pauseAfter, empty] = [retryPauses(from.timeout_s), 0];
     if (error !== null) await pauseAfter(error);
   }

@@ -23,12 +23,15 @@ export interface SaveJob {
   readonly earlier: readonly ChecksumSource[];
   readonly to: Endpoint;
   readonly checksums_to: Endpoint | null;
-  /** With it, `to` gets only the metadata. The data before `end_cluster` goes here. */
+  /**
+   * If this is set, the job's `to` gets only the qcow2 metadata. The data of the clusters before
+   * `end_cluster` is sent to this endpoint as single blocks.
+   */
   readonly blocks?: { readonly to: Endpoint; readonly end_cluster: number | null };
 }
 
 export interface Saved extends Written {
-  /** After compression and encryption. */
+  /** The size of the file after compression and encryption. */
   readonly stored_bytes: number;
   readonly checksums: Written;
 }
@@ -59,8 +62,8 @@ export async function readMap(
 }
 
 /**
- * Block devices report everything as data. Finding their zeros takes a second pass, so samples decide whether
- * it pays.
+ * Estimates from samples whether the disk has enough zero clusters to justify a second pass that finds them.
+ * That matters for block devices, which report everything as data.
  */
 async function hasManyZeros(disk: DiskReader, map: ClusterMap): Promise<boolean> {
   const step = Math.ceil(map.count(cluster_states.data) / samples);

@@ -1,6 +1,6 @@
 /**
- * Sends the blocks that earlier attempts have not reached. It reads nothing before them, so a short attempt
- * makes progress.
+ * Resumes an interrupted transfer by sending the blocks that earlier attempts did not reach. It reads nothing
+ * before those blocks, so that even a short attempt makes progress.
  */
 
 import { type BlockChecksum, zero_sum } from '../../nbd/block-checksums.ts';
@@ -17,14 +17,14 @@ export interface RestJob extends Pick<SaveJob, 'from' | 'size_bytes' | 'changes'
 }
 
 /**
- * The receiver reads a missing block as zeros. One in so many is sent anyway, so that it knows how far the
- * attempt has come.
+ * Zero blocks are skipped, because the receiver reads a missing block as zeros. One in this many is sent
+ * anyway, so that the receiver knows how far the attempt has come.
  */
 const zeros_per_mark = 1_024;
 
 /**
- * It releases nothing of a capture, because the same blocks are read again for the checksum of the whole
- * file.
+ * Sends the blocks from `first_cluster` on. It does not release the ranges of a capture, because the same
+ * blocks are read again for the checksum of the whole file.
  */
 export async function sendRest(job: RestJob, report: Report): Promise<null> {
   const disk = await DiskReader.open(job.from, { changes: job.changes?.bitmap });

@@ -1,18 +1,19 @@
 /** A file that is written or read from beginning to end. */
 
 export interface Sink {
-  /** One call at a time. The bytes may be reused when it resolves. */
+  /** Appends the bytes. Calls must not overlap. The buffer may be reused when the promise resolves. */
   write(bytes: Buffer): Promise<void>;
   /**
-   * Resolves when the target has everything: to the size of the file there, or to null if that is what was
-   * written.
+   * Resolves when the target has all of the data. The result is the size of the stored file, or null if that
+   * equals the number of bytes written.
    */
   end(): Promise<number | null>;
 }
 
 export interface Source {
   /**
-   * One call at a time. Resolves to the number of bytes read, which is less than asked for only at the end.
+   * Fills the buffer, and resolves with the number of bytes read, which is smaller only at the end of the
+   * file. Calls must not overlap.
    */
   read(into: Buffer): Promise<number>;
   close(): Promise<void>;

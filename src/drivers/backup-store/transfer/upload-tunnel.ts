@@ -1,7 +1,9 @@
 /**
- * Carries rclone's connections during an upload, for two reasons. rclone shows no progress while it sends a
- * part, which can take longer than the target's timeout. And rclone 1.60 gives up when a part's connection is
- * reset twice, but keeps trying when it is closed. TLS stays between rclone and the service.
+ * A local TCP tunnel for rclone's connections during an upload. It exists for two reasons. First, rclone
+ * shows no progress while it sends a part, which can take longer than the target's timeout, but the tunnel
+ * sees the traffic. Second, rclone 1.60 gives up when a part's connection is reset twice, but keeps trying
+ * when it is closed, so the tunnel turns resets into closes. TLS still runs end to end between rclone and the
+ * service.
  */
 
 import { once } from 'node:events';
@@ -16,22 +18,28 @@ export interface Tunnel {
   /** Why a connection to the service last failed, which rclone cannot see. */
   problem(): string | undefined;
   /**
-   * Says that rclone has all data, so the service will soon join the parts. What the service sends now counts
-   * as progress.
-   * @param silent_ms for how long it may also send nothing
+   * Announces that rclone has all of the data, so the service will soon join the parts. From now on, anything
+   * that the service sends counts as progress.
+   * @param silent_ms How long the service may also send nothing at all.
    */
   expectCompletion(silent_ms: number): void;
   close(): void;
 }
 
-/** A smaller read may be no more than the headers of a request that fails. */
+/**
+ * Only a chunk above this size counts as progress. A smaller one may be just the headers of a request that
+ * fails.
+ */
 const least_data_bytes = 8 << 10;
-/** A service that sends white space for ever must not hold a backup for ever. */
+/**
+ * The limit on the time for joining the parts, so that a service that keeps sending white space cannot block
+ * a backup for ever.
+ */
 const longest_completion_ms = 2 * 3_600_000;
 const waiting_report_ms = 500;
 /**
- * A SOCKS 5 server's answers to the greeting and to the request. The tunnel has one destination, so it reads
- * neither.
+ * A SOCKS 5 server's answers to the greeting and to the request. The tunnel has only one destination, so it
+ * does not parse either message.
  */
 const socks_answers = [Buffer.from([5, 0]), Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0])];
 
@@ -72,7 +80,8 @@ export async function openTunnel(
     far.on('data', () => performance.now() < answers_until_ms && alive());
     far.on('error', (error: NodeJS.ErrnoException) => (problem = error.message || error.code));
     near.on('data', ({ length }) => length > least_data_bytes && far.writable && !far.pending && alive());
-    // Closing a socket with unread data would reset it.
+    // Drain the socket instead of destroying it, because closing a socket with unread data would reset the
+    // connection.
     far.on('close', () => near.unpipe(far).end().resume());
     near.on('close', () => far.destroy());
     near.pipe(far).pipe(near);
@@ -81,7 +90,7 @@ export async function openTunnel(
   const server = createServer({ noDelay: true }, (near) => void carry(near).catch(() => near.destroy()));
   await once(server.listen(0, is_proxy ? '127.0.0.1' : service.host), 'listening');
   const own_port = (server.address() as AddressInfo).port;
-  // The tunnel adds the TLS of an https proxy.
+  // rclone speaks plain HTTP even to an https proxy, because the tunnel adds the TLS.
   const scheme = upstream === null || upstream.scheme === 'socks5' ? 'socks5' : 'http';
   const proxy = proxyUrl({ scheme, login: upstream?.login ?? '', host: '127.0.0.1', port: own_port });
   return {

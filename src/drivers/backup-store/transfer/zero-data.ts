@@ -1,6 +1,6 @@
 /**
- * A thin volume allocates what is zeroed, and a discard does not promise zeros. So it is read, and only its
- * data is zeroed.
+ * Zeroes a range of a thin volume without allocating more space. Writing zeros allocates space, and a discard
+ * does not guarantee zeros. So the range is read, and only the chunks that hold data are zeroed.
  */
 
 import type { Extent, NbdConnection } from '../../nbd/nbd-connection.ts';

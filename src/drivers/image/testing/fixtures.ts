@@ -11,7 +11,7 @@ import type { TestContext } from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
 import { createImageDriver } from '../image-driver.ts';
 
-/** Data, a hole and data. */
+/** A test disk: 1 MiB of data, a hole of 2 MiB, and another MiB of data. */
 export const disk = Buffer.concat([
   randomBytes(1 << 20),
   Buffer.alloc(2 << 20),

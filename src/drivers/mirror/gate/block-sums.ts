@@ -3,7 +3,7 @@ import { createCipheriv, hash } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 
 export interface BlockSum {
-  /** A read with this flag asks for such sums. */
+  /** The NBD request flag with which a read asks for this kind of checksum. */
   readonly flag: number;
   readonly bytes: number;
   /** @param pieces the content of one block */
@@ -20,9 +20,10 @@ export const sha256_sum: BlockSum = {
 const nonce = Buffer.alloc(12);
 
 /**
- * GMAC is several times as fast as SHA-256. Whoever does not know the key can make two blocks of 64 KiB
- * collide with a probability below 2^-115. Sums with a fixed nonce would reveal the key, but they never leave
- * the TLS session, and each session has its own key.
+ * Returns a checksum that uses GMAC with a key from the TLS session. GMAC is several times as fast as
+ * SHA-256. Without the key, an attacker can make two blocks of 64 KiB collide only with a probability below
+ * 2^-115. Sums with a fixed nonce would reveal the key, but they never leave the TLS session, and each
+ * session has its own key.
  */
 export function keyedSum(link: Pick<TLSSocket, 'exportKeyingMaterial'>): BlockSum {
   const key = link.exportKeyingMaterial(32, 'EXPORTER-skein-block-sums', Buffer.alloc(0));

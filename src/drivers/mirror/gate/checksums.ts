@@ -19,18 +19,18 @@ import {
 
 /** This is the granularity of the bitmap in which QEMU records the blocks that differ. */
 export const block_bytes = 64 << 10;
-/** QEMU copies in pieces of this size at most. */
+/** The largest request whose checksums are compared. QEMU's resync copies in pieces of at most this size. */
 const max_compared_bytes = 1 << 20;
 /**
- * One write is split into at most this many. Each waits for the disk, and together they must not take so long
- * that the secondary appears to hang.
+ * One write is split into at most this many smaller writes. Each waits for the disk, and together they must
+ * not take so long that the secondary appears to hang.
  */
 const max_runs = 4;
 
 const no_data: Message = { data_bytes: 0 };
 /**
- * The export ignores a discard, but the range must read as zeros, like the hole that it has left in the
- * primary replica.
+ * Turns a discard into a write of zeros. The secondary's export ignores discards, but the range must read as
+ * zeros, like the hole that the discard has left in the primary replica.
  */
 const discard_as_zeros: Message = {
   data_bytes: 0,
@@ -106,7 +106,8 @@ export class ChecksumClient extends Taps {
     this.expected.set(write.header.readBigUInt64BE(8), {
       data_bytes: write.blocks.length * this.#sum.bytes,
       replace: (reply) => {
-        // Summing only now lets the request leave at once, so that both hosts work at the same time.
+        // The local checksums are computed only when the reply arrives, so that the request could be sent
+        // without delay.
         const runs = differing(write.blocks.map(this.#sum.of), reply.subarray(reply_header_bytes));
         const sent = runs.flatMap((run) => dataOf(write, run));
         this.#matched_bytes += write.header.readUInt32BE(24) - lengthOf(sent);
@@ -145,7 +146,10 @@ export class ChecksumServer extends Taps {
   readonly #sums: readonly BlockSum[];
   readonly #takesZeros: (request: Buffer) => boolean;
 
-  /** @param takesZeros may keep a request for zeros, which it must then answer or insert again */
+  /**
+   * @param takesZeros Called for each request to write zeros. If it returns true, it has taken the request
+   * over, and must answer it or insert it again later.
+   */
   constructor(
     sums: readonly BlockSum[] = [sha256_sum],
     takesZeros: (request: Buffer) => boolean = () => false,

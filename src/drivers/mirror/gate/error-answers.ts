@@ -2,8 +2,9 @@
  * Answers NBD requests with EIO. The errors make QEMU stop mirroring, so that the guest continues without its
  * secondary replica. A request is answered when all of it has arrived, and its data is discarded.
  *
- * Only a flush succeeds, and only after an error has stopped the job. It promises nothing, because no write
- * on this connection has succeeded. QEMU needs it to change the options of the job's target.
+ * Only a flush succeeds, and only after an error has stopped the mirror job. That success promises nothing,
+ * because no write on this connection has succeeded. QEMU needs a successful flush to change the options of
+ * the job's target.
  */
 import { HeaderScanner } from './header-scanner.ts';
 import {

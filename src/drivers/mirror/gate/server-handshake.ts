@@ -59,7 +59,7 @@ export class ServerHandshake {
     return this.#forwards_flushes;
   }
 
-  /** What the server says first. */
+  /** Returns the greeting with which the server opens the handshake. */
   static greeting(): Buffer {
     const greeting = Buffer.alloc(greeting_bytes);
     greeting.writeBigUInt64BE(greeting_magic, 0);

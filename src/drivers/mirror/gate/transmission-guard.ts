@@ -56,7 +56,7 @@ export class TransmissionGuard {
     });
   }
 
-  /** Requests whose header has come and whose reply has not. */
+  /** The number of requests whose header has arrived and whose reply has not. */
   get in_flight(): number {
     return this.#in_flight.size;
   }
@@ -66,7 +66,7 @@ export class TransmissionGuard {
     return this.in_flight === 0 && this.#requests.is_idle && this.#replies.is_idle;
   }
 
-  /** A reply that reports an error has passed. */
+  /** Whether a reply that reports an error has been forwarded. */
   get passed_error(): boolean {
     return this.#passed_error;
   }
@@ -84,13 +84,16 @@ export class TransmissionGuard {
     return this.complete_in_flight === 0;
   }
 
-  /** Unanswered requests that have passed with all their data. */
+  /** The number of unanswered requests that have been forwarded with all their data. */
   get complete_in_flight(): number {
     const partial = this.#requests.inData && this.#in_flight.has(this.#last_handle) ? 1 : 0;
     return this.#in_flight.size - partial;
   }
 
-  /** The last request, if it is a write that has passed with all its data and nothing else is in flight. */
+  /**
+   * The last request, if it is a write that has been forwarded with all its data and nothing else is in
+   * flight. Otherwise null.
+   */
   get only_write(): Write | null {
     const alone = this.#in_flight.size === 1 && this.#in_flight.has(this.#last_handle);
     return alone && !this.#requests.inData ? this.#last_write : null;

@@ -1,13 +1,17 @@
 /**
- * A packet that never leaves the host keeps an incomplete UDP checksum, and vhost-net passes it on as it is.
- * DHCP clients that read raw packets, such as FreeBSD's, discard it.
+ * Completes the UDP checksums of DHCP replies. A packet that never leaves the host keeps an incomplete
+ * checksum, and vhost-net passes it to the guest unchanged. DHCP clients that read raw packets, such as
+ * FreeBSD's, discard such a packet.
  */
 import type { NetworkCommands } from '../namespace.ts';
 import { lan_bridge } from '../services/types.ts';
 
 const answers = 'protocol ip u32 match ip protocol 17 0xff match ip sport 67 0xffff';
 
-/** It may be repeated. It never rejects, because most clients accept the answers anyway. */
+/**
+ * Sets up the completion of checksums in a network's namespace. It is safe to repeat. It never rejects,
+ * because most clients accept the replies anyway.
+ */
 export async function completeChecksums(namespace: NetworkCommands): Promise<void> {
   try {
     await namespace.batch('tc', [

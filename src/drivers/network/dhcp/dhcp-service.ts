@@ -1,6 +1,6 @@
 /**
- * Serves a network's addresses and names to the guests of this host. It needs nothing but the plan, so it
- * works without a quorum.
+ * Runs DHCP and DNS for a network's guests on this host. It needs only the network's plan, so it works
+ * without a quorum.
  */
 
 import { chmod, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -17,7 +17,7 @@ import { dhcpClients, memberFiles } from './member-files.ts';
 import { forwarderSettings, resolvesOtherNames, serverSettings } from './settings.ts';
 import { createUpstreamLink, hasUpstreamLink, hostEndOf } from './upstream-link.ts';
 
-/** Returns whether the file has changed. A reader never sees a part of it. */
+/** Replaces a file atomically if its text differs, and returns whether it has changed. */
 async function updateFile(site: NetworkSite, name: string, text: string): Promise<boolean> {
   const path = join(filesDirOf(site), name);
   if ((await readFile(path, 'utf8').catch(() => null)) === text) return false;
@@ -27,14 +27,20 @@ async function updateFile(site: NetworkSite, name: string, text: string): Promis
   return true;
 }
 
-/** What the devices and their addresses depend on. */
+/**
+ * Returns a key for the parts of the plan that the devices and their addresses depend on. If it changes, they
+ * must be set up again.
+ */
 function setupKey(plan: NetworkPlan): string {
   return JSON.stringify({ ...plan, members: null, overlay: plan.overlay?.nat });
 }
 
 export class DhcpService implements NetworkService {
   readonly #keeper: ProcessKeeper;
-  /** By network. Asking for it at each change of members would cost a process. */
+  /**
+   * The cached MTU of each network's link, by network UUID. Querying it at each change of members would start
+   * a process.
+   */
   readonly #link_mtus = new Map<string, number | undefined>();
 
   constructor(keeper: ProcessKeeper) {
@@ -56,7 +62,7 @@ export class DhcpService implements NetworkService {
     const server = this.#server(site);
     await server.run(serverSettings(plan, plan.dhcp, plan.mtu ?? this.#link_mtus.get(site.uuid)));
     if (needs_reload) await server.reload();
-    // It comes last, so that guests get their addresses even if it cannot start.
+    // The forwarder is started last, so that guests get their addresses even if it cannot start.
     if (resolvesOtherNames(plan))
       await this.#forwarder(site).run(forwarderSettings(plan.dhcp, hostEndOf(site)));
   }
@@ -99,7 +105,8 @@ export class DhcpService implements NetworkService {
     this.#link_mtus.set(site.uuid, plan.mode === 'bridged' ? await mtuOf(plan.link) : undefined);
     if (!resolvesOtherNames(plan)) return this.#removeForwarder(site);
     if (!(await hasUpstreamLink(site))) {
-      // Both processes know the link by its index, and a new link has another.
+      // Stop both dnsmasq processes, because they refer to the link by its interface index, and a new link
+      // has a different index.
       await this.#server(site).stop();
       await this.#forwarder(site).stop();
     }
@@ -107,9 +114,9 @@ export class DhcpService implements NetworkService {
   }
 
   /**
-   * dnsmasq keeps its leases in memory through a reload, and withholds an address that it has leased to
-   * another NIC. So the NIC of each address that it may have leased is recorded, and it is stopped when an
-   * address passes to another.
+   * Stops dnsmasq if an address has passed to another NIC. dnsmasq keeps its leases in memory through a
+   * reload, and does not hand out an address that it has leased to another NIC. To detect that case, this
+   * method records the MAC of each address that dnsmasq may have leased.
    */
   async #forgetStaleLeases(site: NetworkSite, plan: NetworkPlan): Promise<void> {
     const name = 'holders.json';

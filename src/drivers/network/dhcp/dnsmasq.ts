@@ -10,13 +10,16 @@ import { DriverError } from '../../types.ts';
 import { host_network } from '../namespace.ts';
 import type { NetworkSite } from '../services/types.ts';
 
-/** Where dnsmasq sees {@link filesDirOf}. Only root may enter the directories above the real one. */
+/**
+ * The path at which dnsmasq sees the directory {@link filesDirOf}. It is a bind mount, because only root may
+ * enter the parents of the real directory.
+ */
 export const files_mount = '/tmp';
 export const filesDirOf = ({ dir }: NetworkSite): string => join(dir, 'dhcp');
 
 /**
- * Debian and systemd give these ids to nobody else. Each process needs one of the 128 inotify instances of
- * its user.
+ * The range of UIDs for dnsmasq, which Debian and systemd assign to nobody else. Several UIDs are used,
+ * because each process needs one of the 128 inotify instances that a user may have.
  */
 const first_uid = 65_520;
 const uid_count = 12;
@@ -34,8 +37,8 @@ const common_settings = [
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
 
 /**
- * The server answers guests in the network's namespace. The forwarder asks other name servers from the
- * host's.
+ * The `server` answers guests from the network's namespace. The `forwarder` runs in the host's namespace and
+ * queries other name servers.
  */
 type Role = 'server' | 'forwarder';
 
@@ -60,7 +63,10 @@ export class Dnsmasq {
     return this.#keeper.kill(this.#name, timeout_ms);
   }
 
-  /** Leaves a process alone that has these settings, and replaces any other. Resolves when it listens. */
+  /**
+   * Makes sure that dnsmasq runs with these settings, replacing a process that has other settings. Resolves
+   * when it is listening.
+   */
   async run(settings: readonly string[]): Promise<void> {
     const { ino } = await stat(this.#site.namespace.path);
     const tag = digest(JSON.stringify([ino, settings])).toString('hex');
@@ -91,7 +97,7 @@ export class Dnsmasq {
     );
   }
 
-  /** Makes it read the members' files again. */
+  /** Makes dnsmasq read the files of the network's members again. */
   async reload(): Promise<void> {
     const running = await this.find();
     if (running) process.kill(running.pid, 'SIGHUP');

@@ -25,7 +25,10 @@ export function subnetOf(address: string): string {
   return addressText(((addressValue(address) ?? 0n) >> 64n) << 64n);
 }
 
-/** They are the same on every host, so that a guest notices nothing of a migration. */
+/**
+ * Returns the addresses of the DHCP and DNS server. They are the same on every host, so that a guest notices
+ * nothing of a migration.
+ */
 export function serverAddresses({ overlay, gateway, gateway6, network6 }: NetworkPlan): {
   ipv4: string;
   ipv6: string;
@@ -36,7 +39,10 @@ export function serverAddresses({ overlay, gateway, gateway6, network6 }: Networ
   };
 }
 
-/** The first address of the prefix belongs to the site's routers, so the bridge must not claim it. */
+/**
+ * These rules keep the bridge from announcing the first address of the IPv6 prefix. The bridge has that
+ * address only for dnsmasq, and on the real network it belongs to the site's routers.
+ */
 const hide_first_address = `table ip6 dhcp
 delete table ip6 dhcp
 table ip6 dhcp {
@@ -48,8 +54,8 @@ table ip6 dhcp {
 `;
 
 /**
- * Adds the addresses that the bridge does not already have as a private network's gateway. It may be
- * repeated.
+ * Adds the server's addresses to the bridge, unless the bridge already has them as the gateway of a private
+ * network. It is safe to repeat.
  */
 export async function configureLan({ namespace }: NetworkSite, plan: NetworkPlan): Promise<void> {
   const { ipv4, ipv6 } = serverAddresses(plan);

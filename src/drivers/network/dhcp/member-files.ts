@@ -5,11 +5,15 @@ import { isInPrefix } from './lan.ts';
 export type MemberFiles = Readonly<Record<'leases' | 'names', string>>;
 
 /**
- * The state accepts no other names. They are checked again because dnsmasq's files have no reliable quoting.
+ * Returns whether a name is safe in dnsmasq's files, which have no reliable quoting. This is a second check,
+ * because the cluster state accepts no other names.
  */
 export const isPlainName = (name: string): boolean => /^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(name);
 
-/** The local members, each with the addresses that DHCP gives it: its first of each family. */
+/**
+ * Returns the members on this host, each with the addresses that DHCP gives it. Those are its first IPv4 and
+ * its first IPv6 address in the network.
+ */
 export function dhcpClients({ members, network, network6 }: NetworkPlan): readonly NetworkMember[] {
   return members
     .filter(({ is_local }) => is_local)
@@ -23,17 +27,17 @@ export function dhcpClients({ members, network, network6 }: NetworkPlan): readon
 }
 
 /**
- * An instance gets no name in another domain. Otherwise one named `deb.debian.org` would receive its
- * neighbours' traffic.
+ * Returns an instance's DNS name, which is always inside the network's domain. Otherwise an instance named
+ * `deb.debian.org` would receive its neighbours' traffic for that site.
  */
 function dnsName(name: string, domain: string): string {
   return name.endsWith(`.${domain}`) ? name : `${name}.${domain}`;
 }
 
 /**
- * The host name of each instance is the first label of its name, without the underscores that clients refuse.
- * dnsmasq also resolves host names, so one that several instances would have goes only to an instance of
- * exactly that name.
+ * Maps instance names to DHCP host names. A host name is the first label of the instance's name, with
+ * underscores replaced because clients refuse them. dnsmasq also resolves host names. So if several instances
+ * would have the same host name, only an instance with exactly that name gets it.
  */
 function hostNames(names: ReadonlySet<string>, domain: string): ReadonlyMap<string, string> {
   const labelOf = (name: string): string =>

@@ -19,7 +19,10 @@ const lease_time = '1h';
 const advertisement_interval_s = 60;
 const router_lifetime_s = 3_600;
 
-/** A private network without NAT has no way out, and DNS must not become one. */
+/**
+ * Returns whether the network's DNS resolves outside names. A private network without NAT has no connection
+ * to the outside, and DNS must not provide one.
+ */
 export const resolvesOtherNames = ({ overlay }: NetworkPlan): boolean => overlay?.nat ?? true;
 
 function ipv4Settings(plan: NetworkPlan, mtu: number | undefined): readonly string[] {
@@ -37,7 +40,8 @@ function ipv4Settings(plan: NetworkPlan, mtu: number | undefined): readonly stri
   ];
   if (mtu !== undefined) settings.push(`dhcp-option-force=option:mtu,${mtu}`);
   if (server === service_ipv4) {
-    // A client that accepts these routes ignores the router option.
+    // The default route is repeated here, because a client that accepts classless static routes ignores the
+    // router option.
     const default_route = plan.gateway === null ? '' : `,0.0.0.0/0,${plan.gateway}`;
     settings.push(
       `shared-network=${lan_bridge},${first}`,
@@ -58,10 +62,12 @@ function ipv6Settings(plan: NetworkPlan, domain: string, mtu: number | undefined
   const is_router = plan.overlay && !plan.dhcp?.no_route?.includes('gateway6');
   const settings = [
     'enable-ra',
-    // IPv6 never leaves a private network, so a guest must prefer any other router.
+    // IPv6 traffic never leaves a private network, so the router is advertised with low priority and guests
+    // prefer any other router.
     `ra-param=${lan_bridge},mtu:${mtu ?? 'off'},${is_router ? 'low,' : ''}${advertisement_interval_s},${is_router ? router_lifetime_s : 0}`,
     `dhcp-duid=0,${service_mac}`,
-    // Advertisements go to all guests, so only DHCPv6 names a server that some must not use.
+    // If some NICs must not use the name server, it is announced only by DHCPv6, because router
+    // advertisements go to all guests.
     ...(plan.dhcp?.withheld
       ? ['dhcp-option=option6:dns-server', `dhcp-option=tag:known,tag:!no-dns,option6:dns-server,[${server}]`]
       : [`dhcp-option=option6:dns-server,[${server}]`]),
@@ -84,7 +90,10 @@ function ipv6Settings(plan: NetworkPlan, domain: string, mtu: number | undefined
   ];
 }
 
-/** The members' file cannot set tags, so a change of these NICs restarts the server. */
+/**
+ * Returns the settings that withhold the gateway or the name server from certain NICs. They are options
+ * because the members' file cannot set tags, so a change of these NICs restarts the server.
+ */
 function withheldSettings(withheld: DhcpPlan['withheld']): readonly string[] {
   if (withheld === undefined) return [];
   return [
@@ -95,7 +104,7 @@ function withheldSettings(withheld: DhcpPlan['withheld']): readonly string[] {
   ];
 }
 
-/** For the process that answers guests. */
+/** Returns the options of the dnsmasq that answers guests. */
 export function serverSettings(
   plan: NetworkPlan,
   { dns_domain, withheld }: DhcpPlan,
@@ -116,7 +125,7 @@ export function serverSettings(
     'dhcp-fqdn',
     'leasefile-ro',
     'dhcp-lease-max=20000',
-    // This renews the leases that another host has given.
+    // This makes dnsmasq renew leases that the dnsmasq of another host has granted.
     'dhcp-authoritative',
     'dhcp-ignore=tag:!known',
     'dhcp-ignore-names',
@@ -132,7 +141,8 @@ export function serverSettings(
 }
 
 /**
- * For the process that asks other name servers. Without `no-resolv`, it follows the host's /etc/resolv.conf.
+ * Returns the options of the dnsmasq that queries other name servers. Without `no-resolv`, it follows the
+ * host's /etc/resolv.conf.
  */
 export function forwarderSettings({ dns_servers, isolated }: DhcpPlan, device: string): readonly string[] {
   return [

@@ -12,7 +12,10 @@ import { host_network } from '../namespace.ts';
 import type { NetworkSite } from '../services/types.ts';
 
 const site_end = 'dns';
-/** The host may have a name server of its own on port 53 of all addresses. */
+/**
+ * The forwarder does not use port 53, because the host may have its own name server on that port of all
+ * addresses.
+ */
 export const forwarder_port = 1853;
 
 function addressesOf(uuid: string): { host_address: string; site_address: string; length: number } {
@@ -27,7 +30,10 @@ function addressesOf(uuid: string): { host_address: string; site_address: string
 export const forwarderServer = (uuid: string): string =>
   `${addressesOf(uuid).host_address}${hasIpv6() ? `%${site_end}` : ''}#${forwarder_port}`;
 
-/** The rate limits what guests can add to the host's connection table. */
+/**
+ * Rules that let only DNS queries leave over the link. The rate limit bounds the entries that guests can add
+ * to the host's connection tracking table.
+ */
 const onlyQueries = (site_address: string): string => `table inet dns
 delete table inet dns
 table inet dns {
@@ -49,7 +55,7 @@ export async function hasUpstreamLink({ namespace }: NetworkSite): Promise<boole
   return (await namespace.interfaces()).includes(site_end);
 }
 
-/** It may be repeated. */
+/** Creates and configures the link. It is safe to repeat. */
 export async function createUpstreamLink(site: NetworkSite): Promise<void> {
   const host_end = hostEndOf(site);
   const { host_address, site_address, length } = addressesOf(site.uuid);

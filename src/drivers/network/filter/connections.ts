@@ -6,7 +6,8 @@ import type { NetworkNamespace } from '../namespace.ts';
 
 const max_output_bytes = 64 << 20;
 /**
- * `conntrack` loads nothing if one line is wrong, and it cannot read all that it writes for other protocols.
+ * Matches only TCP and UDP entries. `conntrack` loads nothing if one line is wrong, and it cannot parse
+ * everything that it prints for other protocols.
  */
 const entry = /^-[AI] [\w ,.:-]* -p (tcp|udp) [\w ,.:-]*$/;
 

@@ -1,6 +1,6 @@
 /**
- * One `tcpdump` that receives what a filter logs. The kernel allows one reader, so all who watch a NIC share
- * it.
+ * Runs a `tcpdump` that receives the packets that a NIC's filter logs as dropped. The kernel allows only one
+ * reader, so all clients that watch the NIC share it.
  */
 import { Writable } from 'node:stream';
 import { containedArgv } from '../../process/contained-argv.ts';
@@ -10,12 +10,12 @@ import type { LoggedPacket } from './logged-packets.ts';
 import { createPacketReader } from './logged-packets.ts';
 import { log_group } from './verdicts.ts';
 
-/** It ends after a whole period of this length in which nobody has read it. */
+/** tcpdump is stopped after a whole period of this length in which no client has read the entries. */
 const idle_ms = 8_000;
 const kept_packets = 200;
 
 export class DropCapture<Entry> {
-  /** It never rejects. */
+  /** Resolves when tcpdump has ended. It never rejects. */
   readonly ended: Promise<void>;
   readonly #listening = Promise.withResolvers<Error | null>();
   #entries: readonly Entry[] = [];
@@ -30,7 +30,7 @@ export class DropCapture<Entry> {
       .then(this.#listening.resolve);
   }
 
-  /** Waits until it listens, and returns the latest entries. */
+  /** Waits until tcpdump is listening, and returns the latest entries. */
   async read(): Promise<readonly Entry[]> {
     const failure = await this.#listening.promise;
     if (failure) throw failure;

@@ -1,4 +1,7 @@
-/** Finds what a NIC's filter has lost. The link behind the filter is a matter of the NIC's mode. */
+/**
+ * Finds the parts of a NIC's filter that have been removed or changed, and says how to restore them. The link
+ * behind the filter is checked by the driver of the NIC's mode instead.
+ */
 import { run } from '../host-commands.ts';
 import type { NetworkNamespace } from '../namespace.ts';
 import { hasCarrier, isUp, Listing } from '../restore/listing.ts';
@@ -19,11 +22,13 @@ export interface FilterScene {
 }
 
 export interface FilterFault extends Fault {
-  /** Restoring it renews everything else too, so it comes alone. */
+  /**
+   * True if restoring this fault also restores everything else, so that no other fault is reported with it.
+   */
   readonly is_total?: boolean;
 }
 
-/** The faults that the host's own lists show. */
+/** Returns the faults that are visible in the host's own network namespace. */
 export async function outerFaults({
   filter,
   nic,

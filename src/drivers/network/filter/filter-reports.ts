@@ -12,7 +12,7 @@ import { causesOf, markOf } from './verdicts.ts';
 
 const max_captures = 64;
 const parallel_reads = 4;
-/** So that clients cannot make the host start programs without a pause. */
+/** Results are reused for this long, so that clients cannot make the host start programs continuously. */
 const reuse_ms = 500;
 const former_rule: Cause = { group: null, action: 'drop', rule: 'matches a rule that has just changed' };
 
@@ -23,9 +23,12 @@ export class FilterReports {
   readonly #nics: Nics;
   readonly #turns = createTurns();
   readonly #counts = new Map<string, Promise<readonly RuleCounter[]>>();
-  /** By the inode of the namespace, because a guest that restarts gets a new one. */
+  /**
+   * The running captures, keyed by the inode of the filter's namespace, because a guest that restarts gets a
+   * new namespace.
+   */
   readonly #captures = new Map<number, Capture>();
-  /** It tells this agent's cursors from those of another host or an earlier agent. */
+  /** A random ID that distinguishes this agent's cursors from those of another host or an earlier agent. */
   readonly #epoch = randomUUID();
   #serial = 0;
   #reads = 0;

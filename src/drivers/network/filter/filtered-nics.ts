@@ -1,6 +1,7 @@
 /**
- * Puts a filter in front of each NIC that needs one, before the NIC is connected, and keeps it current. Plans
- * are read at the moment at which they are applied, so an older one never replaces a newer one.
+ * Puts a filter in front of each NIC that needs one, before the NIC is connected, and keeps the filter up to
+ * date. A filter's plan is read at the moment when it is applied, so an older plan never replaces a newer
+ * one.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { createTurns } from '../../../runtime/turns.ts';
@@ -25,12 +26,15 @@ export interface FilteredNicsDeps {
   readonly modes: ReadonlyMap<string, NetworkDriver>;
   readonly sites: Pick<NetworkSites, 'update' | 'site'>;
   readonly problems: NetworkProblems;
-  /** null if the NIC needs no filter; undefined if the configuration no longer has it. */
+  /**
+   * Returns the plan for a NIC's filter. It is null if the NIC needs no filter, and undefined if the NIC is
+   * no longer in the configuration.
+   */
   planOf(attached: AttachedNic): FilterPlan | null | undefined;
 }
 
 export interface KnownNic extends AttachedNic {
-  /** What is in force; undefined if that is not known. */
+  /** The plan that is in force. It is null if the NIC has no filter, and undefined if that is not known. */
   readonly applied?: FilterPlan | null | undefined;
 }
 
@@ -40,7 +44,7 @@ const cannotFilter = ({ instance_name, nic }: AttachedNic): string =>
 export class FilteredNics {
   readonly #deps: FilteredNicsDeps;
   readonly #turns = createTurns();
-  /** By the name of the tap, as the turns are. */
+  /** The known NICs, keyed by the name of the tap. `#turns` uses the same key. */
   readonly #known = new Map<string, KnownNic>();
 
   constructor(deps: FilteredNicsDeps) {
@@ -55,7 +59,7 @@ export class FilteredNics {
     return new NicFilter(this.#deps.dir, nic_uuid);
   }
 
-  /** The driver of a mode as hypervisors get it. */
+  /** Wraps the driver of a NIC mode so that it sets up filters. Hypervisors get this wrapped driver. */
   wrap(mode: NetworkDriver): NetworkDriver {
     return {
       ...mode,
@@ -101,7 +105,8 @@ export class FilteredNics {
   }
 
   /**
-   * The NICs that should be fully connected, because nothing is working on them and their guests are here.
+   * Returns the NICs that should be fully connected now, because their guests run on this host and no
+   * operation on them is in progress.
    */
   settled(): readonly KnownNic[] {
     return [...this.#known].flatMap(([tap, known]) => {
@@ -111,9 +116,9 @@ export class FilteredNics {
   }
 
   /**
-   * Calls `repair` with the NIC's faults, while no start, stop or update can touch it. Does nothing if one of
-   * those has come in between, because `host` may then be outdated.
-   * @param is_thorough also looks inside a filter that seems to work
+   * Calls `repair` with the NIC's faults, while no start, stop or update can touch the NIC. It does nothing
+   * if such an operation has run since `known` was listed, because `host` may then be outdated.
+   * @param is_thorough Whether to also look inside a filter that seems to work.
    */
   async inspect(
     known: KnownNic,
@@ -139,7 +144,7 @@ export class FilteredNics {
       const needs_filter = faults.length > 0 && (is_failing || filter.isPresent() || Boolean(planOf(known)));
       return needs_filter ? [{ text: 'it stays disconnected until its filter has been set up' }] : faults;
     }
-    // The failed update is being repeated, and will connect it.
+    // Offer no repair, because the failed update is being retried and will connect the filter.
     if (is_failing && !filter.has('connected')) return [{ text: 'its filter cannot be set up' }];
     const scene: FilterScene = {
       filter,
@@ -166,22 +171,23 @@ export class FilteredNics {
     try {
       const plan = known.applied ?? (await filter.storedPlan());
       if (plan === undefined) throw new Error('its rules are unknown until this node has a lease');
-      // A rebuild removes the stored plan.
+      // Keep the plan in memory, because a rebuild deletes the stored plan.
       this.#known.set(filter.tap, { ...known, applied: plan });
       if (extent === 'rebuild') await filter.record('built', false);
-      // The network is taken as it is, because the state may be outdated.
+      // Use the network's namespace without updating it, because this node's copy of the configuration may be
+      // outdated.
       const networkOf = async () => this.#deps.sites.site(known.nic.network!.uuid).namespace;
       await this.#filter(known, plan, extent !== 'reload', networkOf);
     } catch (error) {
-      // A filter without rules passes everything. The next attempt, or the next update, connects the guest
-      // again.
+      // Take the tap down, because a filter without rules would pass everything. The next attempt, or the
+      // next update, connects the guest again.
       await run('ip', 'link', 'set', 'dev', filter.tap, 'down');
       if (filter.isPresent()) await filter.record('connected', false);
       throw error;
     }
   }
 
-  /** Gives a running guest's NIC its present plan. It never rejects. */
+  /** Applies the current plan to the filter of a running guest's NIC. It never rejects. */
   update(nic_uuid: string): Promise<void> {
     const tap = tapName(nic_uuid);
     return this.#turns.take(tap, async () => {
@@ -219,8 +225,9 @@ export class FilteredNics {
             this.#filter(attached, plan, true),
           );
       } catch (error) {
-        // A tap that QEMU has open must stay, and the next update tries again. Without a filter, its mode
-        // decides.
+        // Remove the tap only if this call created it for a filter. An existing tap may be open in QEMU and
+        // must stay, and the next update then tries again. For a NIC without a filter, the mode's driver does
+        // its own clean-up.
         if (is_new) await this.#detach(instance_name, nic);
         throw error;
       }
@@ -256,8 +263,9 @@ export class FilteredNics {
   }
 
   /**
-   * @param reconnect false keeps the connections of a filter that is in place
-   * @param networkOf gives the namespace of the NIC's network, if the plan needs that
+   * Loads the plan into the NIC's filter, and connects the filter if necessary.
+   * @param reconnect If false, a filter that is already connected keeps its links.
+   * @param networkOf Returns the namespace of the NIC's network, if the plan needs that.
    */
   async #filter(
     attached: AttachedNic,
@@ -311,7 +319,8 @@ export class FilteredNics {
       const { rates: _former, ...nic } = known.nic;
       this.#known.set(tap, { ...known, nic: { ...nic, ...(rates && { rates }) } });
     }
-    // A limit on a filtered tap would hand the guest's frames to the host instead of the filter.
+    // Set the limit in the filter if there is one. A limit on a filtered tap would pass the guest's frames to
+    // the host instead of the filter.
     const uuid = namespacesIn(this.#deps.dir).find((each) => tapName(each) === tap);
     await (uuid === undefined ? limitInterface(tap, rates) : this.filterOf(uuid).limit(rates));
   }

@@ -12,10 +12,16 @@ import { built_in, causeOf, type Verdict } from './verdicts.ts';
 
 /** In each direction, this many of the longest lists become sets. */
 const cheap_sets = 128;
-/** A list of this length always does, because its single rules would take longer to load. */
+/**
+ * A list of at least this length always becomes a set, because a rule for each value would take longer to
+ * load.
+ */
 const long_list = 24;
 
-/** It becomes one rule with a set of its values, or one rule for each value. */
+/**
+ * A match of one field against a list of values. It is rendered as one rule with a set, or as one rule for
+ * each value.
+ */
 interface Match {
   readonly field: string;
   readonly values: readonly string[];
@@ -46,8 +52,8 @@ function serviceLines({ protocols, ports, icmp_types }: ResolvedRule, verdict: s
 }
 
 /**
- * Collects the rules that have the same peers. Those that name one group share an array, whose text is made
- * only once.
+ * Groups the rules that have the same peers. Rules that name the same security group share one array of
+ * peers, so each array is converted to text only once.
  */
 function byPeers(rules: readonly ResolvedRule[]): readonly (readonly ResolvedRule[])[] {
   const by_array = Map.groupBy(rules, ({ peers }) => peers);
@@ -70,7 +76,10 @@ function render(chains: ReadonlyMap<string, readonly Line[]>): Chains {
 }
 
 interface ChainSpec {
-  /** The order among the rules of one stage has no meaning. */
+  /**
+   * The rules in stages that are evaluated one after the other. The order of the rules within one stage does
+   * not matter.
+   */
   readonly stages: readonly (readonly ResolvedRule[])[];
   readonly last: string;
   peerField(ip: string): string;
@@ -114,14 +123,16 @@ export function groupChains(name: string, list: RuleList, side: Side, verdict: V
 }
 
 /**
- * The same for the ICMP types that open no connection. A message whose type no rule names goes to
- * `exemptions`.
+ * Like {@link groupChains}, for the ICMP types that open no connection. A message whose type no rule names
+ * goes to the chain `exemptions`.
  */
 export function messageChains(name: string, { rules }: RuleList, side: Side, verdict: Verdict): Chains {
   const last = 'goto exemptions';
   const typed = rules.filter(({ icmp_types }) => icmp_types?.some(({ opens }) => !opens));
   const allowing = typed.filter(({ allows }) => allows);
-  // A broader rule that drops must win too, but it spares the replies and errors of allowed connections.
+  // A drop rule without ICMP types or ports must also override a rule that allows a type. It sends the
+  // message to `exemptions` instead of dropping it, so that the replies and errors of allowed connections
+  // still pass.
   const broader = rules.filter(
     ({ allows, icmp_types, ports }) => !allows && !icmp_types && ports.length === 0,
   );

@@ -30,7 +30,11 @@ export async function trackingFamily(): Promise<TrackingFamily> {
   return known;
 }
 
-/** Tries the host again each time, because it may have changed. @throws DriverError */
+/**
+ * Checks that this host can filter NICs. The result is not cached, because kernel modules may have been
+ * loaded or removed.
+ * @throws DriverError
+ */
 export async function checkCanFilter(): Promise<void> {
   await findFamily();
 }

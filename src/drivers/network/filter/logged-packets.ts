@@ -1,6 +1,6 @@
 /**
- * Reads the pcap stream that `tcpdump -i nflog` writes. Anyone can send the packets in it, so they may end
- * anywhere. Pure.
+ * Parses the pcap stream that `tcpdump -i nflog` writes. The packets in it are untrusted, so they may be
+ * truncated anywhere. This module does no I/O.
  */
 import { addressText } from '../../../config/networks/addresses.ts';
 import { type PacketHeaders, port_indexes } from './types.ts';

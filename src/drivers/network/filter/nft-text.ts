@@ -18,7 +18,7 @@ export function byFamily(
 export const only = (condition: boolean | undefined, ...rules: readonly string[]): readonly string[] =>
   condition ? rules : [];
 
-/** QEMU announces a migrated guest with RARP. */
+/** The EtherType of RARP, with which QEMU announces a migrated guest. */
 export const rarp = '0x8035';
 export const dhcp4_request = 'meta protocol ip udp sport 68 udp dport 67';
 export const dhcp4_answer = 'meta protocol ip udp sport 67 udp dport 68';

@@ -1,7 +1,9 @@
 /**
- * The filter of one NIC: a namespace with a bridge, which stands between the guest's tap and its link.
+ * The filter of one NIC. It is a network namespace with a bridge, which sits between the guest's tap and the
+ * NIC's link.
  *
- *     tap ⇄ (tc) ⇄ relay ═ [ guest ─ bridge ─ outside ] ═ port → the host's bridge, its routes, or a private network
+ *     tap ⇄ (tc) ⇄ relay ═ [ guest ─ bridge ─ outside ] ═ port
+ *     port → the host's bridge, its routes, or a private network
  *
  * The tap is connected to nothing else, so a filter that is missing or half built passes nothing.
  */
@@ -25,7 +27,10 @@ import { type Reporting, reporting_levels } from './verdicts.ts';
 
 const { guest, outside, service } = filter_ports;
 const bridge = 'filter';
-/** Only the link limits the size of frames. */
+/**
+ * The filter's own devices get the largest possible MTU, so that only the NIC's link limits the size of
+ * frames.
+ */
 const largest_mtu = '65535';
 
 type Stage = TrackingFamily | Reporting | 'built' | 'connected' | 'served';
@@ -33,7 +38,7 @@ type Stage = TrackingFamily | Reporting | 'built' | 'connected' | 'served';
 export class NicFilter {
   readonly namespace: NetworkNamespace;
   readonly tap: string;
-  /** It takes the tap's place on the link. */
+  /** The name of the device that is connected to the NIC's link in place of the tap. */
   readonly port: string;
   /** The host's end of the veth pair between the tap and the filter. */
   readonly relay: string;
@@ -52,14 +57,14 @@ export class NicFilter {
     this.service_end = tapName(`${nic_uuid} service`);
   }
 
-  /** Whether any part of it may exist. */
+  /** Returns whether any part of the filter may exist. */
   isPresent(): boolean {
     return existsSync(this.#dir);
   }
 
   /**
-   * Finished stages are files, so that the next agent neither interrupts a working filter nor trusts a
-   * partial one.
+   * Returns whether a stage of the setup is finished. Finished stages are recorded as files, so that the next
+   * agent neither interrupts a working filter nor trusts a partial one.
    */
   has(stage: Stage): boolean {
     return existsSync(join(this.#dir, stage));
@@ -85,7 +90,8 @@ export class NicFilter {
       'net/bridge/bridge-nf-call-iptables': calls_inet,
       'net/bridge/bridge-nf-call-ip6tables': calls_inet,
       'net/bridge/bridge-nf-filter-vlan-tagged': calls_inet,
-      // The entries that a migration copies have no TCP windows.
+      // Do not check TCP windows, because the connection entries that a migration copies have no window
+      // information.
       'net/netfilter/nf_conntrack_tcp_be_liberal': 1,
     });
     await this.namespace.batch('ip', [`link add name ${bridge} up type bridge mcast_snooping 0`]);
@@ -106,14 +112,17 @@ export class NicFilter {
     }
   }
 
-  /** Whether the rules are as they were at the first call after they had been loaded. */
+  /**
+   * Returns whether the rules are unchanged. The first call after they were loaded stores a digest, and later
+   * calls compare with it.
+   */
   async hasItsRules(): Promise<boolean> {
     const all = await this.namespace.run(['nft', '--stateless', '--terse', 'list', 'ruleset'], {
       max_output_bytes,
     });
     const own = (all.match(/^table \w+ skein \{.*?^\}/gms) ?? []).join('\n');
-    // They may have been flushed even before that call. Every filter has the first of these rules, and every
-    // policy the second.
+    // The rules may have been flushed even before the digest was stored, so check for known rules. Every
+    // filter has the rule that drops marked packets, and a filter with a policy has both `goto` targets.
     if (
       !/meta mark != \w+ drop/.test(own) ||
       own.includes('goto exemptions') !== own.includes('goto incoming')
@@ -130,7 +139,10 @@ export class NicFilter {
     return reporting_levels.find((level) => this.has(level)) ?? 'silent';
   }
 
-  /** A kernel that cannot log or count must still filter, so a refused script is tried again with less. */
+  /**
+   * Loads the rules. A kernel that cannot log or count must still filter, so a refused script is tried again
+   * with a lower reporting level.
+   */
   async #loadRules(plan: FilterPlan, family: TrackingFamily): Promise<void> {
     const path = join(this.#dir, 'counters');
     await rm(join(this.#dir, 'digest'), { force: true });
@@ -153,8 +165,8 @@ export class NicFilter {
   }
 
   /**
-   * Takes the tap off whatever it was connected to, and leads its traffic through the filter.
-   * @param label begins the aliases of devices
+   * Detaches the tap from whatever it was connected to, and redirects its traffic through the filter.
+   * @param label The prefix for the aliases of the devices.
    */
   async takeTap(label: string): Promise<void> {
     const { tap } = this;
@@ -179,7 +191,10 @@ export class NicFilter {
     await this.#removePort(outside);
   }
 
-  /** Each end of the veth pair between the tap and the bridge limits what it sends. */
+  /**
+   * Applies the NIC's rate limits. Each end of the veth pair between the tap and the bridge limits the
+   * traffic that it sends.
+   */
   async limit(rates: NicRates | undefined): Promise<void> {
     if (!this.has('built')) return;
     await limitSending(host_network, this.relay, rates?.out_bit_s);
@@ -207,7 +222,10 @@ export class NicFilter {
     await network.run(['ip', 'link', 'set', 'dev', this.port, 'alias', alias, 'master', lan_bridge, 'up']);
   }
 
-  /** Connects the guest to the DHCP and DNS server in a network's namespace, or with null to none. */
+  /**
+   * Connects the guest to the DHCP and DNS server in a network's namespace. If `network` is null, it
+   * disconnects the guest from the server.
+   */
   async serveFrom(network: NetworkNamespace | null, label: string): Promise<void> {
     await this.record('served', false);
     await this.#removePort(service);
@@ -227,15 +245,15 @@ export class NicFilter {
   }
 
   /**
-   * Frees the names of its devices before it returns.
-   * @param last runs while {@link isPresent} still holds
+   * Removes the filter. The names of its devices are free again when it resolves.
+   * @param last Runs at the end, while {@link isPresent} is still true.
    */
   async remove(last?: () => Promise<unknown>): Promise<void> {
     if (!this.isPresent()) return;
     await this.record('built', false);
     await this.#removePort(guest, outside, service);
     await this.namespace.remove();
-    // These remain for a moment if someone else has removed the namespace.
+    // Remove these explicitly, because they remain for a moment if something else has removed the namespace.
     for (const name of [this.relay, this.port]) await removeInterface(name);
     await last?.();
     await rm(this.#dir, { recursive: true, force: true });
@@ -246,7 +264,8 @@ export class NicFilter {
     await run('ip', 'link', 'add', 'name', ...own, 'type', 'veth', 'peer', 'name', ...peer);
     await this.namespace.batch('ip', [
       `link set dev ${name} master ${bridge}`,
-      // Before a migration, the bridge would learn that the guest is outside.
+      // Turn learning off. Before a guest migrates here, the bridge would learn that its MAC is behind the
+      // `outside` port.
       `link set dev ${name} type bridge_slave learning off`,
       `link set dev ${name} up`,
     ]);
@@ -257,7 +276,8 @@ export class NicFilter {
     const present = (await this.namespace.interfaces()).filter((name) => names.includes(name));
     for (const name of present)
       await this.namespace.run(['ip', 'link', 'del', 'dev', name]).catch(async (error: Error) => {
-        // It also vanishes with the namespace of its other end.
+        // Ignore the error if the port is gone. It also disappears when the namespace of its other end is
+        // removed.
         if ((await this.namespace.interfaces()).includes(name)) throw error;
       });
   }

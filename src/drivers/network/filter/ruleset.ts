@@ -26,8 +26,8 @@ export type TrackingFamily = 'bridge' | 'inet';
 
 const { guest, outside, service } = filter_ports;
 /**
- * The `inet` family cannot see bridge ports. A packet carries one of these marks until the security groups
- * allow it.
+ * Packet marks that give the direction, because the `inet` family cannot see bridge ports. A packet carries
+ * one of them until the security groups allow it.
  */
 const marks = { from_guest: 1, to_guest: 2 };
 /** `ct count` walks a list for each new connection, so the limit is divided among lists of this length. */
@@ -78,7 +78,8 @@ function exemptions({ dhcp }: FilterPlan, verdict: Verdict): readonly string[] {
 
 function bridgeChains(plan: FilterPlan, verdict: Verdict): Chains {
   const { sources, policy, dhcp } = plan;
-  // A guest may send these packets to its default gateway.
+  // Redirect packets for the DHCP and DNS servers to the service's MAC, because a guest may send them to its
+  // default gateway.
   const steering = byFamily(
     dhcp?.servers ?? [],
     (ip, set) => `iifname "${guest}" ${ip} daddr ${set} ether daddr set ${service_mac}`,
@@ -107,14 +108,15 @@ function bridgeChains(plan: FilterPlan, verdict: Verdict): Chains {
       `oifname "${service}" drop`,
       ...only(
         policy !== null,
-        // Most packets need not pass the exemptions.
+        // A shortcut for TCP, which is most of the traffic and which no exemption applies to.
         'meta l4proto tcp goto mark_direction',
         `meta l4proto { 1, 58 } iifname "${guest}" goto messages_out`,
         'meta l4proto { 1, 58 } goto messages_in',
         'goto exemptions',
       ),
     ],
-    // Without this, unloading br_netfilter would let everything through.
+    // Drop packets that are still marked, because the security groups have not checked them. Without this
+    // rule, unloading br_netfilter would let everything through.
     unchecked: [hook('postrouting', 0), 'meta mark != 0 drop'],
   };
 }
@@ -132,7 +134,8 @@ function trackingChains(policy: Policy, { dhcp, max_connections }: FilterPlan, v
     ...groupChains('sent', policy.out, 'daddr', verdict),
     outgoing: [...lookups, 'goto sent'],
   };
-  // A connection remembers which rules allowed it, and is judged again when they change.
+  // Each allowed connection is marked with this hash of the rules, so that it is checked again when the rules
+  // change.
   const version = createHash('sha256').update(JSON.stringify(judging)).digest().readUInt32BE() || 1;
   const lists = Math.ceil(max_connections / connections_per_list);
   const count = `add @connections_${max_connections} { meta mark ct count over ${Math.floor(max_connections / lists)} }`;
@@ -167,8 +170,8 @@ export function filterScript(plan: FilterPlan, family: TrackingFamily, reporting
   const families = [...new Set(['bridge', family] as const)];
   const { policy, max_connections } = plan;
   return [
-    // Flushing keeps the hooks, so that no packet slips between two versions. It also keeps the counters and
-    // the count of connections.
+    // Flush the tables instead of deleting them. That keeps the hooks, so that no packet passes unchecked
+    // between two versions. It also keeps the counters and the count of connections.
     ...families.flatMap((each) => [
       `add table ${each} skein`,
       `flush table ${each} skein`,

@@ -1,4 +1,7 @@
-/** The rules that keep a guest from sending as someone else. They accept what is known, and drop the rest. */
+/**
+ * The nftables rules that keep a guest from spoofing MAC and IP addresses. They accept the NIC's own
+ * addresses, and drop everything else.
+ */
 import { addressValue, parseRange } from '../../../config/networks/addresses.ts';
 import { byFamily, type Chains, dhcp4_request, only, rarp, setOf } from './nft-text.ts';
 import type { Sources } from './types.ts';
@@ -12,8 +15,9 @@ function linkLocalOf(mac: string): string {
 const hex = (value: bigint): string => `0x${value.toString(16)}`;
 
 /**
- * Returns from the chain if the IPv6 address at bit 64 of a header is the guest's. That is the source in the
- * network header, and the target in a neighbor advertisement, for which nftables 1.0.6 has no name.
+ * Builds rules that return from the chain if the IPv6 address at bit 64 of a header belongs to the guest. In
+ * the network header, that is the source address. In a neighbor advertisement it is the target address, for
+ * which nftables 1.0.6 has no name.
  */
 function ownAddress6(
   header: '@nh' | '@th',
@@ -28,16 +32,16 @@ function ownAddress6(
       .map((text) => parseRange(text)!)
       .map(({ first, last }) => `${whole} ${hex(first)}-${hex(last)} return`),
     ...(gateway6 === null ? [] : [`${whole} ${hex(addressValue(gateway6)!)} ${drop}`]),
-    // Windows and NetworkManager choose a random link-local address. Routers derive theirs from a MAC, or use
-    // a short one.
+    // Allow random link-local addresses, which Windows and NetworkManager choose. Addresses that are derived
+    // from a MAC or are short stay forbidden, because routers use those.
     `${field(0, 64)} 0xfe80000000000000 ${field(64, 32)} != 0 ${field(88, 16)} != 0xfffe return`,
     drop,
   ];
 }
 
 /**
- * The chain `sources` returns for the frames that the guest may send.
- * @param drop the statement for the others
+ * Builds the chain `sources` and its helper chains. The chain returns for the frames that the guest may send.
+ * @param drop The nftables statement for all other frames.
  */
 export function sourceChains(sources: Sources, drop: string): Chains {
   const macs = setOf(sources.macs);

@@ -1,9 +1,9 @@
-/** What a host enforces for one NIC. */
+/** The types that describe what a host's filter enforces for one NIC, and what it reports. */
 
 import type { Policy } from '../../../config/firewall/policy.ts';
 import type { NicSpec } from '../types.ts';
 
-/** What a guest may send from. */
+/** The source addresses that a guest may use. */
 export interface Sources {
   readonly macs: readonly string[];
   /** Addresses, ranges and prefixes of both families. */
@@ -49,7 +49,10 @@ export const filter_ports = { guest: 'guest', outside: 'outside', service: 'serv
 /** On a private network, the services are behind the `outside` port instead. */
 export const hasServicePort = ({ dhcp, overlay }: FilterPlan): boolean => dhcp !== undefined && !overlay;
 
-/** If both ends of a veth pair have the same index, the kernel takes up to a second to notice its carrier. */
+/**
+ * The interface indexes of the ports. They are high so that they differ from the peers' indexes. If both ends
+ * of a veth pair have the same index, the kernel takes up to a second to notice the carrier.
+ */
 export const port_indexes = { guest: 2_000_000_001, outside: 2_000_000_002, service: 2_000_000_003 } as const;
 
 /** Why a filter allows or drops a packet. */

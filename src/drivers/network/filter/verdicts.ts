@@ -6,7 +6,10 @@ import type { ResolvedRule } from '../../../config/firewall/policy.ts';
 import type { Chains } from './nft-text.ts';
 import type { Cause, FilterPlan } from './types.ts';
 
-/** What a filter does besides filtering. Each needs more of the kernel than the next. */
+/**
+ * What a filter does besides filtering: `logs` counts and logs, `counts` only counts, and `silent` does
+ * neither. Each level needs more kernel features than the next.
+ */
 export const reporting_levels = ['logs', 'counts', 'silent'] as const;
 export type Reporting = (typeof reporting_levels)[number];
 
@@ -32,7 +35,10 @@ export const causeOf = ({ group, allows, text }: ResolvedRule): Cause => ({
   rule: text,
 });
 
-/** It depends only on the rule, so a counter keeps its value while other rules change. */
+/**
+ * Returns the name of a cause's counter. The name depends only on the rule, so a counter keeps its value
+ * while other rules change.
+ */
 export const counterName = ({ group, action, rule }: Cause): string =>
   `count_${createHash('sha256')
     .update(`${group ?? ''} ${action} ${rule}`)
@@ -58,7 +64,10 @@ export function causesOf(plan: FilterPlan): ReadonlyMap<string, Cause> {
   return causes;
 }
 
-/** Returns the end of an nftables rule. @param allow the statement that lets the packet pass */
+/**
+ * Returns the statements that end an nftables rule for this cause.
+ * @param allow The statement that lets the packet pass.
+ */
 export type Verdict = (cause: Cause, allow?: string) => string;
 
 export function verdictFor(reporting: Reporting): Verdict {
@@ -72,8 +81,8 @@ export function verdictFor(reporting: Reporting): Verdict {
 }
 
 /**
- * The kernel discards these messages while nobody reads them. The drop is a rule of its own, so that no limit
- * applies to it.
+ * Returns rules that log at a limited rate and then drop. The kernel discards the log messages while nobody
+ * reads them. The drop is a separate rule, so that the rate limit does not apply to it.
  */
 const logAndDrop = (per_second: number): readonly string[] => [
   `limit rate ${per_second}/second burst ${2 * per_second} packets log group ${log_group} snaplen 128 queue-threshold 1`,

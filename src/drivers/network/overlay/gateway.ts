@@ -21,9 +21,9 @@ function bridgeRules({ gateway, gateway6 }: PrivateNetwork): string {
     .flat()
     .map((address) => `icmpv6 type { 135, 136 } @th,64,128 0x${addressValue(address)!.toString(16)} drop`);
   if (gateway !== null) discovery.push(`arp daddr ip ${gateway} drop`, `arp saddr ip ${gateway} drop`);
-  // A forward may lead to a floating address, which no NIC has in the configuration. The gateway asks for it
-  // on other hosts without naming its own address, so that the answer comes back and no guest learns a remote
-  // gateway.
+  // A port forward may lead to a floating address, which no NIC has in the configuration. The gateway then
+  // sends its ARP request to other hosts as a probe, without its own addresses. The answer still comes back,
+  // and no guest learns the gateway of another host.
   const as_probe = `ether saddr set ${forwarder_mac} arp saddr ether set ${forwarder_mac} arp saddr ip set 0.0.0.0`;
   // The input chain marks each packet with a hash of its port, which a guest cannot forge. NAT counts
   // connections by it.
@@ -77,7 +77,7 @@ function gatewayAddresses({ network, gateway, network6, gateway6 }: PrivateNetwo
   return addresses.map(canonical);
 }
 
-/** It must run before the tunnel is created. */
+/** Sets up the gateway's rules and addresses. It must run before the tunnel is created. */
 export async function configureGateway(namespace: NetworkNamespace, whole: PrivateNetwork): Promise<void> {
   await namespace.nft(bridgeRules(whole));
   const plan = servedPart(whole);
@@ -88,7 +88,7 @@ export async function configureGateway(namespace: NetworkNamespace, whole: Priva
   const present = link!.addr_info.map(({ local, prefixlen }) => `${local}/${prefixlen}`);
   // A host may have been booted without IPv6.
   const wanted = gatewayAddresses(plan).filter((address) => plan.network6 !== null || !address.includes(':'));
-  // Without a gateway, the DHCP service adds addresses of its own.
+  // Also keep the addresses that the DHCP service adds when the network has no gateway.
   const kept = [...wanted, `${service_ipv4}/32`, `${service_ipv6}/64`, plan.network6];
   await namespace.batch('ip', [
     ...present.filter((each) => !kept.includes(each)).map((each) => `address del ${each} dev ${lan_bridge}`),

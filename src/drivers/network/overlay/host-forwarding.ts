@@ -1,7 +1,8 @@
 /**
- * Lets the host forward packets to transit links without becoming a router. Wherever we turn forwarding on, a
- * routing rule discards all other forwarded packets. It survives a flush of nftables, and tells a later agent
- * what to turn off again.
+ * Lets the host forward packets to the transit links of private networks (for NAT) without becoming a general
+ * router. On each interface where Skein turns forwarding on, a routing rule discards all other forwarded
+ * packets. That rule survives a flush of nftables, and tells a later agent where to turn forwarding off
+ * again.
  */
 import type { NetworkCommands } from '../namespace.ts';
 import { list, localRoutes } from './listing.ts';
@@ -23,7 +24,7 @@ interface Rule {
 export interface Forwarding {
   /** The interfaces that forward only to transit links. */
   readonly guarded: readonly string[];
-  /** Those whose setting or rule had to be changed. */
+  /** The interfaces whose forwarding setting or routing rule had to be changed. */
   readonly changed: readonly string[];
 }
 
@@ -41,16 +42,19 @@ const changeRules = (host: NetworkCommands, verb: 'add' | 'del', rules: readonly
     rules.map((rule) => `rule ${verb} ${rule} protocol ${protocol}`),
   );
 
-/** The interfaces that forward only to transit links, although their setting is on. */
+/**
+ * Returns the interfaces on which forwarding is on, but restricted to transit links by Skein's routing rule.
+ */
 export async function guardedDevices(host: NetworkCommands): Promise<readonly string[]> {
   const rules = await list<Rule>(host, 'ip', `-4 -d rule show priority ${discard_priority}`);
   return rules.flatMap((rule) => (rule.protocol === protocol ? (rule.iif ?? []) : []));
 }
 
 /**
- * Interfaces on which the administrator has turned forwarding on are left alone.
- * @param earlier the interfaces that the last call guarded. If their rules were removed, they would look like
- * those.
+ * Turns restricted forwarding on or off. Interfaces on which the administrator has turned forwarding on are
+ * left alone.
+ * @param earlier The interfaces that the last call guarded. If their rules have been removed since, they
+ * would otherwise be mistaken for the administrator's.
  */
 export async function setForwarding(
   host: NetworkCommands,

@@ -1,4 +1,7 @@
-/** The rules in the host's own namespace. They never accept a packet that the host's firewall drops. */
+/**
+ * The nftables rules for private networks in the host's own namespace. They never accept a packet that the
+ * host's firewall drops.
+ */
 import { isIP, isIPv4 } from 'node:net';
 import { host_transit_prefix, probe_device, transit_range, transitAddress, tunnel_port } from './names.ts';
 import { addElements, replaceTable } from './nft-text.ts';
@@ -10,8 +13,9 @@ export const host_nat_table = 'ip skein_nat';
 const transit = `"${host_transit_prefix}*"`;
 
 /**
- * A host accepts tunnel packets only from a node's tunnel address to its own. A guest could forge the former,
- * so every host also drops what its guests send to the tunnel port of any node.
+ * Returns the rules that protect the tunnels. A host accepts tunnel packets only if they go from a node's
+ * tunnel address to its own. A guest could forge the source address, so every host also drops whatever its
+ * guests send to the tunnel port of any node.
  */
 export function guardRules({ endpoint, endpoints }: HostPlan): string {
   const [ip, type] = isIPv4(endpoint) ? ['ip', 'ipv4_addr'] : ['ip6', 'ipv6_addr'];
@@ -34,7 +38,8 @@ export function guardRules({ endpoint, endpoints }: HostPlan): string {
       udp dport ${tunnel_port} ${ip} saddr @nodes ${ip} daddr ${endpoint} accept
       udp dport ${tunnel_port} drop
     }`;
-  // The bridge sees through one VLAN tag, but a receiver removes any number of tags with the identifier 0.
+  // Also drop guests' frames with stacked VLAN tags of ID 0, which could hide a tunnel packet. The bridge
+  // looks behind only one tag, but a receiver removes any number of such tags.
   const bridged = `${common}
     chain prerouting {
       type filter hook prerouting priority filter
@@ -51,8 +56,8 @@ export function guardRules({ endpoint, endpoints }: HostPlan): string {
 }
 
 /**
- * NAT makes the kernel track all IPv4 traffic. This exempts the cluster's own, and that of bridged and routed
- * guests.
+ * NAT makes the kernel track all IPv4 connections. These chains exempt the cluster's own traffic, and that of
+ * bridged and routed guests.
  */
 const exemptions = `
   chain untracked_input {
@@ -68,9 +73,10 @@ const exemptions = `
   }`;
 
 /**
- * Every host has the forwards, which take effect wherever the master IP is. Guests get no privileged source
- * ports, because NFS servers trust those.
- * @param has_firewall whether the host has rules of its own, which may drop packets that are not tracked
+ * Returns the host's rules for NAT and port forwards. Every host has the forwards, and they take effect on
+ * the host that holds the master IP. Guests never get privileged source ports, because NFS servers trust
+ * those.
+ * @param has_firewall Whether the host has its own rules, which may drop packets that are not tracked.
  */
 export function hostNatRules(
   { node_addresses, master_ip, forwards }: HostTranslation,

@@ -1,6 +1,6 @@
 /**
- * Keeps the host's own part of private networks in place: the protection of the tunnels, and the outer half
- * of NAT.
+ * Sets up and maintains the parts of private networks that are in the host's own namespace: the rules that
+ * protect the tunnels, and the host's half of NAT.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { host_network, type NetworkCommands } from '../namespace.ts';
@@ -17,7 +17,10 @@ import type { HostPlan, HostService, HostTranslation } from './types.ts';
 const own_tables = [...guard_tables, host_nat_table];
 
 interface Ruleset {
-  /** The text of our tables. It includes their handles, so a restored older copy differs from it. */
+  /**
+   * The text of Skein's tables. It includes their handles, so an older copy that was restored is recognized
+   * as different.
+   */
   readonly own: readonly string[];
   readonly has_firewall: boolean;
 }
@@ -37,7 +40,7 @@ export class OverlayHostService implements HostService {
   readonly #onRestored: (text: string) => void;
   #plan: HostPlan | null = null;
   #guarded: readonly string[] = [];
-  /** What the host had after the plan was loaded. It is undefined until that has succeeded. */
+  /** The host's rules as they were after the plan was loaded. It is undefined until loading has succeeded. */
   #loaded: Ruleset | undefined;
   #forwards: HostTranslation['forwards'] | undefined;
   #nat_problem: string | null = null;
@@ -83,7 +86,7 @@ export class OverlayHostService implements HostService {
     return "another program removed or changed the host's nftables rules for private networks, so they were restored";
   }
 
-  /** Reads the host's rules, and notes for the next report whether ours were changed. */
+  /** Reads the host's rules, and notes for the next report whether Skein's tables were changed. */
   async #compare(loaded: Ruleset | undefined): Promise<Ruleset> {
     const present = await readRuleset(this.#host);
     if (loaded !== undefined && !isDeepStrictEqual(present.own, loaded.own)) this.#was_changed = true;
@@ -123,16 +126,19 @@ export class OverlayHostService implements HostService {
     this.#forwards = forwards;
   }
 
-  /** Resolves with the interfaces that it had to change. */
+  /** Turns forwarding on or off, and resolves with the interfaces that had to be changed. */
   async #forward(is_wanted: boolean): Promise<readonly string[]> {
     const { guarded, changed } = await setForwarding(this.#host, is_wanted, this.#guarded);
     this.#guarded = guarded;
     return changed;
   }
 
-  /** A restart of the host's networking creates its interfaces again, without forwarding. */
+  /**
+   * Turns forwarding on again where it was lost. A restart of the host's networking re-creates its interfaces
+   * without forwarding.
+   */
   async #keepForwarding(): Promise<void> {
-    // An interface may vanish between two programs then, which is no reason to wait for the next survey.
+    // Retry once at once, because during such a restart an interface may disappear between two commands.
     const changed = await this.#forward(true).catch(() => this.#forward(true));
     if (changed.length > 0) this.#onRestored(`set up forwarding for NAT on ${changed.join(', ')}`);
   }

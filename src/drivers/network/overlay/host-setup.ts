@@ -16,7 +16,8 @@ const key = 'host';
 
 export interface HostSetupDeps {
   /**
-   * This file holds the last plan, and exists while the host may have something that an agent must remove.
+   * The path of a file that holds the last plan. It exists as long as the host may have settings that an
+   * agent must remove.
    */
   readonly marker: string;
   readonly service: HostService;
@@ -28,7 +29,7 @@ export class HostSetup {
   readonly #deps: HostSetupDeps;
   readonly #turns = createTurns();
   #is_marked: boolean;
-  /** The plan in the marker file. It is undefined until this agent has read or written that. */
+  /** The plan in the marker file. It is undefined until this agent has read or written the file. */
   #stored: HostPlan | null | undefined;
 
   constructor(deps: HostSetupDeps) {
@@ -36,21 +37,27 @@ export class HostSetup {
     this.#is_marked = existsSync(deps.marker);
   }
 
-  /** Applies the present plan. A failure is both reported and passed on. */
+  /** Applies the current plan. A failure is both reported as a problem and thrown. */
   update(): Promise<void> {
     return this.#turns.take(key, () =>
       this.#deps.problems.watch(key, 'cannot set up the host for private networks', () => this.#apply()),
     );
   }
 
-  /** Rejects unless a new tunnel would be protected. */
+  /**
+   * Applies the plan before a tunnel is created, and rejects unless the host's rules will protect that
+   * tunnel.
+   */
   async prepareTunnel(): Promise<void> {
     await this.update();
     if (!this.#is_marked)
       throw new DriverError('invalid', 'a node with a loopback address cannot use private networks');
   }
 
-  /** Until the first update, it keeps the previous agent's plan in force. It never rejects. */
+  /**
+   * Restores the host's rules. Until the first update, it keeps the previous agent's plan in force. It never
+   * rejects.
+   */
   async repair(): Promise<void> {
     const text = await this.#turns
       .take(key, () => this.#repair())

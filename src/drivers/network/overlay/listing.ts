@@ -1,4 +1,4 @@
-/** Reads what iproute2 lists. */
+/** Runs iproute2 commands and parses their JSON output. */
 import type { NetworkCommands } from '../namespace.ts';
 
 export const max_output_bytes = 64 * 2 ** 20;

@@ -3,8 +3,8 @@
  */
 
 /**
- * This is not VXLAN's usual port, so that our rules and identifiers never meet those of the site's own
- * VXLANs.
+ * The UDP port of the tunnels. It is not VXLAN's usual port, so that Skein's rules and identifiers never
+ * conflict with the site's own VXLANs.
  */
 export const tunnel_port = 14_789;
 export const tunnel_device = 'skein-vxlan';
@@ -12,7 +12,10 @@ export const probe_device = 'skein-probe';
 
 /** Gateways use this address in the tunnel. Frames that are sent to it reach the holder of the master IP. */
 export const forwarder_mac = '02:53:4b:00:00:02';
-/** Marks the packets that a gateway routes to the holder of the master IP. Smaller marks identify ports. */
+/**
+ * The packet mark for the packets that a gateway routes to the holder of the master IP. Marks below 2^31
+ * identify bridge ports.
+ */
 export const to_forwarder_mark = 0x8000_0001;
 /** Marks the other packets that a gateway routes, which may also enter the tunnel. */
 export const routed_mark = 0x8000_0002;

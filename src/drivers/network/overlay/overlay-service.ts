@@ -1,6 +1,6 @@
 /**
- * Serves private networks on one host. Only a failure of the tunnel or the gateway keeps guests from
- * starting.
+ * Serves private networks on one host: their tunnels, gateways, NAT and port forwards. Only a failure of the
+ * tunnel or the gateway keeps guests from starting.
  */
 import { isIPv4 } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
@@ -30,7 +30,8 @@ import {
 interface SiteState {
   readonly targets: Translation['targets'];
   /**
-   * The translation is null if NAT and forwards are off. The whole is undefined if their state is unknown.
+   * The translation that is in force, which is null if NAT and port forwards are off. The whole field is
+   * undefined if their state is unknown.
    */
   applied: { readonly translation: Translation | null; readonly at_ms: number } | undefined;
 }
@@ -75,7 +76,8 @@ export class OverlayService implements NetworkService {
     if (!isPrivate(plan)) return;
     const { namespace } = site;
     const known = this.#sites.get(site.uuid);
-    // If this call fails, the next one must not rely on its `previous`.
+    // Forget the site's state first, so that if this call fails, the next call does a full setup instead of
+    // relying on its `previous`.
     this.#sites.delete(site.uuid);
     const is_small =
       known !== undefined && isPrivate(previous) && deviceSettings(previous) === deviceSettings(plan);
@@ -87,11 +89,14 @@ export class OverlayService implements NetworkService {
     await namespace.batch('bridge', entryChanges(before, plannedEntries(plan)));
     const state = { targets: forwardTargets(plan), applied: is_small ? known.applied : undefined };
     this.#sites.set(site.uuid, state);
-    // If this finds a problem, `repair` finds it again and reports it.
+    // A problem that this returns can be ignored here, because `repair` finds it again and reports it.
     await this.#translate(site, plan, state);
   }
 
-  /** While nothing changes, it starts no program for an individual network. */
+  /**
+   * Restores NAT and port forwards, and returns any problems. As long as nothing changes, it starts no
+   * program for an individual network.
+   */
   async repair(site: NetworkSite, plan: NetworkPlan): Promise<string | null> {
     const state = this.#sites.get(site.uuid);
     if (!isPrivate(plan) || state === undefined) return null;
@@ -116,7 +121,10 @@ export class OverlayService implements NetworkService {
     if (await namespace.exists()) await deleteDevices(namespace, [tunnel_device, transit_device]);
   }
 
-  /** Returns undefined while it is not yet known what guests must not reach. */
+  /**
+   * Returns the desired NAT and port forwards, or null if the network has none. Returns undefined while the
+   * addresses that guests must not reach are not known yet.
+   */
   async #translation(plan: PrivateNetwork, { targets }: SiteState): Promise<Translation | null | undefined> {
     const { network, gateway, mtu, overlay } = plan;
     const { vni, nat, forwards, forwarder } = overlay;

@@ -10,10 +10,14 @@ export async function removeProbeDevice(host: NetworkCommands): Promise<void> {
   await host.run(['ip', 'link', 'del', 'dev', probe_device], { allow_failure: true });
 }
 
-/** The guard rules must be loaded first, because they drop whatever comes out of the device. */
+/**
+ * Creates the probe device. The host's guard rules must be loaded first, because they drop every packet that
+ * the device receives.
+ */
 export async function createProbeDevice(host: NetworkCommands, endpoint: string): Promise<void> {
   await removeProbeDevice(host);
-  // An interface with an MTU below 1280 gets no IPv6 address. The MTU does not limit what it receives.
+  // The low MTU keeps the device from getting an IPv6 address, which needs an MTU of 1280. It does not limit
+  // what the device receives.
   await host.batch('ip', [
     `link add name ${probe_device} mtu 1000 arp off up type vxlan id 0 local ${endpoint} dstport ${tunnel_port} nolearning`,
   ]);

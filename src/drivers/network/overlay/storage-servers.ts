@@ -1,6 +1,6 @@
 /**
- * Finds the storage servers that this host uses. They often trust its address, which NAT would lend to
- * guests.
+ * Finds the storage servers that this host uses, so that guests can be kept away from them. Such servers
+ * often trust the host's address, and with NAT a guest's packets would come from that address.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { isIP, isIPv4 } from 'node:net';
@@ -66,7 +66,10 @@ async function glusterPeers(): Promise<readonly string[]> {
   return peers;
 }
 
-/** A lookup in this process could occupy one of the threads that write the Raft log. */
+/**
+ * Resolves a name with `getent`, because a lookup in this process could occupy one of the threads that write
+ * the Raft log.
+ */
 async function resolve(host: string): Promise<readonly string[]> {
   if (isIP(host) !== 0) return [host];
   return runCommand(['getent', 'ahosts', '--', host], { timeout_ms: lookup_timeout_ms }).then(

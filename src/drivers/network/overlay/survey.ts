@@ -1,6 +1,6 @@
 /**
- * Facts about the host that all private networks share, so that the idle cost does not grow with their
- * number.
+ * Caches facts about the host that all private networks share, so that the cost of checking them does not
+ * grow with the number of networks.
  */
 import { isIPv4 } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,10 +11,10 @@ import { host_transit_address } from './names.ts';
 
 export const default_survey_ms = 30_000;
 /**
- * A name server that does not answer must not delay a guest's start, or the other networks, by more than
- * this.
+ * The longest wait for a first answer. A name server that does not answer must not delay a guest's start, or
+ * the other networks, by more than this.
  */
-const patience_ms = 1_000;
+const first_answer_timeout_ms = 1_000;
 
 interface Answer<Question, Facts> {
   readonly question: Question;
@@ -23,7 +23,7 @@ interface Answer<Question, Facts> {
   expires_ms: number;
 }
 
-/** Remembers the answer to the latest question, and renews it in the background. */
+/** Caches the result of `find` for the latest question, and refreshes it in the background. */
 export class Survey<Question, Facts> {
   readonly #find: (question: Question) => Promise<Facts>;
   readonly #interval_ms: number;
@@ -34,11 +34,17 @@ export class Survey<Question, Facts> {
     this.#interval_ms = interval_ms;
   }
 
-  /** Returns undefined while the first answer is late, and the same object until the answer is renewed. */
+  /**
+   * Returns the cached facts, which stay the same object until they are refreshed. Returns undefined if the
+   * first answer has not arrived in time.
+   */
   async get(question: Question): Promise<Facts | undefined> {
     if (this.#answer === undefined || !isDeepStrictEqual(this.#answer.question, question)) {
       const fresh: Answer<Question, Facts> = { question, expires_ms: 0 };
-      fresh.first_wait = Promise.race([this.#renew(fresh), sleep(patience_ms, undefined, { ref: false })]);
+      fresh.first_wait = Promise.race([
+        this.#renew(fresh),
+        sleep(first_answer_timeout_ms, undefined, { ref: false }),
+      ]);
       this.#answer = fresh;
     }
     const answer = this.#answer;

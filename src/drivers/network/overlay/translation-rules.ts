@@ -11,13 +11,18 @@ import type { StorageServers } from './storage-servers.ts';
 import type { PortForward } from './types.ts';
 
 export const translation_table = 'ip skein_nat';
-/** A NIC may have this many connections through NAT, and an address as many through forwards. */
+/**
+ * The limit on a NIC's connections through NAT. The same limit applies to the connections that port forwards
+ * send to one address.
+ */
 export const max_translated_connections = 16_384;
 /**
  * `ct count` walks a list for each new connection, so a guest's connections are spread over many short lists.
  */
 const shards = 256;
-/** The last prefix covers multicast and the transit addresses. */
+/**
+ * The prefixes that guests never reach through NAT. The last one covers multicast and the transit addresses.
+ */
 const never_routed = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'];
 
 /** Everything that NAT and forwards depend on. A move of a guest does not change it. */
@@ -41,7 +46,10 @@ const withinLimit = (set: string, key: string): string =>
 const countingSet = (name: string, key: string): string =>
   `set ${name} { typeof ${key} . numgen inc mod ${shards}; flags dynamic; size ${shards * 1_024}; }`;
 
-/** The table is flushed and not deleted, so that it keeps its counts of connections. */
+/**
+ * Returns the nftables script. It flushes the table instead of deleting it, so that the table keeps its
+ * counts of connections.
+ */
 export function translationRules(translation: Translation): string {
   const { vni, network, nat, forwards, blocked, storage } = translation;
   const table = translation_table;
@@ -56,7 +64,8 @@ export function translationRules(translation: Translation): string {
   const floating = (translation.is_forwarder_remote ? [] : forwards)
     .map(({ address }) => address)
     .filter((address) => !(address in translation.targets));
-  // A server stays blocked while its name cannot be resolved.
+  // If some names could not be resolved, only add addresses, so that a server stays blocked while its name
+  // does not resolve.
   const updateServers = storage.unresolved.length > 0 ? addElements : replaceElements;
   return `
     add table ${table}

@@ -17,11 +17,14 @@ import { type Translation, translation_table, translationRules } from './transla
 import type { PortForward } from './types.ts';
 
 const forwarder_table = 100;
-/** Nobody has this address. It only selects the neighbour entry with the forwarder's MAC address. */
+/**
+ * A dummy next hop that no machine has. It only selects the neighbour entry with the forwarder's MAC address.
+ */
 const forwarder_hop = '241.0.0.1';
 
 /**
- * The gateway's ARP requests stay on this host, so it needs static entries for whatever is behind the tunnel.
+ * Sets the gateway's static neighbour entries. It needs them for addresses behind the tunnel, because its ARP
+ * requests stay on this host.
  */
 async function setNeighbours(
   namespace: NetworkNamespace,
@@ -43,7 +46,7 @@ async function createTransit(
   const device = hostTransitDevice(vni);
   const address = transitAddress(vni);
   if (!(await namespace.interfaces()).includes(transit_device)) {
-    // udev would replace a random MAC address a moment later.
+    // The MAC address is fixed, because udev would replace a random one a moment later.
     const link = `link add name ${device} address 02:53:4b:00:00:03 type veth peer name ${transit_device}`;
     await host.run(['ip', ...link.split(' '), 'netns', namespace.path]);
   }
@@ -64,14 +67,17 @@ async function createTransit(
   ]);
 }
 
-/** The link to the host comes last, so that it never exists without the rules. */
+/**
+ * Starts NAT and port forwards. The link to the host is created last, so that it never exists without the
+ * rules.
+ */
 export async function startTranslation(
   host: NetworkCommands,
   namespace: NetworkNamespace,
   translation: Translation,
 ): Promise<void> {
   await namespace.nft(translationRules(translation));
-  // A new namespace inherits these settings from the host.
+  // Set these explicitly, because a new namespace inherits the host's values.
   await namespace.sysctl({
     'net/ipv4/ip_forward': 1,
     'net/ipv4/conf/all/rp_filter': 0,
@@ -107,8 +113,8 @@ export const missingFrom = <T>(others: readonly T[], items: readonly T[]): reado
   items.filter((item) => !others.some((other) => isDeepStrictEqual(item, other)));
 
 /**
- * A connection keeps its first translation, so a steady UDP client would never notice that a forward has
- * changed.
+ * Deletes the tracked connections of these forwards. A connection keeps its first translation, so a UDP
+ * client that keeps sending would otherwise never notice that a forward has changed.
  */
 export async function forgetConnections(
   where: NetworkCommands,
@@ -116,7 +122,7 @@ export async function forgetConnections(
   forwards: readonly Pick<PortForward, 'protocol' | 'port'>[],
 ): Promise<void> {
   for (const { protocol, port } of forwards) {
-    // conntrack fails if nothing matches.
+    // The exit status is ignored, because conntrack fails if nothing matches.
     await where.run(['conntrack', '-D', '-d', address, '-p', protocol, '--dport', String(port)], {
       allow_failure: true,
     });

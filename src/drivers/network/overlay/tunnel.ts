@@ -40,8 +40,8 @@ export function plannedEntries({ members, overlay }: PrivateNetwork): TunnelEntr
 }
 
 /**
- * An earlier run may have written only half of a MAC address's entries, so each is given a peer that no plan
- * has.
+ * Reads the entries that exist. Each MAC address is reported with the peer `unknown`, so that its entries are
+ * written again. An earlier run may have written only one of the two.
  */
 export async function presentEntries(namespace: NetworkNamespace): Promise<TunnelEntries> {
   type Entry = { mac: string; dst?: string };
@@ -59,8 +59,8 @@ export async function presentEntries(namespace: NetworkNamespace): Promise<Tunne
 export function entryChanges(before: TunnelEntries, after: TunnelEntries): readonly string[] {
   const lines: string[] = [];
   const device = `dev ${tunnel_device}`;
-  // This replaces what the bridge learned while the guest was here, and no local guest can take the address
-  // over.
+  // A static, sticky entry replaces what the bridge learned while the guest ran here, and keeps local guests
+  // from taking the MAC address over.
   const pin = (mac: string): string => `fdb replace ${mac} ${device} master static sticky`;
   for (const [mac, peer] of after.remote)
     if (before.remote.get(mac) !== peer)
@@ -88,7 +88,8 @@ export async function createTunnel(
   const present = links.find(({ ifname }) => ifname === tunnel_device)?.linkinfo.info_data;
   if ((present?.local ?? present?.local6) !== local) {
     if (present !== undefined) await namespace.batch('ip', [`link del dev ${tunnel_device}`]);
-    // The device's socket stays in the namespace from which it was created.
+    // Create the device from the host's namespace, because its UDP socket stays in the namespace from which
+    // it was created.
     const kind = `type vxlan id ${overlay.vni} local ${local} dstport ${tunnel_port} nolearning`;
     await host.run(['ip', 'link', 'add', 'name', tunnel_device, 'netns', namespace.path, ...kind.split(' ')]);
   }

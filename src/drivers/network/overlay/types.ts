@@ -1,4 +1,4 @@
-/** What a host needs to know of private networks, besides their members. */
+/** The types that describe a private network to a host, apart from its members. */
 
 /** Connections to `port` of the master IP go to an IPv4 address in the network. */
 export interface PortForward {
@@ -45,7 +45,7 @@ export interface HostTranslation {
   readonly forwards: readonly (Pick<PortForward, 'protocol' | 'port'> & { readonly vni: number })[];
 }
 
-/** Its calls must not overlap. */
+/** Sets up the host's own namespace for private networks. Calls must not overlap. */
 export interface HostService {
   /**
    * Rejects if the tunnels cannot be protected. Null removes everything, including what an earlier agent
@@ -53,8 +53,8 @@ export interface HostService {
    */
   apply(plan: HostPlan | null): Promise<void>;
   /**
-   * Is called every two seconds. Restores what was lost, and returns a sentence on that or on a lasting
-   * problem.
+   * Restores any settings that were lost. It is called every two seconds. Returns a sentence about the repair
+   * or about a lasting problem, or null if there is nothing to report.
    */
   repair(): Promise<string | null>;
 }

@@ -1,6 +1,7 @@
 /**
- * One look at the network configuration of a namespace. Each list is read when it is first needed and then
- * shared, so the number of programs that a look starts does not grow with the number of guests.
+ * A cached snapshot of the network configuration of a namespace. Each list is read when it is first needed
+ * and is then shared, so the number of programs that one round of checks starts does not grow with the number
+ * of guests.
  */
 import type { NetworkCommands } from '../namespace.ts';
 import { list, max_output_bytes } from '../overlay/listing.ts';
@@ -37,7 +38,7 @@ export class Listing {
     this.#where = where;
   }
 
-  /** Calls `read` only for the first question with this key. */
+  /** Calls `read` only the first time that this key is used, and returns the same promise afterwards. */
   once<T>(key: string, read: () => Promise<T>): Promise<T> {
     if (!this.#answers.has(key)) this.#answers.set(key, read());
     return this.#answers.get(key) as Promise<T>;

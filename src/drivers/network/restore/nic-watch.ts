@@ -1,6 +1,7 @@
 /**
- * Compares the NICs of running guests with the host, and restores what another program has undone. It needs
- * neither the replicated state nor a lease, because it only puts back what this host had already set up.
+ * Checks the NICs of running guests against the host's network configuration, and restores what another
+ * program has removed or changed. It needs neither the replicated state nor a lease, because it only restores
+ * what this host had already set up.
  */
 import type { FilteredNics, KnownNic } from '../filter/filtered-nics.ts';
 import { host_network } from '../namespace.ts';
@@ -16,11 +17,14 @@ import { Rotation } from './rotation.ts';
  */
 const parallel = 16;
 const filters_per_round = 3;
-/** After so many failures with the same faults, the next attempt waits. */
+/** After this many failed attempts with the same faults, further attempts are made only every `retry_ms`. */
 const prompt_attempts = 3;
 const retry_ms = 15_000;
-/** A NIC that is restored this often without a quiet minute has an opponent. */
-const most_restorations = 5;
+/**
+ * If a NIC is restored this many times without a pause of `quiet_ms`, another program is reported as
+ * interfering with it.
+ */
+const max_restorations = 5;
 const quiet_ms = 60_000;
 
 interface History {
@@ -34,7 +38,7 @@ export class NicWatch {
   readonly #nics: FilteredNics;
   readonly #problems: NetworkProblems;
   readonly #rotation = new Rotation(filters_per_round);
-  /** By the name of the tap. */
+  /** The history of each NIC, keyed by the name of the tap. */
   readonly #histories = new Map<string, History>();
 
   constructor(nics: FilteredNics, problems: NetworkProblems) {
@@ -43,15 +47,16 @@ export class NicWatch {
   }
 
   /**
-   * Rejects if a NIC could not be inspected, after it has dealt with all others.
-   * @param running lists the UUIDs of the NICs whose guests have a process now. It is called only if
-   * something is wrong.
+   * Checks and restores all NICs. If a NIC could not be inspected, it rejects after it has dealt with all
+   * others.
+   * @param running Lists the UUIDs of the NICs whose guests have a process now. It is called only if a fault
+   * was found.
    */
   async restore(running: () => Promise<ReadonlySet<string>>): Promise<void> {
     const taps = new Set(this.#nics.list().map(({ nic }) => tapName(nic.uuid)));
     for (const tap of this.#histories.keys()) if (!taps.has(tap)) this.#histories.delete(tap);
-    // The NICs are chosen before the host is read, so a NIC that is still unchanged later was complete in the
-    // listing.
+    // Choose the NICs before the host is read. A NIC that has not changed when it is inspected was then fully
+    // set up at the time of the listing.
     const settled = this.#nics.settled();
     const due = this.#rotation.due(settled.filter(({ applied }) => applied !== null));
     const host = new Listing(host_network);
@@ -100,7 +105,7 @@ export class NicWatch {
     const now_ms = performance.now();
     const count = history.restored && now_ms < history.restored.at_ms + quiet_ms ? history.restored.count : 0;
     history.restored = { count: count + 1, at_ms: now_ms };
-    if (count < most_restorations)
+    if (count < max_restorations)
       this.#problems.restored(`restored NIC ${nic.index}: ${text}`, instance_name);
     else
       this.#problems.notice(`another program keeps changing NIC ${nic.index} of ${instance_name}: ${text}`);

@@ -1,6 +1,7 @@
 /**
- * Looking into a namespace costs programs, so only a few namespaces are due in each round. If two rounds
- * cannot cover them all, a change is not found promptly anyway, and a single one is due.
+ * Chooses the few namespaces to inspect in each round, because inspecting one starts several programs. If two
+ * rounds cannot cover all of them, changes are not found promptly anyway, so only one is inspected in each
+ * round.
  */
 export class Rotation {
   readonly #per_round: number;

@@ -9,12 +9,15 @@ import { isUp, Listing } from '../restore/listing.ts';
 import { lan_bridge, type NetworkPlan, type NetworkSite } from './types.ts';
 
 /**
- * What is in place, as a set of phrases. A phrase that was there after the setup and is gone later names the
- * damage, so the services need not describe their work a second time.
+ * The parts of a network that are in place, as a set of phrases such as "its default route". A phrase that
+ * was present after the setup and is missing later describes the damage. The services therefore need no
+ * separate description of what they set up.
  */
 export type Inventory = ReadonlySet<string>;
 
-/** The ports of guests come and go, and each NIC looks after its own. */
+/**
+ * Guests' ports are left out of the inventory. They come and go, and each NIC's own check covers its port.
+ */
 const isGuestPort = (name: string): boolean => /^sk[0-9a-f]{12}$/.test(name);
 
 async function deviceParts(listing: Listing, name: string): Promise<readonly string[]> {
@@ -22,14 +25,17 @@ async function deviceParts(listing: Listing, name: string): Promise<readonly str
   if (device === undefined || !isUp(device)) return [];
   return [
     `the link ${name}`,
-    // A bridge's MTU may follow its ports.
+    // The bridge's MTU is left out, because it may change with its ports.
     ...(name === lan_bridge ? [] : [`the MTU ${device.mtu} of ${name}`]),
     ...(device.master === undefined ? [] : [`the port ${name}`]),
     ...device.addr_info.map(({ local }) => `the address ${local} on ${name}`),
   ];
 }
 
-/** The ends of the links for NAT and DNS in the host's namespace. One listing serves all networks. */
+/**
+ * Lists the ends of the network's NAT and DNS links that are in the host's namespace. One listing of the host
+ * serves all networks.
+ */
 export async function outerInventory(
   site: NetworkSite,
   plan: NetworkPlan,
@@ -46,7 +52,7 @@ export async function outerInventory(
   return new Set(parts);
 }
 
-/** It starts a few programs for each network. */
+/** Lists the parts inside the network's namespace. This starts a few programs for each network. */
 export async function innerInventory({ namespace }: NetworkSite, plan: NetworkPlan): Promise<Inventory> {
   if (!(await namespace.exists())) return new Set();
   const inside = new Listing(namespace);

@@ -13,13 +13,19 @@ interface Setup {
   readonly inner: Inventory;
 }
 
-/** What the inventory depends on. Members come and go too often to take it each time. */
+/**
+ * Returns a key for the parts of the plan that the inventory depends on. It excludes the members, which
+ * change too often to take a new inventory each time.
+ */
 const shapeOf = (plan: NetworkPlan): string => JSON.stringify({ ...plan, members: null });
 
 const fileOf = ({ dir }: NetworkSite): string => join(dir, 'setup.json');
 
 export class SiteWatch {
-  /** By network. A setup is replaced whenever it changes, so that a listing can be known to be newer. */
+  /**
+   * The setups by network UUID. A setup object is replaced whenever it changes, so a caller can tell whether
+   * its listing is newer than the setup.
+   */
   readonly #setups = new Map<string, Setup>();
   readonly #stored = new WeakSet<Setup>();
 
@@ -59,9 +65,9 @@ export class SiteWatch {
   }
 
   /**
-   * Names the first part that is gone, or resolves with null.
-   * @param host must be newer than the setup
-   * @param is_thorough also looks inside the namespace
+   * Resolves with a description of the first part that is missing, or with null.
+   * @param host A listing of the host, which must be newer than the setup.
+   * @param is_thorough Whether to also look inside the namespace.
    */
   async loss(site: NetworkSite, host: Listing, is_thorough: boolean): Promise<string | null> {
     let setup = this.#setups.get(site.uuid)!;
@@ -70,7 +76,7 @@ export class SiteWatch {
     const inner = is_thorough ? await innerInventory(site, plan) : setup.inner;
     const [lost] = [...setup.inner.difference(inner), ...setup.outer.difference(outer)];
     if (lost !== undefined) return lost;
-    // NAT may be set up later than the rest.
+    // Adopt an inventory that has grown, because NAT may be set up later than the rest.
     if (outer.size > setup.outer.size || inner.size > setup.inner.size) setup = { plan, outer, inner };
     this.#setups.set(site.uuid, setup);
     if (!this.#stored.has(setup)) await this.#store(site, setup);

@@ -8,7 +8,7 @@ export function siteOf(parent_dir: string, uuid: string): NetworkSite {
   return { uuid, dir, namespace: new NetworkNamespace(join(dir, 'namespace')) };
 }
 
-/** It may be repeated. */
+/** Creates the network's namespace and its bridge. It is safe to repeat. */
 export async function createSite({ namespace }: NetworkSite): Promise<void> {
   await namespace.create();
   await namespace.sysctl({

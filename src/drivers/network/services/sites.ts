@@ -1,4 +1,7 @@
-/** Keeps this host's namespaces of networks, and the services in them, as their plans say. */
+/**
+ * Creates, updates, repairs and removes the namespace of each network on this host, and the services in it,
+ * according to the network's plan.
+ */
 import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { createTurns } from '../../../runtime/turns.ts';
@@ -11,9 +14,9 @@ import { SiteWatch } from './site-watch.ts';
 import type { NetworkPlan, NetworkService, NetworkSite } from './types.ts';
 
 export interface RegisteredService {
-  /** For messages, such as "the DHCP server". */
+  /** The service's name in messages, such as "the DHCP server". */
   readonly name: string;
-  /** A guest does not start without it. */
+  /** If true, a guest does not start unless this service works. */
   readonly essential: boolean;
   readonly service: NetworkService;
 }
@@ -34,9 +37,14 @@ const namespaces_per_round = 2;
 
 export class NetworkSites {
   readonly #deps: SitesDeps;
-  /** Each network has its own turns, so that a slow one does not delay the others. */
+  /**
+   * Serializes the operations on each network separately, so that a slow network does not delay the others.
+   */
   readonly #turns = createTurns();
-  /** What each service has applied, by network; null if the state of its namespace is unknown. */
+  /**
+   * The plan that each service has applied, by network UUID. It is null if the state of the network's
+   * namespace is unknown.
+   */
   readonly #applied = new Map<string, Map<NetworkService, NetworkPlan> | null>();
   readonly #watch = new SiteWatch();
   readonly #rotation = new Rotation(namespaces_per_round);
@@ -66,7 +74,7 @@ export class NetworkSites {
     });
   }
 
-  /** It never rejects. */
+  /** Finishes incomplete setups and repairs all networks. It never rejects. */
   async repair(): Promise<void> {
     const unfinished = this.uuids().filter((uuid) => this.#applied.get(uuid) === null);
     await Promise.allSettled(unfinished.map((uuid) => this.update(uuid)));
@@ -78,8 +86,8 @@ export class NetworkSites {
   }
 
   /**
-   * Keeps the networks as the previous agent left them, while this one has no current state. It never
-   * rejects.
+   * Keeps the networks as the previous agent left them, for as long as this agent has no current cluster
+   * state. It never rejects.
    */
   async repairInherited(): Promise<void> {
     const { problems, services } = this.#deps;
@@ -142,7 +150,8 @@ export class NetworkSites {
     try {
       await this.#applyServices(site, plan, applied);
     } catch (error) {
-      // The next update must not be undone with an earlier plan.
+      // Forget the stored setup, so that a repair does not undo the retried update by applying the earlier
+      // plan.
       this.#watch.forget(plan.uuid);
       throw error;
     }
@@ -179,7 +188,8 @@ export class NetworkSites {
     this.#applied.set(uuid, null);
     this.#watch.forget(uuid);
     this.#deps.problems.forget(`${uuid} check`);
-    // If DHCP were turned on again at once, that filter would not notice that its connection is gone.
+    // Keep the namespace while a NIC's filter is connected to it. If it were removed and DHCP were turned on
+    // again at once, that filter would not notice that its connection is gone.
     if (this.#deps.isInUse(uuid)) return;
     const site = this.site(uuid);
     for (const { name, service } of this.#deps.services.toReversed()) {

@@ -1,6 +1,6 @@
 /**
- * What a host provides to a network that has DHCP or is private. Each such network has a namespace on the
- * host.
+ * The types for the services that a host provides to a network that has DHCP or is private. Each such network
+ * has a namespace on the host.
  */
 
 import type { NetworkNamespace } from '../namespace.ts';
@@ -28,7 +28,8 @@ export interface NetworkMember {
   /** This host owns its instance, or is the target of its migration. */
   readonly is_local: boolean;
   /**
-   * The configuration has several versions of its instance's NICs, and `addresses` are those of the oldest.
+   * True if a change of the instance's NICs is pending, so that the configuration has several versions of
+   * them. `addresses` are then those of the oldest version.
    */
   readonly has_pending_change?: true;
 }
@@ -41,12 +42,17 @@ export interface DhcpPlan {
   readonly dns_domain: string;
   /** The gateways that no guest gets as its default route. */
   readonly no_route?: readonly ('gateway' | 'gateway6')[];
-  /** The MAC addresses of local NICs whose guests get these from another network. */
+  /**
+   * The MAC addresses of the local NICs that must not get the gateway or the name server, because their
+   * guests get them from another network.
+   */
   readonly withheld?: Readonly<Record<'gateway' | 'name_server', readonly string[]>>;
 }
 
 export interface NetworkPlan extends Omit<NicNetwork, 'mac_prefix' | 'tags'> {
-  /** What guests are told; null if it was not configured. A private network always has one. */
+  /**
+   * The MTU that is announced to guests, or null if none is configured. A private network always has an MTU.
+   */
   readonly mtu: number | null;
   /** How this host's node group is connected to the network. */
   readonly mode: string;
@@ -56,7 +62,7 @@ export interface NetworkPlan extends Omit<NicNetwork, 'mac_prefix' | 'tags'> {
   readonly overlay?: OverlayPlan;
 }
 
-/** A network's place on this host. */
+/** The namespace and the directory in which this host serves a network. */
 export interface NetworkSite {
   readonly uuid: string;
   /**
@@ -78,10 +84,13 @@ export interface NetworkService {
    */
   apply(site: NetworkSite, plan: NetworkPlan, previous: NetworkPlan | null): Promise<void>;
   /**
-   * Is called every two seconds, so it must be cheap. Restores what was lost, and returns a sentence on it,
-   * or null.
+   * Restores any settings that were lost, and returns a sentence about the repair, or null. It is called
+   * every two seconds, so it must be cheap.
    */
   repair(site: NetworkSite, plan: NetworkPlan): Promise<string | null>;
-  /** Removes what would not vanish at once with the namespace, which may already be gone. */
+  /**
+   * Removes the parts of the service that would not disappear at once with the namespace. The namespace may
+   * already be gone.
+   */
   remove(site: NetworkSite): Promise<void>;
 }

@@ -15,7 +15,7 @@ const timeout_ms = 90_000;
 
 export const guest_programs = ['qemu-system-x86_64', 'busybox', 'cpio', 'ping'];
 
-/** What a command prints, whose words have no spaces. */
+/** Runs a command line, split at spaces, and returns its standard output. */
 export const said = async (line: string): Promise<string> =>
   (await runCommand(line.split(' '), { timeout_ms })).stdout;
 

@@ -1,7 +1,7 @@
 /**
- * Ganeti's out-of-band commands for a BMC that speaks IPMI or Redfish. "Off" is reported only if the BMC has
- * said so after a login; anything else is an error. The password reaches programs through their standard
- * input or environment.
+ * Implements Ganeti's out-of-band commands for a BMC that speaks IPMI or Redfish. A host is reported as off
+ * only if its BMC has said so after a successful login. Any unclear result is an error. Programs get the
+ * password through their standard input or environment, never as an argument.
  */
 import { lookup } from 'node:dns/promises';
 import { requireProgram } from '../../process/program-path.ts';
@@ -31,7 +31,8 @@ export function createBmcDriver(work_dir: string): BmcDriver {
       return await (bmc.protocol === 'ipmi' ? ipmiHealth : redfishHealth)(bmc, timeout_ms);
     if (command === 'power-status') return { powered: await power(bmc, 'status', timeout_ms) };
     const deadline_ms = steadyMs() + timeout_ms;
-    // The agents' own "reboot" reports success even if the host stays off.
+    // A power cycle is done as "off" and then "on", because the fence agents' own "reboot" reports success
+    // even if the host stays off.
     if (command !== 'power-on') await power(bmc, 'off', timeout_ms);
     if (command !== 'power-off')
       await power(bmc, 'on', Math.max(login_timeout_ms, Math.round(deadline_ms - steadyMs())));
@@ -54,7 +55,8 @@ export function createBmcDriver(work_dir: string): BmcDriver {
       try {
         return { bmc, powered: await power(bmc, 'status', login_timeout_ms) };
       } catch (error) {
-        // Further logins with a wrong password would only count towards a lockout.
+        // Try the next cipher suite only if this one may have been the problem. Further logins with a wrong
+        // password would only count towards a lockout.
         if (!(error instanceof DriverError) || error.code !== 'unsupported') throw error;
         refusal = error;
       }

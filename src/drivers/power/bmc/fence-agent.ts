@@ -1,6 +1,6 @@
 /**
- * What the fence agents of the package `fence-agents` have in common: options on standard input, and their
- * answers.
+ * Common code for running the fence agents of the package `fence-agents`. It passes their options on standard
+ * input, and interprets their answers.
  */
 import { type CommandResult, type RunOptions, runCommand } from '../../process/run-command.ts';
 import type { DriverError } from '../../types.ts';
@@ -12,15 +12,16 @@ export function runAgent(
   options: Readonly<Record<string, string | number>>,
   how: Pick<RunOptions, 'timeout_ms' | 'env' | 'cwd'>,
 ): Promise<CommandResult> {
-  // An agent removes one pair of quotes, so the spaces and quotes at the ends of a value survive.
+  // Quote each value. A fence agent removes one pair of quotes, so any spaces and quotes at the ends of the
+  // value itself survive.
   const input = Object.entries(options).map(([name, value]) => `${name}="${value}"\n`);
   return runCommand(argv, { ...how, input: input.join(''), allow_failure: true });
 }
 
 /**
- * Whether the host has power after the action. An agent exits with 2 for "off", but so does Python for a
- * script that it cannot read, so the status alone proves nothing.
- * @throws `failure` if the agent has not said it
+ * Returns whether the host has power after the action. A fence agent exits with 2 for "off", but so does
+ * Python for a script that it cannot read, so the output is checked too.
+ * @throws `failure` if the fence agent has not given a clear answer
  */
 export function poweredAfter(
   action: FenceAction,

@@ -13,14 +13,15 @@ import { agentError, type FenceAction, poweredAfter, runAgent } from './fence-ag
 const [agent, ipmitool] = bmc_programs.ipmi;
 
 /**
- * SHA-256 first, and then SHA-1, which is all that older BMCs have. `ipmitool` takes seconds to find that out
- * itself.
+ * The IPMI cipher suites to try: 17 (SHA-256), and then 3 (SHA-1), which is all that older BMCs have.
+ * `ipmitool` would take seconds to find the right one by itself.
  */
 export const usual_ciphers = [17, 3] as const;
 
 /**
- * `fence_ipmilan` would put a password into the arguments of `ipmitool`, so it gets none. It runs this
- * instead, which takes the password from the environment, and keeps the messages that the agent drops.
+ * A wrapper script that `fence_ipmilan` runs instead of `ipmitool`. The fence agent is not given the
+ * password, because it would put it into the arguments of `ipmitool`. The wrapper takes the password from the
+ * environment instead, and saves the error messages that the fence agent would drop.
  */
 const wrapper = `#!/bin/sh\nexec ${ipmitool} "$@" -E -R 2 -v 2>messages\n`;
 
@@ -30,7 +31,10 @@ const environmentOf = ({ password }: BmcLogin) => ({
   IPMI_PASSWORD: password,
 });
 
-/** Without `-v`, ipmitool has the same message for all of these. */
+/**
+ * Patterns in ipmitool's verbose output, and what each means. Without `-v`, ipmitool prints the same message
+ * for all of these.
+ */
 const causes: readonly (readonly [RegExp, string])[] = [
   [/RAKP 2 HMAC is invalid/, 'it refused the password'],
   [
@@ -40,7 +44,10 @@ const causes: readonly (readonly [RegExp, string])[] = [
   [/Get Auth Capabilities error|Get Channel Auth/, 'it does not answer; IPMI over LAN may be disabled'],
 ];
 
-/** An unknown failure may be that of the cipher suite, because BMCs refuse one in many ways. */
+/**
+ * Turns ipmitool's messages into an error. An unknown failure gets the code `unsupported`, because it may be
+ * a refused cipher suite, which BMCs report in many different ways.
+ */
 function failureIn(messages: string, otherwise: string): DriverError {
   const cause = causes.find(([pattern]) => pattern.test(messages))?.[1];
   if (cause !== undefined) return new DriverError('failed', cause);

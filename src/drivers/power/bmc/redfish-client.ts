@@ -41,7 +41,10 @@ async function bodyOf(response: IncomingMessage, path: string): Promise<unknown>
   }
 }
 
-/** Only a name can be checked against a certificate of an authority. A fingerprint needs none. */
+/**
+ * Returns the host to connect to. A certificate from a CA can be checked only against the BMC's name. With a
+ * pinned fingerprint no name is needed, so the IP address is used.
+ */
 export const hostToCall = ({ fingerprint, host, ip }: BmcLogin): string =>
   fingerprint === undefined ? host : ip;
 
@@ -51,7 +54,7 @@ export async function redfishGet(bmc: BmcLogin, path: string, timeout_ms: number
     host,
     port: bmc.port,
     ...(isIP(host) === 0 && { servername: host }),
-    // These are the authorities that the fence agent trusts.
+    // Use the system's CAs, because those are the ones that the fence agent trusts.
     ca: getCACertificates('system'),
     rejectUnauthorized: false,
   });

@@ -6,9 +6,10 @@ import { agentError, type FenceAction, poweredAfter, runAgent } from './fence-ag
 import { hostToCall, redfishGet } from './redfish-client.ts';
 
 /**
- * `fence_redfish` can only trust authorities or trust everybody, and the certificate of a BMC rarely names
- * its address. This runs it with requests that accept one fingerprint, follow no redirect, and fail on an
- * HTTP error. If a later agent sent its requests in another way, it would verify them as usual and fail.
+ * A Python launcher for `fence_redfish`. That agent can only verify certificates against CAs or not at all,
+ * and the certificate of a BMC rarely names its address. The launcher patches the agent's HTTP requests to
+ * accept one fingerprint, follow no redirect, and fail on an HTTP error. If a later version of the agent
+ * bypassed the patch, it would verify certificates as usual and fail safely.
  */
 const launcher = `
 import runpy, sys, requests, urllib3
@@ -38,7 +39,7 @@ runpy.run_path(agent, run_name='__main__')
 
 /** Resolves with whether the host has power afterwards. */
 export async function redfishPower(bmc: BmcLogin, action: FenceAction, timeout_ms: number): Promise<boolean> {
-  // Without a system, the agent would take the last one of a chassis.
+  // The system must be named, because the fence agent would otherwise choose the last system of a chassis.
   if (bmc.system === undefined) throw new DriverError('invalid', 'its Redfish system is not known');
   const host = hostToCall(bmc);
   const options = {

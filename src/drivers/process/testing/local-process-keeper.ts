@@ -1,7 +1,7 @@
 /**
- * A process keeper inside the calling process: for tests and for a single host without the separate keeper.
- * Its processes die with it (parent-death signal), which is the safe direction. It must never report a
- * process as gone while anything of its group lives.
+ * A process keeper that runs inside the calling process, for tests and for a single host without the separate
+ * keeper. Its processes are killed when the calling process dies (parent-death signal), which is the safe
+ * behaviour. It must never report a process as gone while any member of its process group is alive.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -17,7 +17,7 @@ import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../types.ts';
 type ExitHandler = Parameters<ProcessKeeper['onExit']>[0];
 
 export interface LocalProcessKeeper extends ProcessKeeper {
-  /** Kills everything that it keeps and resolves when all of it is gone. */
+  /** Kills all kept processes, and resolves when they are gone. */
   close(): Promise<void>;
 }
 
@@ -47,7 +47,7 @@ async function procFile(pid: number, name: string): Promise<string> {
   try {
     return await readFile(`/proc/${pid}/${name}`, 'utf8');
   } catch {
-    // ENOENT or ESRCH: the process ended between two looks, which is an answer.
+    // ENOENT or ESRCH means that the process has ended since it was last checked.
     return '';
   }
 }
@@ -91,7 +91,7 @@ export function createLocalProcessKeeper(): LocalProcessKeeper {
     return { pid };
   }
 
-  /** Waits until the wrapper has become the program itself. */
+  /** Waits until `setpriv` has executed the program. */
   async function execDone(
     spec: ProcessSpec,
     child: ChildProcess,
@@ -99,7 +99,8 @@ export function createLocalProcessKeeper(): LocalProcessKeeper {
     program: string,
   ): Promise<void> {
     for (let waited_ms = 0; waited_ms < exec_timeout_ms; waited_ms += poll_ms) {
-      if (child.exitCode !== null || child.signalCode !== null) return; // Ran and ended: onExit tells how.
+      // It has already ended, and `onExit` reports how.
+      if (child.exitCode !== null || child.signalCode !== null) return;
       const cmdline = await procFile(pid, 'cmdline');
       if (cmdline !== '' && !cmdline.split('\0').includes('--pdeathsig')) return;
       await pause(poll_ms);
@@ -117,8 +118,8 @@ export function createLocalProcessKeeper(): LocalProcessKeeper {
     code: number | null,
     signal: string | null,
   ): Promise<void> {
-    // Children of the dead leader would still be the guest: nothing of the group may remain before we say it
-    // is gone.
+    // Kill the rest of the process group, and wait for it, before the exit is reported. Surviving children
+    // would still be a part of the guest.
     killGroup(pid);
     while (groupLives(pid)) await pause(poll_ms);
     if (kept.get(spec.name)?.pid === pid) kept.delete(spec.name);

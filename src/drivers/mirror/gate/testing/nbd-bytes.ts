@@ -6,7 +6,7 @@ export interface TestRequest {
   readonly handle: bigint;
   readonly offset?: number;
   readonly length?: number;
-  /** Of a write; its length is the request's. */
+  /** The data of a write. Its length is the default for `length`. */
   readonly data?: Buffer;
 }
 

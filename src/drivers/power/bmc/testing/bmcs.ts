@@ -1,6 +1,6 @@
 /**
- * BMCs on the loopback interface: OpenIPMI's simulator, and a stand-in for Redfish. Each has a power switch
- * and no host.
+ * Simulated BMCs on the loopback interface for tests: OpenIPMI's simulator, and a mock Redfish service. Each
+ * has a power state, but no real host.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
@@ -19,7 +19,7 @@ interface CleanUp {
 }
 
 export const user = 'skein';
-/** It has what a shell or a fence agent might take apart. */
+/** This password has characters that a shell or a fence agent might misinterpret. */
 export const password = `"s3 $c'r=t"`;
 
 export const lacks_programs =
@@ -40,7 +40,7 @@ async function freeUdpPort(): Promise<number> {
   return port;
 }
 
-/** The simulator's configuration cannot quote every character. */
+/** IPMI uses a simpler password, because the simulator's configuration cannot quote every character. */
 export const ipmi_password = 's3;c=ret';
 
 export async function startIpmi(t: CleanUp) {
