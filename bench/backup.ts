@@ -1,6 +1,6 @@
 /**
- * Full and incremental backups of a running guest, and a restore, beside `qemu-img convert` on the same file
- * system.
+ * Benchmarks full and incremental backups of a running guest, and a restore. It compares them with
+ * `qemu-img convert` on the same file system.
  */
 import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,10 @@ import { settled, withLab } from './skein-lab.ts';
 const blocks_per_mib = 16;
 const command_limit_ms = 120_000;
 
-/** For each byte on its serial port, it overwrites every hundredth block of 64 KiB and then prints a `D`. */
+/**
+ * Returns a boot sector for a guest. For each byte that arrives on its serial port, the guest overwrites
+ * every hundredth block of 64 KiB and then prints a `D`.
+ */
 export function changingGuest(size_mib: number): Buffer {
   const code = [
     'fa31c08ed88ed0bc007cfb', // cli; xor ax,ax; mov ds,ax; mov ss,ax; mov sp,0x7c00; sti
@@ -33,7 +36,7 @@ export function changingGuest(size_mib: number): Buffer {
   const sector = Buffer.alloc(512);
   sector.write(code.join(''), 'hex');
   sector.writeUInt16LE(Math.floor((size_mib * blocks_per_mib) / 100), 0x19);
-  // dap: 127 sectors from 0x7c00
+  // The BIOS disk address packet (`dap` above), which describes 127 sectors at memory address 0x7c00.
   sector.write('10007f00007c0000', 0x80, 'hex');
   sector.writeUInt16LE(0xaa55, 510);
   return sector;
@@ -81,8 +84,8 @@ async function peakMib(node: LabNode, work: () => Promise<unknown>): Promise<num
 }
 
 /**
- * The disk has random data, so compression only costs time here. Resolves to the time of an encrypted backup
- * in ms.
+ * Measures backups to plain, encrypted and compressed targets, and resolves to the time of an encrypted
+ * backup in ms. The disk has random data, so compression only costs time here.
  */
 async function measureEncrypted(
   context: BenchContext,

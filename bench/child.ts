@@ -1,6 +1,6 @@
 /**
- * Programs that a benchmark starts: in a namespace or not, known by the process itself, ended with the
- * benchmark whatever happens. Never signals anything by name.
+ * Starts child processes for a benchmark, optionally in a network namespace. They end with the benchmark,
+ * even if it fails. Signals go to the child's own process, and never to processes found by name.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
@@ -13,28 +13,28 @@ export interface Child {
   readonly process: ChildProcess;
   readonly exited: Promise<void>;
   running(): boolean;
-  /** SIGTERM, then SIGKILL after `patience_ms`; resolves when it has ended. */
-  end(patience_ms?: number): Promise<void>;
+  /** Sends SIGTERM, and SIGKILL after `grace_ms`. Resolves when the process has ended. */
+  end(grace_ms?: number): Promise<void>;
 }
 
 export interface ChildOptions {
-  /** null: this process's own. */
+  /** The network namespace to run in, or null for that of this process. */
   readonly namespace: string | null;
-  /** File that gets standard error, and standard output unless `pipe`. */
+  /** The file that receives standard error. It also receives standard output unless `pipe` is set. */
   readonly log: string;
-  /** Standard output is read by the caller. */
+  /** If true, standard output is a pipe that the caller reads. */
   readonly pipe?: boolean;
 }
 
 const alive = new Set<ChildProcess>();
-// Last resort, when the benchmark itself fails or is ended: nothing that it started stays.
+// As a last resort, kill all remaining children when the benchmark fails or is stopped.
 process.on('exit', () => {
   for (const child of alive) child.kill('SIGKILL');
 });
 
 export async function startChild(argv: readonly string[], options: ChildOptions): Promise<Child> {
   const { namespace, log, pipe = false } = options;
-  // nsenter becomes the program: its process id is the program's.
+  // nsenter executes the program without forking, so the child's PID is that of the program.
   const whole = namespace === null ? argv : ['nsenter', `--net=${namespaceFile(namespace)}`, '--', ...argv];
   const [program = '', ...args] = whole;
   const file = openSync(log, 'a', 0o600);
@@ -56,17 +56,17 @@ export async function startChild(argv: readonly string[], options: ChildOptions)
     process: child,
     exited,
     running: () => alive.has(child),
-    async end(patience_ms = 3_000) {
+    async end(grace_ms = 3_000) {
       if (!alive.has(child)) return;
       child.kill('SIGTERM');
-      await Promise.race([exited, sleep(patience_ms)]);
+      await Promise.race([exited, sleep(grace_ms)]);
       if (alive.has(child)) child.kill('SIGKILL');
       await exited;
     },
   };
 }
 
-/** Arguments that run a file of this folder. */
+/** Returns the command line that runs a script of this folder with Node.js. */
 export function scriptArgv(file: string, ...args: readonly string[]): readonly string[] {
   return [process.execPath, fileURLToPath(new URL(`./${file}`, import.meta.url)), ...args];
 }

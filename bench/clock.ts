@@ -1,6 +1,6 @@
 /**
- * Time for measurements: one clock for all processes of this machine, so that moments of several can be
- * compared.
+ * Timing helpers for the benchmarks. All processes of this machine share the clock, so their timestamps can
+ * be compared.
  */
 import { readFileSync } from 'node:fs';
 
@@ -18,16 +18,19 @@ export function load1(): number {
   return Number(readFileSync('/proc/loadavg', 'utf8').split(' ')[0]);
 }
 
-/** Asks again every `every_ms` until the answer is not null. Rejects, naming `what`, after `timeout_ms`. */
+/**
+ * Calls `poll` every `every_ms` until it returns something other than null. After `timeout_ms` it rejects
+ * with a message that names `what`.
+ */
 export async function until<T>(
   what: string,
   timeout_ms: number,
   every_ms: number,
-  ask: () => Promise<T | null> | T | null,
+  poll: () => Promise<T | null> | T | null,
 ): Promise<T> {
   const deadline_ms = nowMs() + timeout_ms;
   for (;;) {
-    const answer = await ask();
+    const answer = await poll();
     if (answer !== null) return answer;
     if (nowMs() > deadline_ms) throw new Error(`waited ${timeout_ms / 1000} s in vain for ${what}`);
     await sleep(every_ms);

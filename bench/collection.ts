@@ -23,7 +23,10 @@ import { measureSeries } from './measure.ts';
 const usual_guests = 50;
 const quick_guests = 5;
 
-/** In nanoseconds from the scheduler, because the ticks of /proc/PID/stat are too coarse. */
+/**
+ * The CPU time of the processes in ms. It comes from the scheduler's nanosecond counters, because the ticks
+ * of /proc/PID/stat are too coarse.
+ */
 function cpuMs(pids: readonly number[]): number {
   const threads = pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((id) => `${pid}/task/${id}`));
   return threads.reduce(
@@ -41,7 +44,7 @@ async function startGuests(driver: KvmDriver, dir: string, count: number): Promi
   }
 }
 
-/** The share of a core that processes use when they are left alone. */
+/** The fraction of a core that the processes use while nothing queries them. */
 async function idleShare(pids: readonly number[]): Promise<number> {
   await sleep(2_000);
   const [before_ms, begun_ms] = [cpuMs(pids), nowMs()];
@@ -64,7 +67,10 @@ async function measure(context: BenchContext, driver: KvmDriver): Promise<void> 
     },
   });
 
-  /** @param poll_s how often a client asks */
+  /**
+   * Measures the CPU use for `seconds`.
+   * @param poll_s The interval at which a client requests the figures, or null if there is no client.
+   */
   async function phase(
     name: string,
     goal: Goal | null,

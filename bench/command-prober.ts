@@ -1,6 +1,6 @@
 /**
- * When does a command commit again? A job that does nothing is submitted to each of some nodes every 10 ms,
- * over one connection a node, without waiting for earlier ones.
+ * Measures how soon a command commits again after a fault. Every 10 ms it submits a no-op job to each of the
+ * given nodes, without waiting for earlier jobs. It uses one connection per node.
  */
 import type { LabNode } from '../cli/lab/lab.ts';
 import { type ApiClient, connectApi } from '../src/node/services/api/api-client.ts';
@@ -9,13 +9,13 @@ import { submitNoop } from './skein-lab.ts';
 
 const every_ms = 10;
 /**
- * Of a connection; an agent takes 64 calls at a time. Those that wait are as good: each was sent after the
- * fault.
+ * The limit of pending calls per connection, because an agent accepts 64 at a time. Skipping further calls is
+ * harmless, since the pending ones were also sent after the fault.
  */
-const most_waiting = 60;
+const max_waiting = 60;
 
 export interface CommandProber {
-  /** Resolves with when the first command committed that was sent from now on. */
+  /** Starts sending commands, and resolves to the time at which the first of them committed. */
   firstCommit(timeout_ms: number): Promise<number>;
   end(): void;
 }
@@ -33,7 +33,7 @@ export async function openCommandProber(
 
   function send(client: ApiClient): void {
     const others = waiting.get(client) ?? 0;
-    if (others >= most_waiting) return;
+    if (others >= max_waiting) return;
     waiting.set(client, others + 1);
     submitNoop(client, deadline_ms)
       .then(() => {

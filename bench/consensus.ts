@@ -1,10 +1,13 @@
 /**
- * Consensus alone: three replicas as processes, without agents, beside three members of etcd with the
- * settings they come with; same disk, loopback, the same clients in turn. Values of 256 bytes; reads are
- * linearizable. The clients ask the leader, all over one connection. Not the same on both sides, and told
- * with the figures: etcd also keeps its state, with its history, in a file, ours is a map in memory here; our
- * members encrypt what they say to each other, etcd's do not; our clients speak a binary protocol of this
- * benchmark, etcd's its native gRPC.
+ * Benchmarks the Raft implementation alone against etcd. Three replicas run as processes without agents, and
+ * three etcd members run with their default settings. Both use the same disk and loopback, and the same
+ * clients load them in turn. Values have 256 bytes, and reads are linearizable. All clients share one
+ * connection to the leader.
+ *
+ * The two sides differ in three ways, which the report states with the figures:
+ * - etcd also stores its state and its history in a file, while our state is a map in memory here.
+ * - Our members encrypt the traffic between them, and etcd's members do not.
+ * - Our clients use a binary protocol of this benchmark, and etcd's clients use its native gRPC.
  */
 import {
   closeSync,
@@ -53,7 +56,7 @@ const notes: Readonly<Record<Store, string>> = {
   etcd: 'default settings; native gRPC',
 };
 
-/** What a write costs on this disk at least: 512 bytes appended and synced. */
+/** Measures the minimum cost of a write on this disk, by appending and syncing 512 bytes. */
 function syncTimes(context: BenchContext, dir: string): void {
   const times = measureSeries(context, 'consensus/fdatasync', 'ms');
   const file = openSync(join(dir, 'sync'), 'w', 0o600);
@@ -72,7 +75,8 @@ function syncTimes(context: BenchContext, dir: string): void {
 }
 
 /**
- * Runs the clients; every line of theirs is handed on as it comes. Rejects unless they end as they should.
+ * Runs the client process and passes each result to `take` as it arrives. Rejects unless the process succeeds
+ * and reports all results.
  */
 async function runLoad(
   context: BenchContext,
@@ -94,7 +98,7 @@ async function runLoad(
     results += 1;
     take(JSON.parse(line) as LoadResult);
   });
-  // All its output is there when the pipe is closed, which may be after its exit.
+  // Wait until the pipe closes, because output can still arrive after the process has exited.
   await new Promise((resolve) => child.process.once('close', resolve));
   context.signal.removeEventListener('abort', stop);
   context.signal.throwIfAborted();
@@ -127,14 +131,17 @@ function rowsFor(context: BenchContext): readonly Row[] {
   );
 }
 
-/** @throws Error when nothing of the kind is measured */
+/** @throws Error if this combination is not measured */
 function rowOf(rows: readonly Row[], operation: Operation, clients: number, store: Store): Row {
   const row = rows.find((of) => of.operation === operation && of.clients === clients && of.store === store);
   if (row === undefined) throw new Error(`no row for ${operation}, ${clients} at a time, ${store}`);
   return row;
 }
 
-/** Of measurements taken one right after the other: what else the machine does weighs on both. */
+/**
+ * Reports the ratios of Skein to etcd. Each ratio compares two consecutive measurements, so that other load
+ * on the machine affects both alike.
+ */
 function emitRatios(context: BenchContext, rows: readonly Row[]): void {
   const tell = (operation: Operation, clients: number, column: Column, goal: Goal | null): void => {
     const text = columns.find((of) => of.column === column)?.text ?? column;

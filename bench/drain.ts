@@ -1,7 +1,7 @@
 /**
- * A node is emptied while its guests run (`skein node evacuate`). They write records
- * (test/long/record-guest.ts): none may begin anew, none may lose one; each is silent from its last record
- * here to its first there.
+ * Benchmarks `skein node evacuate` on a node with running guests. The guests write records
+ * (test/long/record-guest.ts), and no guest may restart or lose a record. A guest's downtime lasts from its
+ * last record on the source to its first record on the target.
  */
 import type { Lab } from '../cli/lab/lab.ts';
 import { cliOk, rowOf } from '../test/cluster/support.ts';
@@ -14,7 +14,7 @@ import { settled, withLab } from './skein-lab.ts';
 const guests = 10;
 const limit_ms = 600_000;
 
-/** All guests of a node go elsewhere while they run; none may begin anew. */
+/** Migrates all guests off a node while they run, and checks that none of them restarts. */
 async function drain(context: BenchContext, lab: Lab): Promise<void> {
   const { leader, followers } = await settled(lab);
   let home = followers[0]!.name;

@@ -1,7 +1,7 @@
 /**
- * Writes in a guest on `mirror` beside the same guest on `drbd` and on `plain`, in turn, on the same hosts.
- * The hosts are User-Mode Linux with one CPU, where system calls are slow. That favors DRBD, which replicates
- * inside the kernel.
+ * Compares the write speed of a guest on the disk templates `mirror`, `drbd` and `plain`, in turn on the same
+ * hosts. The hosts are User-Mode Linux with one CPU, where system calls are slow. That favors DRBD, which
+ * replicates inside the kernel.
  */
 
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,16 +1,17 @@
 /**
- * Puts to etcd members, asked for over gRPC as its own clients do (HTTP/2, protobuf): every 10 ms one to each
- * member, independent of each other; or one after the other. Runs as a process of its own in the client's
- * namespace. Prints `sent_ms done_ms address` for every put that succeeded.
+ * Sends puts to etcd members over gRPC (HTTP/2 and protobuf), as etcd's own clients do. In mode `interval` it
+ * sends a put to each member every 10 ms without waiting. In mode `sequence` it sends one put after the
+ * other. It runs as a separate process in the client's namespace, and prints `sent_ms done_ms address` for
+ * every successful put.
  *
- *   node bench/etcd-put.ts interval|sequence ADDRESS…
+ *     node bench/etcd-put.ts interval|sequence ADDRESS…
  */
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import process from 'node:process';
 import { nowMs, sleep } from './clock.ts';
 
 const every_ms = 10;
-const patience_ms = 3_000;
+const timeout_ms = 3_000;
 const value = 'x'.repeat(256);
 
 /** PutRequest of etcd's rpc.proto: field 1 key, field 2 value; both shorter than 2^14 bytes. */
@@ -37,13 +38,13 @@ class Member {
   #open(): ClientHttp2Session {
     if (this.#session && !this.#session.destroyed && !this.#session.closed) return this.#session;
     const session = connect(`http://${this.address}:2379`);
-    // Every put that it breaks ends by itself, without success.
+    // The puts that this error interrupts fail on their own, so they need no handling here.
     session.on('error', () => session.destroy());
     this.#session = session;
     return session;
   }
 
-  /** Whether etcd says that it is done; false after the deadline. */
+  /** Resolves to whether etcd confirmed the put. Resolves to false after a timeout. */
   put(): Promise<boolean> {
     this.#keys = (this.#keys + 1) % 100;
     const stream = this.#open().request({
@@ -54,7 +55,7 @@ class Member {
     });
     return new Promise((resolve) => {
       let ok = false;
-      const timer = setTimeout(() => stream.close(constants.NGHTTP2_CANCEL), patience_ms);
+      const timer = setTimeout(() => stream.close(constants.NGHTTP2_CANCEL), timeout_ms);
       const see = (headers: { readonly [name: string]: unknown }): void => {
         if (headers['grpc-status'] !== undefined) ok = Number(headers['grpc-status']) === 0;
       };

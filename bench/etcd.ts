@@ -1,5 +1,6 @@
 /**
- * etcd beside Skein: three members with its default settings (1 s election timeout, heartbeat each 100 ms).
+ * Measures etcd for comparison with Skein. Three members run with the default settings: an election timeout
+ * of 1 s and a heartbeat every 100 ms.
  */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -16,7 +17,7 @@ import { openPeerNetwork, type PeerNetwork, type PeerNode } from './peer-network
 const limit_ms = 30_000;
 const execute = promisify(execFile);
 
-/** What `etcdctl endpoint status` tells of a member. */
+/** The status of one member, as `etcdctl endpoint status` prints it. */
 interface EndpointStatus {
   readonly Endpoint: string;
   readonly Status: {
@@ -65,7 +66,7 @@ class Members {
       const env = { ...process.env, ETCDCTL_API: '3' };
       ({ stdout: text } = await execute('nsenter', argv, { timeout: 10_000, env }));
     } catch (error) {
-      // Fails while a member does not answer; a missing program would be another matter.
+      // etcdctl fails while a member does not respond, which is expected. A missing etcdctl is a real error.
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw error;
       return null;
     }
@@ -82,7 +83,7 @@ class Members {
     return nodes.find(({ address }) => endpoint === `${address}:2379`) ?? null;
   }
 
-  /** All answer and agree, three times in a row. */
+  /** Resolves to the leader once all members have agreed on it in three consecutive polls. */
   settled(): Promise<PeerNode> {
     let good = 0;
     let before: PeerNode | null = null;
@@ -100,12 +101,12 @@ class Members {
   }
 }
 
-/** Three members that agree, while `act` runs. */
-async function withEtcd<T>(act: (members: Members) => Promise<T>): Promise<T> {
+/** Runs `action` with a new etcd cluster of three members, and stops the cluster afterwards. */
+async function withEtcd<T>(action: (members: Members) => Promise<T>): Promise<T> {
   const members = new Members(await openPeerNetwork(3));
   try {
     for (const node of members.network.nodes) await members.start(node, 'new');
-    return await act(members);
+    return await action(members);
   } finally {
     await members.close();
   }
@@ -148,7 +149,8 @@ async function trial(members: Members, fault: 'kill' | 'cut'): Promise<number> {
     const fault_ms = nowMs();
     await (fault === 'kill' ? members.kill(leader.name) : network.setLink(leader.name, false));
     const done_ms = nowMs();
-    // Sent after the fault: one that was under way may have been committed by the old leader.
+    // Count only puts that were sent after the fault, because the old leader may have committed an earlier
+    // one.
     const first = await until(
       'a put',
       limit_ms,
@@ -185,7 +187,7 @@ export function etcdPutLatency(context: BenchContext, figure: string, count: num
     const followers = members.network.nodes.filter((node) => node !== leader).slice(0, 1);
     const { puts, child } = await startPuts(members.network, 'sequence', followers);
     try {
-      // The first ones pay for the connection and for compiling.
+      // Skip the first puts, whose times include connecting and JIT compilation.
       const warm = 50;
       await until(`${count} puts`, 60_000, 50, () => (puts.length >= count + warm ? puts : null));
       for (const { sent_ms, done_ms } of puts.slice(warm, warm + count)) times.add(done_ms - sent_ms);

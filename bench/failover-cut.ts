@@ -1,4 +1,7 @@
-/** The leader's cable out; and when it is in again, the old leader has let go of the master IP. */
+/**
+ * Benchmarks a failover after the leader's network link is cut. It also checks that the old leader has
+ * released the master IP when its link returns.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { labCut, labHeal } from '../cli/lab/faults.ts';
 import type { Lab } from '../cli/lab/lab.ts';
@@ -11,7 +14,7 @@ import { emitRatio } from './measure.ts';
 import { holdsAddress } from './peer-network.ts';
 import { type Settled, withLab } from './skein-lab.ts';
 
-/** How long the old leader is watched after its cable is in again. */
+/** How long the old leader is watched after its link is restored. */
 const watched_ms = 1_000;
 
 async function healWatching(lab: Lab, { leader }: Settled): Promise<void> {

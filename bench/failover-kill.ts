@@ -1,4 +1,7 @@
-/** kill -9 of the leader's agent, beside keepalived and etcd with the settings they come with. */
+/**
+ * Benchmarks a failover after `kill -9` of the leader's agent, compared with keepalived and etcd in their
+ * default settings.
+ */
 import process from 'node:process';
 import { etcdFailover } from './etcd.ts';
 import { failoverTrials } from './failover.ts';
@@ -27,7 +30,7 @@ export const failoverKill: Figure = {
           if (pid <= 1) throw new Error(`${before.leader.name} tells no process id`);
           process.kill(pid, 'SIGKILL');
         },
-        // Its keeper starts it again; the next trial waits until it is back.
+        // The keeper restarts the agent, and the next trial waits until the agent is back.
         heal: () => Promise.resolve(),
       }),
     );

@@ -1,7 +1,7 @@
 /**
- * Trials of one fault on a lab's leader: how long until a command commits through a survivor, and until a
- * client finds another node at the master IP. A command is sent every 10 ms from the fault on, and the
- * address is asked every 5 ms.
+ * Repeatedly injects a fault into a lab's leader and measures two times: until a command commits through a
+ * surviving node, and until a client reaches another node at the master IP. After the fault, a command is
+ * sent every 10 ms, and the address is probed every 5 ms.
  */
 import type { Lab } from '../cli/lab/lab.ts';
 import { nowMs, sleep } from './clock.ts';
@@ -25,13 +25,13 @@ export interface FailoverMedians {
 }
 
 export interface Fault {
-  /** e.g. `failover-kill`. */
+  /** The name in the report, such as `failover-kill`. */
   readonly name: string;
   readonly goal: Goal;
-  /** For the master IP alone, if it differs. */
+  /** The goal for the move of the master IP, if it differs from `goal`. */
   readonly address_goal?: Goal;
   inject(lab: Lab, before: Settled): Promise<void> | void;
-  /** Undoes the fault and judges what it finds. */
+  /** Undoes the fault, and rejects if the cluster is not in the expected state. */
   heal(lab: Lab, before: Settled): Promise<void>;
 }
 
@@ -48,11 +48,11 @@ async function trial(
   try {
     const owner = await prober.owner();
     if (owner !== leader.name) throw new Error(`${owner} answers at the master IP, but ${leader.name} leads`);
-    // The fault comes anywhere between two heartbeats.
+    // The random delay places the fault anywhere between two heartbeats.
     await sleep(steady_ms + Math.random() * 500);
     const fault_ms = nowMs();
     await fault.inject(lab, before);
-    // Only from here on is a command sent: what the old leader still committed proves nothing.
+    // Start sending commands only now, because a command that the old leader committed would prove nothing.
     const [commit_ms, answer] = await Promise.all([
       commands.firstCommit(limit_ms),
       prober.firstOther(owner, fault_ms, limit_ms),
@@ -65,7 +65,10 @@ async function trial(
   }
 }
 
-/** Answers the medians. Rejects when a trial does not come back within half a minute. */
+/**
+ * Runs the trials and resolves to the medians. Rejects if the cluster does not recover within 30 s in a
+ * trial.
+ */
 export async function failoverTrials(
   context: BenchContext,
   lab: Lab,

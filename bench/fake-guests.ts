@@ -1,7 +1,7 @@
 /**
- * Gives a lab thousands of running, HA-managed fake instances. A job for each would take all replicas on one
- * machine many minutes, so the instances are entered in a few large entries and their guests are started by
- * the fake driver directly. The lab's agents must have been started with `SKEIN_TEST=1`.
+ * Gives a lab thousands of running, HA-managed fake instances. One job per instance would take many minutes
+ * with all replicas on one machine. The instances are therefore added in a few large Raft entries, and the
+ * fake driver starts their guests directly. The lab's agents must have been started with `SKEIN_TEST=1`.
  */
 import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -65,7 +65,7 @@ function addition(at: number, node: Node): Command {
   };
 }
 
-/** Null if the cluster has no leader, or does not answer in time. */
+/** Returns the result of the call, or null if the cluster has no leader or does not answer in time. */
 export async function unlessBusy<T>(ask: () => Promise<T | null>): Promise<T | null> {
   try {
     return await ask();
@@ -118,12 +118,12 @@ export async function runningInstances(node: LabNode): Promise<number> {
   return rows.filter(({ status }) => status === 'running').length;
 }
 
-/** Resolves when all of them are reported as running. Each is diskless and has one NIC. */
+/** Adds `count` diskless instances with one NIC each, and resolves when all are reported as running. */
 export async function addRunningInstances(lab: Lab, leader: LabNode, count: number): Promise<void> {
-  // Every host has the few processors of this machine.
+  // Each host has only the few processors of this machine, so allow many vCPUs per processor.
   await runJob(leader, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ipolicy: { 'vcpu-ratio': 64 } });
   await untilApplied();
-  // Meanwhile the leader must not start the instances itself.
+  // Pause the watcher, so that the leader does not start the instances itself in the meantime.
   const pause = {
     kind: 'cluster',
     tags: [`ganeti:watcher:pause:until:${Math.ceil(Date.now() / 1000) + 3_600}`],
@@ -131,8 +131,8 @@ export async function addRunningInstances(lab: Lab, leader: LabNode, count: numb
   await runJob(leader, { OP_ID: 'OP_TAGS_SET', ...pause });
   await untilApplied();
   await addInstances(leader, count);
-  // Jobs would have made each replica hash and store these instances long ago. Otherwise all do so at the
-  // same moment, later.
+  // Make each replica hash and store the new instances now, as it would have done long ago if jobs had added
+  // them. Otherwise all replicas would do so later at the same moment.
   for (const node of lab.nodes) await node.call('test.flush', {}, { timeout_ms });
   await startGuests(lab, leader);
   await until(`${count} running instances`, timeout_ms, 1_000, async () =>

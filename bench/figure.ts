@@ -1,16 +1,16 @@
-/** What a benchmark is: something that measures, and what it hands to the report. */
+/** The types of a benchmark (`Figure`) and of the measurements that it passes to the report. */
 
-/** A bound that a median has to keep. */
+/** A limit that the median of a measurement must meet. */
 export interface Goal {
   readonly kind: 'below' | 'at-least';
   readonly value: number;
-  /** The worst value has to keep it as well. */
+  /** If true, the worst value must also meet the limit. */
   readonly worst_too?: true;
 }
 
 /** One line of the report. */
 export interface Measurement {
-  /** e.g. `failover-kill/commit`. */
+  /** The name in the report, such as `failover-kill/commit`. */
   readonly name: string;
   readonly unit: 'ms' | 's' | 'kB' | 'MiB' | '%' | 'x' | 'count';
   readonly values: readonly number[];
@@ -20,34 +20,34 @@ export interface Measurement {
   readonly note: string;
 }
 
-/** Gets told what has been measured as soon as it has. */
+/** Receives each measurement as soon as it is complete. */
 export type Emit = (measurement: Measurement) => void;
 
 export interface BenchContext {
   readonly trials: number;
-  /** Fewer rounds of everything: to see whether it works, not to be quoted. */
+  /** If true, run fewer rounds. The results show that the benchmark works, but should not be quoted. */
   readonly quick: boolean;
-  /** Minutes of the test that no election happens. */
+  /** The duration of the benchmark that checks that no election happens. */
   readonly minutes: number;
-  /** The size of the cluster of `scale`, if another than the usual one was asked for. */
+  /** The number of nodes for the `scale` benchmark. Undefined means the default. */
   readonly nodes?: number | undefined;
-  /** The running instances on each node of that cluster, likewise. */
+  /** The number of running instances per node for the `scale` benchmark. Undefined means the default. */
   readonly guests?: number | undefined;
   readonly emit: Emit;
-  /** Progress, for people. */
+  /** Prints a progress message for the user. */
   readonly say: (line: string) => void;
-  /** Ends when the run is to end early (Ctrl-C). Checked between trials. */
+  /** Is aborted when the run should end early (Ctrl-C). Benchmarks check it between trials. */
   readonly signal: AbortSignal;
 }
 
 export interface Figure {
   readonly name: string;
   readonly summary: string;
-  /** Whether it needs network namespaces. */
+  /** Whether the benchmark needs root, to create network namespaces. */
   readonly root: boolean;
-  /** Commands it runs beside the lab's, with their Debian packages. */
+  /** The programs that the benchmark needs in addition to those of the lab, with their Debian packages. */
   readonly needs: readonly (readonly [command: string, debian_package: string])[];
-  /** Rounds where nothing else was asked for; absent: 20. */
+  /** The number of trials if the user gives none. The default is 20. */
   readonly usual_trials?: number;
   run(context: BenchContext): Promise<void>;
 }

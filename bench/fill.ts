@@ -1,6 +1,6 @@
 /**
- * Fills a lab's configuration up to the size of a large cluster: nodes that nobody is behind, and guests that
- * are down.
+ * Fills a lab's configuration up to the size of a large cluster. The added nodes have no agents, and the
+ * added instances are stopped.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { generateKeyPair } from '@libp2p/crypto/keys';
@@ -35,7 +35,7 @@ interface Host {
 
 const addressesOf = ({ ip }: Host): readonly string[] => [`/ip4/${ip}/tcp/1820`];
 
-/** The entries of a host that joins and is never heard of. */
+/** Returns the Raft commands that add a host which will never connect. */
 async function joining(host: Host, group: string): Promise<readonly Command[]> {
   const time = Date.now() / 1000;
   const secret_hash = createHash('sha256').update(host.name).digest('hex');
@@ -60,8 +60,8 @@ async function joining(host: Host, group: string): Promise<readonly Command[]> {
 }
 
 /**
- * The first joins as any host does, and then says of the others what their joining would: a member is
- * trusted.
+ * Adds the hosts as nodes. The first host joins in the normal way. It then proposes the join commands for the
+ * others, which works because members are trusted.
  */
 async function addNodes(leader: LabNode, [first, ...others]: readonly Host[]): Promise<void> {
   if (!first) return;
@@ -102,7 +102,10 @@ async function addNodes(leader: LabNode, [first, ...others]: readonly Host[]): P
   }
 }
 
-/** The lab's own nodes are the first of them. */
+/**
+ * Grows the configuration to `nodes` nodes and `instances` instances. The lab's real nodes count as the first
+ * nodes.
+ */
 export async function fill(lab: Lab, leader: LabNode, nodes: number, instances: number): Promise<void> {
   const document = ganetiDocument(nodes, instances);
   const hosts = (Object.values(document.nodes) as { name: string; primary_ip: string }[]).map((node, at) => {

@@ -1,6 +1,7 @@
 /**
- * A real Ganeti beside Skein, on this machine at the same time: the same commands, jobs, and memory. Ganeti
- * has one node, with nobody to tell; Skein three, two of which must have on disk what is promised.
+ * Compares a real Ganeti with Skein, both running on this machine at the same time. It measures commands,
+ * jobs and memory. Ganeti has one node, so it replicates nothing. Skein has three nodes, two of which must
+ * store each change on disk before it is acknowledged.
  */
 import { readFileSync } from 'node:fs';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
@@ -18,7 +19,7 @@ import { settled, withLab } from './skein-lab.ts';
 interface Step {
   readonly name: string;
   readonly line: string;
-  /** How many times faster Skein is to be. */
+  /** The goal, as the factor by which Skein should be faster. */
   readonly times: number;
 }
 
@@ -45,7 +46,7 @@ async function timed(run: RunCommand, line: string): Promise<number> {
   return nowMs() - begun_ms;
 }
 
-/** One of each in turn, so that a busy moment hits both. */
+/** Times each command on Ganeti and on Skein alternately, so that a load peak affects both. */
 async function commands(
   context: BenchContext,
   theirs: RunCommand,
@@ -69,7 +70,9 @@ async function commands(
   }
 }
 
-/** Milliseconds of so many no-op jobs at once, by Ganeti's own client library. */
+/**
+ * Returns the time in ms for `count` concurrent no-op jobs, submitted through Ganeti's own client library.
+ */
 async function theirJobs(real: RealGaneti, count: number): Promise<number> {
   const program = readFileSync(new URL('ganeti-jobs.py', import.meta.url), 'utf8');
   const argv = ['/usr/bin/python3', '-c', program, String(count)];

@@ -1,13 +1,14 @@
 /**
- * Disk I/O of a guest, beside the same QEMU started by hand on a disk of the same kind. The two take turns in
- * one run.
+ * Compares the disk I/O of a Skein guest with that of the same QEMU started by hand on a disk of the same
+ * kind. The two take turns in one run.
  *
- *   node bench/guest-io.ts [--trials N]
- *     measures rbd in a lab with its own Ceph.
- *   node bench/guest-io.ts --lvm [--trials N]
- *     measures plain on a User-Mode Linux host.
- *   node bench/guest-io.ts --socket /run/skein/api.sock --node NAME --template plain [--trials N]
- *     measures a template whose disks have a path. Run it on that node; it adds two instances and removes them again.
+ *     node bench/guest-io.ts [--trials N]
+ *       measures rbd in a lab with its own Ceph.
+ *     node bench/guest-io.ts --lvm [--trials N]
+ *       measures plain on a User-Mode Linux host.
+ *     node bench/guest-io.ts --socket /run/skein/api.sock --node NAME --template plain [--trials N]
+ *       measures a template whose disks have a path. Run it on that node. It adds two instances
+ *       and removes them again.
  */
 import { execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -31,7 +32,7 @@ interface Place {
   readonly template: string;
   /** The network namespace of the node. */
   readonly namespace: string | null;
-  /** What QEMU opens for a disk with this entry in `disk.paths`. */
+  /** Converts an entry of `disk.paths` to the file name that QEMU opens. */
   fileOf(path: string): string;
 }
 
@@ -65,7 +66,7 @@ async function ddOnConsole(write: (text: string) => void, said: { text: string }
     if (answer[1] === undefined) throw new Error(answer[0]);
     return 60 * Number(answer[1]) + Number(answer[2]);
   };
-  // Storage may skip blocks of zeros.
+  // Prepare random data, because storage may skip blocks of zeros.
   write('mkdir -p /tmp\n');
   await timeDd('if=/dev/urandom of=/tmp/data bs=1M count=32');
   return timeDd;

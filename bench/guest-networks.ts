@@ -1,4 +1,6 @@
-/** What security groups and private networks cost, and how soon they follow a change. */
+/**
+ * Benchmarks the cost of security groups and private networks, and how soon a change to them takes effect.
+ */
 import { runCommand } from '../src/drivers/process/run-command.ts';
 import { scriptArgv } from './child.ts';
 import type { Figure, Measurement } from './figure.ts';

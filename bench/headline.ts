@@ -1,6 +1,6 @@
 /**
- * The headline table: the goals for scale and failover, one to a row, with the peer's figure from the same
- * benchmark. Pure.
+ * Formats the headline table, which has one row for each goal of scale and failover. A row also shows the
+ * figure of the competing product from the same benchmark. This module does no I/O.
  */
 import type { Measurement } from './figure.ts';
 import { aligned, digits, goalText, verdict } from './report.ts';
@@ -10,11 +10,11 @@ export interface Row {
   readonly label: string;
   /** The name of Skein's measurement. */
   readonly own: string;
-  /** What it is compared with: a label, and the name of that measurement. */
+  /** The label and the name of the measurement that Skein's is compared with. */
   readonly beside?: readonly [label: string, name: string];
-  /** The ratio that has the goal, where Skein's measurement itself does not. */
+  /** The name of the ratio that carries the goal, if Skein's own measurement has no goal. */
   readonly ratio?: string;
-  /** Without it, a lower value of Skein's measurement is better. */
+  /** If undefined, a lower value of Skein's measurement is better. */
   readonly higher_is_better?: true;
 }
 
@@ -83,11 +83,13 @@ export const valueText = ({ values, unit }: Pick<Measurement, 'values' | 'unit'>
   `${digits(median(values))}${unit === 'count' ? '' : ` ${unit}`}`;
 
 /**
- * The lines of the table. Of two measurements with one name, the later counts. A row that lacks one says so.
+ * Returns the lines of the table. If two measurements have the same name, the later one is used. A row that
+ * lacks a measurement says "not measured".
  */
 export function headlineTable(measurements: readonly Measurement[]): readonly string[] {
   const last_lab = measurements.findLastIndex(({ name }) => lab_up.test(name));
-  // A figure that does not name its size is of the lab that came up before it.
+  // A `scale` measurement without a node count in its name belongs to the lab that started before it. Keep
+  // only those of the last lab.
   const current = measurements.filter(
     ({ name }, at) => at >= last_lab || !/^scale\/(?!.*\d nodes)/.test(name),
   );

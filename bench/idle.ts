@@ -1,6 +1,4 @@
-/**
- * What a node costs that has nothing to do: the memory and processor time of all its processes, by its role.
- */
+/** Measures the cost of an idle node: the memory and processor time of all its processes, for each role. */
 import type { Lab } from '../cli/lab/lab.ts';
 import { sleep } from './clock.ts';
 import type { BenchContext, Figure, Goal } from './figure.ts';
@@ -8,15 +6,21 @@ import { measureSeries } from './measure.ts';
 import { measureNodes } from './node-cost.ts';
 import { withLab } from './skein-lab.ts';
 
-/** After start-up, garbage is collected, code is compiled and the voters are chosen. */
+/**
+ * The wait before measuring. After start-up, garbage is collected, code is compiled and the voters are
+ * chosen.
+ */
 const rest_s = 90;
 
 const below = (value: number): Goal => ({ kind: 'below', value });
 
 export interface IdleGoals {
-  /** Percent of one core. */
+  /** The goal for the leader, in percent of one core. */
   readonly leader_cpu: number;
-  /** null in a small lab, where few processes share the pages of Node itself. */
+  /**
+   * The memory goal. It is null in a small lab, where too few processes share the pages of the Node.js
+   * binary.
+   */
   readonly pss_mib: number | null;
 }
 

@@ -1,4 +1,7 @@
-/** Creating an instance from a qcow2 of the catalog, beside `qemu-img convert` to the same file system. */
+/**
+ * Benchmarks the creation of an instance from a qcow2 image in the catalog, compared with `qemu-img convert`
+ * to the same file system.
+ */
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

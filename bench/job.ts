@@ -1,6 +1,6 @@
 /**
- * A job that does nothing, from its submission to its end as the caller sees it; one at a time, and a hundred
- * at once.
+ * Measures the time of a no-op job from submission to completion, as the caller sees it. Jobs run one at a
+ * time, and then a hundred at once.
  */
 import { randomUUID } from 'node:crypto';
 import type { LabNode } from '../cli/lab/lab.ts';
@@ -14,13 +14,13 @@ import { archiveEnded, settled, submitNoop, withLab } from './skein-lab.ts';
 export const together = 100;
 const timeout_ms = 30_000;
 
-/** Waits for its end. @throws unless it succeeded */
+/** Waits until the job ends. @throws unless it succeeded */
 export async function watched(client: ApiClient, job: number): Promise<void> {
   const { status } = await client.call('job.watch', { job }, { timeout_ms });
   if (status !== 'success') throw new Error(`job ${job} ended with ${status}`);
 }
 
-/** Milliseconds from its submission to its end. */
+/** Runs a no-op job and returns the milliseconds from its submission to its end. */
 export async function oneJob(client: ApiClient): Promise<number> {
   const begun_ms = nowMs();
   await watched(client, await submitNoop(client, timeout_ms));
@@ -28,8 +28,8 @@ export async function oneJob(client: ApiClient): Promise<number> {
 }
 
 /**
- * For {@link together} at once. One connection takes no more than 64 calls at a time: the watching is shared
- * out.
+ * Returns the time in ms for {@link together} concurrent jobs. A connection accepts only 64 calls at a time,
+ * so the jobs are watched through several clients.
  */
 export async function jobsTogether(clients: readonly ApiClient[]): Promise<number> {
   const [client] = clients;

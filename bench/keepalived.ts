@@ -1,6 +1,6 @@
 /**
- * keepalived beside Skein: three VRRP routers with its default settings (an advertisement a second), and a
- * responder behind the address that says on which node it runs.
+ * Measures keepalived for comparison with Skein. Three VRRP routers run with the default settings (one
+ * advertisement per second). A responder behind the virtual address reports which node it runs on.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -24,7 +24,10 @@ const limit_ms = 30_000;
 /** Longer than VRRP needs to agree: three advertisements and the skew. */
 const stable_ms = 4_500;
 
-/** Nothing but what it cannot do without; no preemption, since a moved address would otherwise move twice. */
+/**
+ * Returns a minimal configuration. Preemption is off, because the address would otherwise move back after
+ * each failover.
+ */
 function configuration(name: string, index: number): string {
   return [
     `global_defs {\n  router_id ${name}\n}`,
@@ -59,7 +62,8 @@ class Routers {
   }
 
   /**
-   * Parent and VRRP child, as if the daemon had crashed: stopped first, so that neither sees the other die.
+   * Simulates a crash by killing keepalived's parent process and its VRRP child. Both are stopped first, so
+   * that neither sees the other die.
    */
   async crash(name: string): Promise<void> {
     const parent = this.running.get(name);
@@ -71,7 +75,7 @@ class Routers {
     await parent.exited;
   }
 
-  /** The one node that has had the address for long enough. */
+  /** Waits until exactly one node has held the address for `stable_ms`, and returns its name. */
   async stable(): Promise<string> {
     let since_ms = nowMs();
     let last = '';
@@ -88,7 +92,7 @@ class Routers {
   async heal(fault: 'kill' | 'cut', name: string): Promise<void> {
     if (fault === 'cut') return this.network.setLink(name, true);
     const node = this.network.node(name);
-    // What an administrator's service manager would find left over.
+    // Remove the address that the killed daemon has left behind.
     if (holdsAddress(node.namespace, virtual_ip)) {
       const argv = ['-n', node.namespace, 'addr', 'del', `${virtual_ip}/24`, 'dev', 'br0'];
       execFileSync('ip', argv, { timeout: 5_000 });
@@ -109,7 +113,7 @@ async function trial(routers: Routers, fault: 'kill' | 'cut'): Promise<number> {
   try {
     const answering = await prober.owner();
     if (answering !== owner) throw new Error(`${answering} answers, but ${owner} holds the address`);
-    // Anywhere between two advertisements.
+    // The random delay places the fault anywhere between two advertisements.
     await sleep(200 + Math.random() * 1_000);
     const fault_ms = nowMs();
     await (fault === 'kill' ? routers.crash(owner) : network.setLink(owner, false));

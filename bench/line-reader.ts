@@ -1,4 +1,4 @@
-/** Whole lines of a child's standard output, as they come. */
+/** Calls `handler` for each complete line of a child's standard output, as it arrives. */
 import { createInterface } from 'node:readline';
 import type { Child } from './child.ts';
 

@@ -1,6 +1,6 @@
 /**
- * How long `skein instance list` takes on a node that does not lead, with a hundred instances: all of it, as
- * typed.
+ * Measures how long `skein instance list` takes on a follower with a hundred instances, including the start
+ * of the process.
  */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -49,7 +49,10 @@ async function addInstances(node: LabNode, nodes: readonly LabNode[]): Promise<v
   }
 }
 
-/** Wall time in milliseconds and standard output. Rejects unless it ends with status 0. */
+/**
+ * Runs a command and returns its wall time in milliseconds and its standard output. Rejects unless it exits
+ * with status 0.
+ */
 export function timed(
   argv: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -76,7 +79,7 @@ export function timed(
 interface Case {
   readonly name: string;
   readonly argv: readonly string[];
-  /** Lines of output that it must have at least. */
+  /** The minimum number of lines that the command must print. */
   readonly lines: number;
   readonly goal: Goal | null;
 }
@@ -104,7 +107,7 @@ async function measure(context: BenchContext, lab: Lab, node: LabNode): Promise<
     { name: 'list/node -e 0', argv: [process.execPath, '-e', '0'], lines: 0, goal: null },
     { name: 'list/python3 -c 0', argv: ['python3', '-c', '0'], lines: 0, goal: null },
   ];
-  // Not the environment of this process: what it was started with is no part of the figure.
+  // Use a minimal environment, so that the variables of this process do not influence the result.
   const env = {
     PATH: process.env.PATH,
     HOME: process.env.HOME,
@@ -123,7 +126,7 @@ async function measure(context: BenchContext, lab: Lab, node: LabNode): Promise<
   );
   const runs = cases.map((one) => ({ one, times: measureSeries(context, one.name, 'ms', one.goal) }));
   for (const { one } of runs) for (let warm = 0; warm < 3; warm++) await timed(one.argv, env);
-  // Side by side, one of each in turn, so that a busy moment hits all alike.
+  // Run the cases alternately, so that a load peak affects all of them alike.
   for (let round = 0; round < context.trials; round++) {
     context.signal.throwIfAborted();
     for (const { one, times } of runs) {

@@ -6,7 +6,10 @@ import { median } from './stats.ts';
 export interface Series {
   readonly values: readonly number[];
   add(value: number): void;
-  /** Hands it to the report; answers its median. @throws RangeError when nothing was measured. */
+  /**
+   * Passes the measurement to the report and returns its median.
+   * @throws RangeError when nothing was measured.
+   */
   emit(note?: string): number;
 }
 
@@ -29,7 +32,7 @@ export function measureSeries(
   };
 }
 
-/** One value derived from medians, such as a ratio. */
+/** Reports a single value that is derived from medians, such as a ratio. */
 export function emitRatio(
   context: Pick<BenchContext, 'emit'>,
   name: string,

@@ -1,9 +1,11 @@
 /**
- * A guest of 256 MiB on mirrored disks goes to its second copy and back while it writes records and memory
- * (test/long/record-guest.ts): for how long it stands still, for how long its disks have one copy only, and
- * that no record is lost. What is judged is seen from outside: the longest time between two records, which
- * has the 55 ms of any two in it. Where QEMU emulates the guest it stands still while all its memory is sent,
- * so that is done without a limit of bandwidth.
+ * Benchmarks the live migration of a 256 MiB guest on mirrored disks, to its secondary node and back. The
+ * guest writes records and memory meanwhile (test/long/record-guest.ts). The benchmark measures the downtime
+ * and how long the disks have only one copy, and checks that no record is lost.
+ *
+ * The goal applies to the downtime seen from outside, which is the longest time between two records. That
+ * includes the normal interval of 55 ms. If QEMU emulates the guest, the guest is paused while all its memory
+ * is sent, so the bandwidth limit is turned off.
  */
 import type { Lab } from '../cli/lab/lab.ts';
 import { cliOk, rowOf, submitAndWait } from '../test/cluster/support.ts';
@@ -17,7 +19,7 @@ import { settled, withLab } from './skein-lab.ts';
 const guest = 'guest';
 const memory_mib = 256;
 const limit_ms = 120_000;
-const look_ms = 10;
+const poll_ms = 10;
 const stood = /Migrated (\d+) MiB .*downtime ([\d.]+ m?s), plus ([\d.]+ m?s) to resume/;
 
 const millisecondsOf = (text: string): number => Number.parseFloat(text) * (text.endsWith('ms') ? 1 : 1000);
@@ -25,7 +27,7 @@ const millisecondsOf = (text: string): number => Number.parseFloat(text) * (text
 const isRedundant = async (lab: Lab, via: string): Promise<boolean> =>
   (await rowOf(lab, via, 'instance', guest)).mirror === 'in sync';
 
-/** Looks until told to end; answers for how long there was one copy only. */
+/** Polls until `ended` is aborted, and returns for how many ms the disks had only one copy. */
 async function timeAlone(lab: Lab, via: string, ended: AbortSignal): Promise<number> {
   let alone_ms = 0;
   let looked_ms = nowMs();
@@ -34,7 +36,7 @@ async function timeAlone(lab: Lab, via: string, ended: AbortSignal): Promise<num
     const now_ms = nowMs();
     if (!redundant) alone_ms += now_ms - looked_ms;
     looked_ms = now_ms;
-    await sleep(look_ms);
+    await sleep(poll_ms);
   }
   return alone_ms;
 }

@@ -1,6 +1,6 @@
 /**
- * The comparison of a whole mirrored disk after a crash, at the default `resync-rate`, beside reading and
- * hashing its file.
+ * Benchmarks the comparison of both replicas of a whole mirrored disk after a crash, at the default
+ * `resync-rate`. The baseline is reading and hashing the disk's file.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, readFileSync } from 'node:fs';
@@ -28,7 +28,7 @@ function cpuSeconds(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / ticks_per_s;
 }
 
-/** The files are not cached, as after a restart of the host. */
+/** Times one comparison. The files are dropped from the page cache first, as after a restart of the host. */
 async function compare(guest: MirroredGuest): Promise<{ readonly wall_s: number; readonly cpu_s: number }> {
   for (const image of guest.images) await settleCopy(image);
   await guest.start();

@@ -1,7 +1,7 @@
 /**
- * Writes under load, on mirrored disks beside disks with one copy. The gates, exports and mirror jobs are the
- * product's. Each guest is replaced by `qemu-img bench` and QEMU's block layer in a qemu-storage-daemon,
- * because ten emulated guests would measure only the emulator.
+ * Compares writes under load on mirrored disks with writes on disks that have one copy. The disk gates,
+ * exports and mirror jobs are the real ones. Each guest is replaced by `qemu-img bench` and QEMU's block
+ * layer in a qemu-storage-daemon, because ten emulated guests would measure only the emulator.
  */
 
 import { execFile } from 'node:child_process';
@@ -35,9 +35,9 @@ interface Load {
   readonly depth: number;
   readonly bytes: number;
   readonly step_bytes: number;
-  /** Writes to each disk in a round. */
+  /** The number of writes to each disk in one round. */
   readonly count: number;
-  /** The writes are cached, and flushed after this many. Without it, each write is durable. */
+  /** If set, the writes are cached, and flushed after this many. If undefined, each write is durable. */
   readonly flush_every?: number;
   readonly goal?: number;
 }

@@ -1,8 +1,8 @@
 /**
- * Durable writes of 4 KiB, one after the other, in a real guest: on a disk that is mirrored between two
- * hosts, beside the same guest's disk that is not. In turn, in one run, and in both ways that make a write
- * durable: the guest asks for it (`O_DSYNC`: a write and a flush), or its disk has no cache
- * (`disk_cache=writethrough`: one request).
+ * Compares sequential durable writes of 4 KiB in a real guest, on a disk that is mirrored between two hosts
+ * and on one that is not. The two are measured alternately in one run. Both ways to make a write durable are
+ * covered: the guest uses `O_DSYNC` (a write and a flush), or its disk has no cache
+ * (`disk_cache=writethrough`, one request).
  */
 
 import { execFileSync } from 'node:child_process';
@@ -23,7 +23,10 @@ const ways = [
   { name: 'writethrough', disk_cache: 'writethrough', oflag: 'direct' },
 ] as const;
 
-/** This host's `dd` with its libraries, as a tar file: that of busybox knows no `O_DSYNC`. */
+/**
+ * Packs this host's `dd` and its libraries into a tar file, because the `dd` of busybox does not support
+ * `O_DSYNC`.
+ */
 export function packDd(dir: string): string {
   const file = join(dir, 'dd.tar');
   const options = { encoding: 'utf8', timeout: timeout_ms } as const;
@@ -32,7 +35,7 @@ export function packDd(dir: string): string {
   return file;
 }
 
-/** A guest with a disk to boot from and one to write on. */
+/** Creates a guest with a boot disk and a second disk to write to. */
 export async function addGuest(
   client: ApiClient,
   name: string,
@@ -54,7 +57,7 @@ export async function addGuest(
   if (status !== 'success') throw new Error(`${name} could not be made: ${status}`);
 }
 
-/** What a shell in the guest answers. */
+/** Runs commands in a guest's shell through its serial console. */
 export class Shell {
   readonly #client: ApiClient;
   readonly #write: (text: string) => void;
@@ -79,7 +82,7 @@ export class Shell {
     return shell;
   }
 
-  /** What `pattern` finds in what the command says. */
+  /** Runs the command, waits until its output matches `pattern`, and returns the match. */
   async ask(command: string, pattern: RegExp): Promise<RegExpExecArray> {
     this.#said = '';
     this.#write(`${command}\n`);

@@ -1,6 +1,4 @@
-/**
- * TCP throughput of a guest with a rate limit, beside the same guest without one, on a User-Mode Linux host.
- */
+/** Compares the TCP throughput of a guest with and without a rate limit, on a User-Mode Linux host. */
 
 import { guest, NetworkLab, switches } from '../test/hosts/support/network-lab.ts';
 import type { BenchContext, Figure } from './figure.ts';

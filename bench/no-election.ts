@@ -1,4 +1,4 @@
-/** Neither a busy machine nor a stalled disk is a reason for an election. */
+/** Checks that neither a busy machine nor a stalled disk causes an election. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -16,7 +16,10 @@ const look_every_ms = 1_000;
 
 const stall_ms = 2_000;
 
-/** Holds the next durable write of each agent's threads for 2 s, and returns how long a commit then takes. */
+/**
+ * Delays the next durable write of each thread of the `stalled` agents by 2 s, and returns how long a commit
+ * then takes.
+ */
 async function stalledCommitMs(lab: Lab, leader: LabNode, stalled: readonly LabNode[]): Promise<number> {
   const calls = 'fsync,fdatasync,pwrite64';
   const client = await connectApi(leader.socket);
@@ -37,7 +40,7 @@ async function stalledCommitMs(lab: Lab, leader: LabNode, stalled: readonly LabN
     await sleep(500);
     const begun_ms = nowMs();
     const committed = submitNoop(client, 30_000);
-    // Later writes must not be held too.
+    // Detach strace after the stall, so that later writes are not delayed too.
     const released = sleep(stall_ms).then(() => Promise.all(tracers.map((tracer) => tracer.end())));
     const [took_ms] = await Promise.all([committed.then(() => nowMs() - begun_ms), released]);
     return took_ms;

@@ -1,6 +1,6 @@
 /**
- * What the processes of lab nodes cost: memory, with shared pages split between their users, and processor
- * time.
+ * Measures the processor time and the memory of the processes of lab nodes. Shared pages are split between
+ * the processes that use them.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { hostProcesses, processesOfHosts } from '../cli/lab/host.ts';
@@ -11,7 +11,7 @@ export interface NodeCost {
   readonly node: LabNode;
   /** Percent of one core. */
   readonly cpu_percent: number;
-  /** At the end of the measurement. */
+  /** The proportional set size at the end of the measurement. */
   readonly pss_mib: number;
 }
 
@@ -36,7 +36,7 @@ export function cpuMs(pid: number): number {
   return sum(nanoseconds) / 1e6;
 }
 
-/** The keeper, the agent and their helpers. */
+/** The PIDs of the node's keeper, its agent and their helpers. */
 export function pidsOf(node: LabNode): readonly number[] {
   return hostProcesses(node).map(({ pid }) => pid);
 }
@@ -63,7 +63,7 @@ function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }
 
-/** null: the process or thread has ended. */
+/** Returns the result of `read`, or null if the process or thread has ended. */
 function unlessGone<T>(read: () => T): T | null {
   try {
     return read();

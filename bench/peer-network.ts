@@ -1,6 +1,6 @@
 /**
- * The lab's network without the lab: the same namespaces, bridges and cables for what Skein is compared with,
- * so that only the daemons differ.
+ * Creates the network of a lab without Skein, for the products that Skein is compared with. The namespaces,
+ * bridges and links are the same, so that only the daemons differ.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
@@ -24,7 +24,7 @@ export interface PeerNetwork {
   readonly nodes: readonly PeerNode[];
   readonly client_namespace: string;
   node(name: string): PeerNode;
-  /** Its cable out, or in again. */
+  /** Disconnects the node's network link, or connects it again. */
   setLink(name: string, up: boolean): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,11 +1,11 @@
 /**
- * The placement tools beside Ganeti's: the same clusters, the same command lines, whole processes as users
- * start them (ours by links to `bin/skein`, from the bundle), in CPU seconds; in turn, so that a busy moment
- * hits both.
+ * Compares Skein's placement tools with Ganeti's in CPU seconds, on the same clusters and with the same
+ * command lines. Each runs as a whole process, as users start it. Ours are links to `bin/skein` and run from
+ * the bundle. The two take turns, so that a load peak affects both.
  *
- * A process that starts Node pays for that each time, so two figures are given of balancing: whole processes,
- * and what a move costs. Ganeti's own needs minutes where there are many nodes: there it makes one move, and
- * ours goes to the end as well. `--quick` leaves out the largest of its runs.
+ * Our tools pay for the start of Node.js each time, so balancing has two figures: the whole process, and the
+ * cost of one move. Ganeti's hbal needs minutes on large clusters. There it makes only one move, while ours
+ * also runs to the end. `--quick` omits Ganeti's longest runs.
  */
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,16 +27,18 @@ interface Case {
   readonly program: 'hbal' | 'hroller' | 'hail';
   readonly args: readonly string[];
   /**
-   * A run of Ganeti's takes: a second or some (as often as ours), tens (at most three times), minutes (once).
+   * How long Ganeti's tool takes, which limits how often it runs. `quick` takes a few seconds and runs as
+   * often as ours. `slow` takes tens of seconds and runs at most three times. `minutes` runs once, and `none`
+   * never.
    */
   readonly peer: 'quick' | 'slow' | 'minutes' | 'none';
-  /** How many times less CPU than Ganeti's. */
+  /** The goal for Ganeti's CPU time divided by ours. */
   readonly ratio: Goal | null;
-  /** CPU seconds of ours. */
+  /** The goal for our CPU time, in seconds. */
   readonly cpu: Goal | null;
 }
 
-/** Medians; null: not run. */
+/** The median CPU times of a case. `peer_s` is null if Ganeti's tool was not run. */
 interface Outcome {
   readonly ours_s: number;
   readonly peer_s: number | null;
@@ -124,7 +126,10 @@ function measure(context: BenchContext, folder: string): void {
   measureHail(context, folder);
 }
 
-/** A move of Ganeti's one, process and all, by a move of a whole run of ours, process and all. */
+/**
+ * Reports the CPU time of Ganeti's run with a single move, divided by the average time per move of our
+ * complete run. Both include the start of the process.
+ */
 function perMove(
   context: BenchContext,
   name: string,
@@ -135,7 +140,7 @@ function perMove(
   emitRatio(context, name, one.peer_s / (all.ours_s / all.moves), { kind: 'at-least', value: 100 });
 }
 
-/** In a cluster with room: where nothing fits, nothing is compared. */
+/** Measures hail on a cluster with free capacity, because it compares no candidates if nothing fits. */
 function measureHail(context: BenchContext, folder: string): void {
   const cluster = generateCluster({ nodes: 200, instances: 4000, fill: 0.2 });
   const run = (what: string, request: object, ratio: Goal | null): Outcome => {
@@ -147,7 +152,8 @@ function measureHail(context: BenchContext, folder: string): void {
   const twice: Goal = { kind: 'at-least', value: 2 };
   run('one node', wantedInstance('plain', 1), twice);
   const pair = run('two nodes', wantedInstance('drbd', 2), twice);
-  // Only the reading is left to do: what is not spent on that is spent in the engine.
+  // With nothing to place, hail only reads its input. The rest of the time of the other runs is spent in the
+  // placement engine.
   const nothing = run('nothing to place', { type: 'multi-allocate', instances: [], required_nodes: 2 }, null);
   const engine = measureSeries(context, 'placement/allocation in the engine, 200x4000', 'ms', {
     kind: 'below',

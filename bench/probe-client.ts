@@ -1,17 +1,17 @@
 /**
- * A client that wants to know who answers at an address: a fresh TCP connection every 5 ms, each on its own.
- * Runs as a process of its own, inside the client's namespace. Prints `sent_ms answered_ms name` for every
- * answer.
+ * A client that finds out which node answers at an address. It opens a new, independent TCP connection every
+ * 5 ms. It runs as a separate process in the client's namespace, and prints `sent_ms answered_ms name` for
+ * every answer.
  *
- *   node bench/probe-client.ts ADDRESS PORT
+ *     node bench/probe-client.ts ADDRESS PORT
  */
 import { connect } from 'node:net';
 import process from 'node:process';
 import { nowMs } from './clock.ts';
 
 const every_ms = 5;
-/** Bounds the number of connections that wait at a time. */
-const patience_ms = 1_000;
+/** The timeout of a connection. It also limits how many connections are pending at once. */
+const timeout_ms = 1_000;
 
 const [address = '', port = ''] = process.argv.slice(2);
 
@@ -19,7 +19,7 @@ function ask(): void {
   const sent_ms = nowMs();
   let text = '';
   const socket = connect({ host: address, port: Number(port) });
-  const timer = setTimeout(() => socket.destroy(), patience_ms);
+  const timer = setTimeout(() => socket.destroy(), timeout_ms);
   socket.on('connect', () => socket.write(`GET / HTTP/1.1\r\nHost: ${address}\r\nConnection: close\r\n\r\n`));
   socket.on('data', (bytes) => {
     text += bytes.toString('latin1');
@@ -28,11 +28,11 @@ function ask(): void {
     process.stdout.write(`${sent_ms} ${nowMs()} ${name}\n`);
     socket.destroy();
   });
-  // That nobody answers is what this client is there to find out; the next question is on its way.
+  // Failed connections are expected during a failover, and the next probe follows anyway.
   socket.on('error', () => socket.destroy());
   socket.on('close', () => clearTimeout(timer));
 }
 
 setInterval(ask, every_ms);
-// A benchmark that is gone reads no more.
+// Exit when the benchmark has ended and closed the pipe.
 process.stdout.on('error', () => process.exit(0));

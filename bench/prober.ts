@@ -1,4 +1,7 @@
-/** Who answers at an address, asked from a client's namespace all the time between `start` and `end`. */
+/**
+ * Tracks which node answers at an address. It probes continuously from a client's namespace, from
+ * `startProber` until `end`.
+ */
 import { type Child, scriptArgv, startChild } from './child.ts';
 import { nowMs, until } from './clock.ts';
 import { onLine } from './line-reader.ts';
@@ -10,14 +13,14 @@ export interface Answer {
 }
 
 export interface Prober {
-  /** Who answers now; waits for a first answer. */
+  /** Resolves to the name of the node that currently answers. It waits for an answer if there is none yet. */
   owner(): Promise<string>;
-  /** Resolves with the first answer by another to a question sent at `since_ms` or later. */
+  /** Resolves to the first answer from a node other than `owner`, to a probe sent at `since_ms` or later. */
   firstOther(owner: string, since_ms: number, timeout_ms: number): Promise<Answer>;
   end(): Promise<void>;
 }
 
-const most_answers = 20_000;
+const max_answers = 20_000;
 const fresh_ms = 300;
 
 export async function startProber(
@@ -35,7 +38,7 @@ export async function startProber(
   onLine(child, (line) => {
     const [sent = '', at = '', name = ''] = line.split(' ');
     answers.push({ sent_ms: Number(sent), at_ms: Number(at), name });
-    if (answers.length > most_answers) answers.splice(0, most_answers / 2);
+    if (answers.length > max_answers) answers.splice(0, max_answers / 2);
   });
   return {
     owner: () =>

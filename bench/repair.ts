@@ -1,9 +1,13 @@
 /**
- * How long a guest is away: its process dies on a host that is well; its host dies, with nothing but its
- * lease to tell, or with an out-of-band program that says it has no power; its host's agents hang, and the
- * keeper signs its release. The guest writes records (test/long/record-guest.ts): away is from the fault to
- * the first word of the next copy, and no record may be lost. Each figure has a lab of its own, and mostly
- * waits: they can be run side by side.
+ * Measures the downtime of a guest until Skein has repaired one of these faults:
+ * - The guest's process dies on a healthy host.
+ * - The host dies, and only its expired lease proves that the guest has stopped.
+ * - The host dies, and an out-of-band program reports that its power is off.
+ * - The host's agents hang, and the keeper stops the guest and signs its release.
+ *
+ * The guest writes records (test/long/record-guest.ts), and no record may be lost. The downtime lasts from
+ * the fault to the first output of the restarted guest. Each case has its own lab and mostly waits, so the
+ * cases can run in parallel.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,9 +30,9 @@ import { settled, withLab } from './skein-lab.ts';
 
 const guest = 'guest';
 const limit_ms = 120_000;
-const horizon_ms = horizonMs(default_ha, default_ha);
+const failover_timeout_ms = horizonMs(default_ha, default_ha);
 
-/** One guest on a shared disk; when and where it last began. */
+/** A guest on a shared disk, with the time and the host of its last boot. */
 interface Watched {
   readonly recorder: Recorder;
   readonly begun: { at_ms: number; source: string };
@@ -48,8 +52,8 @@ function judge(recorder: Recorder): void {
 }
 
 /**
- * Waits until all hosts are up and another one would take the guest: one that was lost does after its minute
- * of calm.
+ * Waits until all hosts are up and another host could take over the guest. A host that was lost qualifies
+ * after it has been stable for a minute.
  */
 async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home: string }> {
   const via = await leaderOf(lab);
@@ -57,7 +61,7 @@ async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home
   await until('a host that takes guests', limit_ms, 200, async () => {
     const nodes = await rows(lab, via, 'node');
     const takers = nodes.filter(({ name, health }) => name !== home && health === 'member');
-    // A host tries its accelerator in the first seconds of a boot.
+    // A host tests its QEMU accelerator in the first seconds after a boot, so wait for the result.
     const booted = takers.every(({ name }) =>
       existsSync(join(lab.node(String(name)).run_dir, 'kvm/accelerator.json')),
     );
@@ -67,8 +71,8 @@ async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home
 }
 
 /**
- * Like {@link ready}, and moves the leadership to the guest's host or away from it. null leaves it where it
- * is.
+ * Like {@link ready}, but also moves the leadership to the guest's host or away from it. If `home_leads` is
+ * null, the leader stays.
  */
 async function arranged(lab: Lab, home_leads: boolean | null): ReturnType<typeof ready> {
   const found = await ready(lab);
@@ -78,7 +82,8 @@ async function arranged(lab: Lab, home_leads: boolean | null): ReturnType<typeof
 }
 
 /**
- * What the cluster has written down of the last start: milliseconds from the fault, by this machine's clock.
+ * Describes when the guest's last job was submitted and started, in milliseconds after the fault by this
+ * machine's wall clock.
  */
 async function timeline(lab: Lab, via: string, fault_wall_ms: number): Promise<string> {
   const jobs = await rows(lab, via, 'job');
@@ -95,14 +100,17 @@ interface Case {
   readonly name: string;
   readonly summary: string;
   /**
-   * Five where hosts are lost, so that one is ready while others are not calm yet. One is silent at a time:
-   * no storm.
+   * Cases that lose hosts use five nodes, so that one is ready while others are still recovering. Only one
+   * host is unreachable at a time, so mass-failure protection does not trigger.
    */
   readonly nodes: 3 | 5;
   readonly goal_ms: number;
-  /** Absent: the default HA timing. */
+  /** The HA timing profile. Undefined means the default timing. */
   readonly profile?: 'fast';
-  /** What the next copy has to be started on; absent: it stays on its host. */
+  /**
+   * The kind of evidence that must justify the failover, where `horizon` means that the failover timeout has
+   * passed. Undefined if the guest restarts on the same host.
+   */
   readonly evidence?: 'horizon' | 'power' | 'released';
   strike(lab: Lab, home: string, isBack: () => boolean): Promise<void>;
 }
@@ -117,10 +125,11 @@ async function away(context: BenchContext, lab: Lab, watched: Watched, what: Cas
   const signed = measureSeries(context, `${name}/from the signature`, 'ms', goal);
   for (let round = 1; round <= context.trials; round += 1) {
     context.signal.throwIfAborted();
-    // One that ended soon after its last repair would wait for longer each time (docs/reference/repair.md).
-    if (round > 1) await startAnew(lab, await leaderOf(lab), watched);
+    // Restart the instance first. A guest that exits soon after its last repair is restarted with a growing
+    // delay (docs/reference/repair.md).
+    if (round > 1) await restartGuest(lab, await leaderOf(lab), watched);
     const { leader, home } = await arranged(lab, evidence === 'horizon' ? round % 2 === 0 : null);
-    // Anywhere between two renewals.
+    // The random delay places the fault anywhere between two lease renewals.
     await sleep(1_000 + Math.random() * default_ha.renew_ms);
     const [fault_ms, wall_ms] = [nowMs(), Date.now()];
     const isBack = (): boolean => watched.begun.at_ms > fault_ms;
@@ -146,7 +155,8 @@ async function away(context: BenchContext, lab: Lab, watched: Watched, what: Cas
   const [, followed_ms, led_ms] = [all, followed, led, signed].map((series) =>
     series.values.length > 0 ? series.emit('to the first word of the next copy') : null,
   );
-  // The rounds of either kind vary by a renewal interval, which is 4 % of the whole.
+  // The goal allows 4 %, because the rounds of both kinds vary by one renewal interval, which is 4 % of the
+  // total time.
   if (evidence === 'horizon' && followed_ms && led_ms)
     emitRatio(context, `${name}/its host led : it did not`, led_ms / followed_ms, {
       kind: 'below',
@@ -168,7 +178,7 @@ function signedAtMs(lab: Lab, host: string): number {
   return Date.parse(time);
 }
 
-async function startAnew(lab: Lab, via: string, { begun }: Watched): Promise<void> {
+async function restartGuest(lab: Lab, via: string, { begun }: Watched): Promise<void> {
   await cliOk(lab, via, ['instance', 'shutdown', '--timeout', '0', guest]);
   const down_ms = nowMs();
   await cliOk(lab, via, ['instance', 'startup', guest]);
@@ -176,8 +186,8 @@ async function startAnew(lab: Lab, via: string, { begun }: Watched): Promise<voi
 }
 
 /**
- * Each that the keeper starts, until the guest is elsewhere. Without its monitor, the guest cannot be drained
- * and held.
+ * Suspends every agent that the keeper starts, until the guest runs elsewhere. The QMP socket is removed
+ * first, so that the keeper cannot drain and pause the guest instead of stopping it.
  */
 async function hangAgents(lab: Lab, home: string, isBack: () => boolean): Promise<void> {
   rmSync(join(lab.node(home).run_dir, 'kvm', guest, 'qmp.sock'));
@@ -221,7 +231,7 @@ const cases: readonly Case[] = [
     name: 'repair-dead',
     summary: 'its host dies',
     nodes: 5,
-    goal_ms: horizon_ms + 3_000,
+    goal_ms: failover_timeout_ms + 3_000,
     evidence: 'horizon',
     strike: labPowerOff,
   },
@@ -252,7 +262,7 @@ const cases: readonly Case[] = [
   },
 ];
 
-/** One for each case. */
+/** One benchmark for each case. */
 export const repairs: readonly Figure[] = cases.map((what) => ({
   name: what.name,
   summary: `a guest is away: ${what.summary}`,

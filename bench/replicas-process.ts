@@ -1,7 +1,8 @@
 /**
- * Some of the replicas of bench/replicas.ts, in one process: consensus alone over loopback TCP, as in the
- * mesh one connection between the leader and each member; the others share one for each pair of processes.
- * Logs and states are in memory: what is measured is what a leader computes and sends, not disks.
+ * A worker process of bench/replicas.ts that runs some of the Raft replicas, without agents, over loopback
+ * TCP. As in the real mesh, the leader has one connection to each member. The other members share one
+ * connection per pair of processes. Raft logs and states are in memory, because the benchmark measures the
+ * leader's CPU time and traffic, not disks.
  */
 import { connect, createServer, type Socket } from 'node:net';
 import process from 'node:process';
@@ -9,12 +10,12 @@ import { default_timing, type ReplicaApi } from '../src/consensus/api.ts';
 import { configurationOf, openReplica } from '../src/consensus/index.ts';
 import type { LogStore, MemberId, ReplicaEnv, SnapshotMeta, StateMachine } from '../src/consensus/types.ts';
 
-/** From the parent, in this order; `propose` as often as it likes. */
+/** A message from the parent process. `open` comes first, and `measure` may be repeated. */
 export type Order =
   | {
       readonly type: 'open';
       readonly process: number;
-      /** The process of each member. */
+      /** The index of the process that runs each member. */
       readonly home: readonly (readonly [MemberId, number])[];
       readonly voters: readonly MemberId[];
       readonly ports: readonly number[];
@@ -34,14 +35,17 @@ export type Answer =
       readonly frames: number;
       readonly commit: number;
       readonly answered: number;
-      /** Of those it knows of, as leader: active, and below a relay. */
+      /**
+       * How many members the leader sees as active (`active`), and how many it reaches through a relay
+       * (`relayed`).
+       */
       readonly active: number;
       readonly relayed: number;
     };
 
 const header_bytes = 12;
 const answer = (what: Answer): void => void process.send?.(what);
-/** By {@link linkTo}. */
+/** The connections, keyed by the result of {@link linkTo}. */
 const sockets = new Map<number, Socket>();
 const homes = new Map<MemberId, number>();
 const ends = new Map<MemberId, (from: MemberId, bytes: Uint8Array) => void>();
@@ -52,7 +56,10 @@ let bytes_moved = 0;
 let frames_moved = 0;
 let answered = 0;
 
-/** Frames on a connection: length, from, to, then the frame; all numbers of four bytes. */
+/**
+ * Reads the frames of a connection. Each has a header of three 4-byte numbers (length, sender and recipient),
+ * followed by the payload.
+ */
 function read(socket: Socket, frame: (from: MemberId, to: MemberId, bytes: Uint8Array) => void): void {
   let left: Buffer = Buffer.alloc(0);
   socket.on('data', (chunk: Buffer) => {
@@ -78,7 +85,10 @@ function take(from: MemberId, to: MemberId, bytes: Uint8Array): void {
   ends.get(to)?.(from, bytes);
 }
 
-/** The first process holds the first member only: it has a connection to each of the others. */
+/**
+ * The offset for the keys of the leader's connections. Process 0 runs only member 1, the leader, which has a
+ * separate connection to each other member.
+ */
 const leader_links = 10_000;
 
 function linkTo(from: MemberId, to: MemberId): number {
@@ -99,7 +109,7 @@ function send(from: MemberId, to: MemberId, bytes: Uint8Array): void {
   header.writeUInt32LE(bytes.length, 0);
   header.writeUInt32LE(from, 4);
   header.writeUInt32LE(to, 8);
-  // What is sent in one turn leaves in one write, as in the mesh.
+  // Combine everything sent in one turn of the event loop into one write, as the mesh does.
   if (socket.writableCorked === 0) {
     socket.cork();
     setImmediate(() => socket.uncork());
@@ -180,7 +190,7 @@ function open(order: Extract<Order, { type: 'open' }>): void {
     replicas.set(id, replica);
     replica.on('role', ({ established }) => {
       if (!established) return;
-      // The first member has a process to itself.
+      // Hand the leadership to member 1, because it has a process to itself.
       if (id !== 1) replica.transferLeadership(1).catch(() => undefined);
       answer({ type: 'leads', member: id });
     });
@@ -204,7 +214,7 @@ function measure(): void {
   });
 }
 
-/** Commands of 256 bytes at an even pace. */
+/** Proposes commands of 256 bytes at a steady rate. */
 function load(per_second: number): void {
   const begun_ms = performance.now();
   let sent = 0;
@@ -225,7 +235,7 @@ function load(per_second: number): void {
 
 const server = createServer((socket) => {
   socket.setNoDelay(true);
-  // The first four bytes say which link it is.
+  // The first four bytes of a connection are its key in `sockets`.
   socket.once('readable', () => {
     const hello: Buffer | null = socket.read(4);
     if (hello === null) throw new Error('a connection without a greeting');

@@ -1,8 +1,9 @@
 /**
- * 200 replicas in eight processes, five of them voters, the leader alone in one: what it computes and sends
- * while idle and at 100 commands a second, with and without relays.
+ * Measures the CPU time and traffic of a Raft leader with 200 replicas, five of which are voters. The
+ * replicas run in eight processes, and the leader has one to itself. It is measured while idle and at 100
+ * commands per second, with and without relays.
  *
- *   node bench/replicas.ts [--members N] [--seconds N]
+ *     node bench/replicas.ts [--members N] [--seconds N]
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { loadavg } from 'node:os';
@@ -18,7 +19,7 @@ const per_second = 100;
 
 type Measured = Extract<Answer, { type: 'measured' }>;
 
-/** The answers of a process, in order. */
+/** A worker process, with a queue of the messages that it has sent. */
 class Child {
   readonly process: ChildProcess;
   readonly #answers: Answer[] = [];
@@ -36,7 +37,7 @@ class Child {
     this.process.send(order);
   }
 
-  /** @throws Error after a minute */
+  /** Resolves to the next message of this type. @throws Error if none arrives within a minute */
   async next<T extends Answer['type']>(type: T): Promise<Extract<Answer, { type: T }>> {
     const end_ms = performance.now() + 60_000;
     for (;;) {
@@ -94,7 +95,7 @@ async function run(members: number, seconds: number, relays: boolean): Promise<v
       [`${per_second} commands a second`, per_second],
     ] as const) {
       if (rate > 0) leader.tell({ type: 'load', per_second: rate });
-      // Just-in-time compilation, and the tree.
+      // Wait for JIT compilation, and for the tree of relays to form.
       await sleep(4000);
       const [before, begun_ms] = [await measured(leader), performance.now()];
       await sleep(seconds * 1000);

@@ -1,17 +1,17 @@
-/** Measurements as a table for people and as JSON lines for programs. Pure. */
+/** Formats measurements as a table for people and as JSON lines for programs. This module does no I/O. */
 import type { Measurement } from './figure.ts';
 import { spread } from './stats.ts';
 
 export type Verdict = 'met' | 'MISSED' | '';
 
-/** Judged by the median. */
+/** Returns whether the median meets the goal, or '' if there is no goal. */
 export function verdict({ goal, values }: Pick<Measurement, 'goal' | 'values'>): Verdict {
   if (goal === null) return '';
   const { median } = spread(values);
   return (goal.kind === 'below' ? median < goal.value : median >= goal.value) ? 'met' : 'MISSED';
 }
 
-/** Judged by the worst value, where the goal asks for that. */
+/** Returns whether the worst value meets the goal, or '' if the goal does not require that. */
 export function worstVerdict({ goal, values }: Pick<Measurement, 'goal' | 'values'>): Verdict {
   if (goal?.worst_too !== true) return '';
   const { min, max } = spread(values);
@@ -42,7 +42,7 @@ const columns = [
   'note',
 ];
 
-/** Lines of the table, its head first. */
+/** Returns the lines of the table, starting with the header. */
 export function table(measurements: readonly Measurement[]): readonly string[] {
   const rows = measurements.map((measurement) => {
     const { count, median, min, max } = spread(measurement.values);

@@ -1,6 +1,6 @@
 /**
- * What is sent to a second copy that was out of reach for ten seconds, beside what the guest wrote
- * (test/long/apart.ts).
+ * Measures how much data is sent to a secondary replica that was unreachable for ten seconds, compared with
+ * how much the guest wrote (test/long/apart.ts).
  */
 import type { Lab } from '../cli/lab/lab.ts';
 import { addRecordGuest, old_data_mib, recorderOf } from '../test/long/add-record-guest.ts';

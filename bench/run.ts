@@ -1,6 +1,7 @@
 /**
- * Measures what Skein promises, beside others where there are others. `npm run bench -- --help`. Everything
- * is measured on this machine, in labs and namespaces of its own that are gone afterwards; installs nothing.
+ * The entry point of the benchmarks (`npm run bench -- --help`). They measure Skein against its goals, and
+ * against competing products where those exist. Everything runs on this machine, in labs and namespaces that
+ * are removed afterwards. Nothing is installed.
  */
 
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
@@ -97,7 +98,7 @@ class UsageError extends Error {}
 
 interface Options {
   readonly only: readonly Figure[];
-  /** null: as many as are usual. */
+  /** The number of trials, or null for each benchmark's default. */
   readonly trials: number | null;
   readonly minutes: number;
   readonly nodes: number | undefined;
@@ -114,7 +115,7 @@ function whole(text: string, option: string, least: number, most: number): numbe
   throw new UsageError(`${option} "${text}": expected a whole number from ${least} to ${most}`);
 }
 
-/** null: help was asked for. */
+/** Parses the command line. Returns null if the user asked for help. */
 function readOptions(argv: readonly string[]): Options | null {
   const { values } = parseArgs({
     args: [...argv],

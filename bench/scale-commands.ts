@@ -11,7 +11,7 @@ import type { BenchContext } from './figure.ts';
 import { timed } from './list.ts';
 import { emitRatio, measureSeries } from './measure.ts';
 
-/** Work that every host does at the same moment adds up on this machine. */
+/** The timeout is long, because work that all hosts do at the same moment adds up on this one machine. */
 const command_limit_ms = 180_000;
 
 function skein(node: LabNode, ...args: readonly string[]): ReturnType<typeof timed> {
@@ -19,7 +19,7 @@ function skein(node: LabNode, ...args: readonly string[]): ReturnType<typeof tim
   return timed([join(packageRoot(), 'bin', 'skein'), ...args], env, command_limit_ms);
 }
 
-/** @param least the number of rows that each list must have */
+/** @param least The minimum number of rows that each list must have. */
 export async function measureLists(
   context: BenchContext,
   node: LabNode,
@@ -51,7 +51,10 @@ export async function measureVerify(context: BenchContext, node: LabNode): Promi
   times.emit(`the first took ${times.values[0]!.toFixed(1)} s`);
 }
 
-/** The allocator chooses the node, and the guest is started. */
+/**
+ * Returns the time of an `instance add` in ms. It includes the allocator's choice of a node and the start of
+ * the guest.
+ */
 async function addInstance(node: LabNode): Promise<number> {
   const [time_ms] = await skein(
     node,
@@ -69,8 +72,9 @@ async function addInstance(node: LabNode): Promise<number> {
 }
 
 /**
- * The two clusters are asked in turn, so that the load of the machine affects both.
- * @param rest waits until the replicas of the large cluster no longer slow down the small one
+ * Times `instance add` in the small and the large cluster alternately, so that the load of the machine
+ * affects both.
+ * @param rest Waits until the replicas of the large cluster no longer slow down the small one.
  */
 export async function measureAdd(
   context: BenchContext,

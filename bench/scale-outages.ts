@@ -1,4 +1,4 @@
-/** Power failures in a large lab: of a few hosts, and of all. */
+/** Measures how a large lab recovers from a power failure of a few hosts, and of all hosts. */
 import { labPowerOffAll } from '../cli/lab/faults.ts';
 import { type Lab, type LabNode, labUp } from '../cli/lab/lab.ts';
 import { loadState, saveState } from '../cli/lab/record.ts';
@@ -31,15 +31,15 @@ async function untilRunning(
   guests: readonly string[],
   timeout_ms: number,
 ): Promise<void> {
-  let told_ms = nowMs();
+  let reported_ms = nowMs();
   await until(`${guests.length} guests to run`, timeout_ms, 500, () => {
     context.signal.throwIfAborted();
     const all = hosts.flatMap(guestsOn);
     const running = new Set(all);
     if (running.size < all.length) throw new Error('a guest runs on two hosts');
     const count = guests.filter((name) => running.has(name)).length;
-    if (nowMs() - told_ms > 15_000) {
-      told_ms = nowMs();
+    if (nowMs() - reported_ms > 15_000) {
+      reported_ms = nowMs();
       context.say(`${count} of ${guests.length} guests run`);
     }
     return count === guests.length ? true : null;

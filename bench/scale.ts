@@ -1,6 +1,6 @@
 /**
- * A large cluster of real agents with running fake instances: what it costs at rest, how fast it answers, and
- * how it recovers from power failures. All hosts share the processors of this machine, so work that real
+ * Benchmarks a large cluster of real agents with running fake instances: its idle cost, its response times,
+ * and its recovery from power failures. All hosts share the processors of this machine, so work that real
  * hosts would do in parallel adds up here.
  */
 import { readFileSync } from 'node:fs';
@@ -28,7 +28,7 @@ const longest_rest_ms = 120_000;
 
 interface Roles {
   readonly leader: LabNode;
-  /** Without the leader. */
+  /** The voters other than the leader. */
   readonly voters: readonly LabNode[];
   readonly others: readonly LabNode[];
 }
@@ -47,7 +47,8 @@ interface Incidents {
 }
 
 /**
- * Counted from the logs of all hosts, since the lab began. The first leader of a cluster is not an election.
+ * Counts the incidents in the log files of all hosts since the lab started. The election of the cluster's
+ * first leader is not counted.
  */
 function incidentsOf(lab: Lab): Incidents {
   const lines = lab.nodes.flatMap((node) => readFileSync(logFile(node), 'utf8').split('\n'));
@@ -125,7 +126,7 @@ async function measureLarge(
       const before = incidentsOf(lab);
       await act().finally(() => reportIncidents(context, lab, `during ${name}`, before));
     });
-  // From here on every host has work at the same moment, which may overload the machine for good.
+  // From here on, all hosts have work at the same moment, which may overload the machine permanently.
   await watched('verify', () => measureVerify(context, client));
   const victims = others
     .filter((_, at) => at % (nodes_per_victim - 1) === 0)
@@ -134,7 +135,7 @@ async function measureLarge(
   await phase('cold start', async () => {
     const before = incidentsOf(lab);
     await measureColdStart(context, lab);
-    // The cluster has to elect one leader.
+    // A cold start needs one election, so that one is not an incident.
     reportIncidents(context, lab, 'during the cold start', { ...before, elections: before.elections + 1 });
   });
 }
@@ -143,7 +144,7 @@ async function run(context: BenchContext, only_outages: boolean): Promise<void> 
   const nodes = context.nodes ?? (context.quick ? quick_nodes : usual_nodes);
   const failed: string[] = [];
   const phase: Phase = (name, act) =>
-    // What an earlier phase has left to do would count for this one.
+    // Wait until the machine is idle, because work left over from an earlier phase would distort this one.
     untilMachineIsCalm(longest_rest_ms)
       .then(act)
       .catch((error: Error) => {
@@ -170,7 +171,7 @@ async function run(context: BenchContext, only_outages: boolean): Promise<void> 
       await phase('medium cluster', () => withLab(atMedium, 'fake', undefined, medium_nodes));
     await atLarge(small);
   }
-  // The agents inherit it, and then accept the entries that fill the cluster.
+  // The agents inherit this variable, and then accept the test entries that fill the cluster.
   process.env.SKEIN_TEST = '1';
   try {
     await (only_outages ? atLarge(null) : withLab(besideSmall));

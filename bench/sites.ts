@@ -1,6 +1,6 @@
 /**
- * Replication over a link of 100 Mbit/s with 50 ms of delay in each direction, beside a plain TCP copy over
- * that link.
+ * Benchmarks replication between two sites over a link of 100 Mbit/s with 50 ms of delay in each direction.
+ * The baseline is a plain TCP copy over that link.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -89,8 +89,8 @@ async function measureSwitches(context: BenchContext, sites: TwoSites): Promise<
 }
 
 /**
- * The link leaves out zeros, so the guest first fills the memory that it writes with random data from its
- * disk.
+ * Returns the boot sector of a guest that writes random data, which it first loads from its own disk. Zeros
+ * would not do, because replication does not send them.
  */
 function randomGuest(size_mib: number): Buffer {
   const sector = changingGuest(size_mib);
@@ -98,7 +98,7 @@ function randomGuest(size_mib: number): Buffer {
   sector.write('e9fd00', 'hex');
   // xor ax,ax; mov ds,ax; mov ah,0x42; mov si,dap; int 0x13; cli; xor ax,ax; jmp 0x7c03
   sector.write('31c08ed8b442be807ccd13fa31c0e9f2fe', 0x100, 'hex');
-  // dap: 127 sectors at 0x10000, first from sector 1
+  // The BIOS disk address packet (`dap`): 127 sectors at address 0x10000, first read from sector 1.
   sector.write('10007f000000001001', 0x80, 'hex');
   return sector;
 }

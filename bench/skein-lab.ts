@@ -1,4 +1,7 @@
-/** A lab for one benchmark: fresh, alone, gone afterwards; and what benchmarks ask of it. */
+/**
+ * Creates a fresh lab for one benchmark and removes it afterwards. It also has the helpers with which
+ * benchmarks query a lab.
+ */
 import { randomUUID } from 'node:crypto';
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,12 +14,13 @@ import { ApiCallError, type ApiClient } from '../src/node/services/api/api-clien
 import { until } from './clock.ts';
 
 /**
- * Runs `act` with a lab with default leases.
- * @param namespaces false: on loopback addresses, where this process reaches the agents' mesh
- * @param daemon starts a host in place of bin/skeind
+ * Runs `action` with a new lab that has the default lease times.
+ * @param namespaces If false, the lab uses loopback addresses, so that this process can reach the agents'
+ * mesh.
+ * @param daemon The command that starts a host, instead of bin/skeind.
  */
 export async function withLab<T>(
-  act: (lab: Lab) => Promise<T>,
+  action: (lab: Lab) => Promise<T>,
   hypervisor: 'kvm' | 'fake' = 'fake',
   namespaces?: false,
   nodes = 3,
@@ -33,14 +37,14 @@ export async function withLab<T>(
       ...(namespaces === undefined ? {} : { namespaces }),
       ...(daemon && { daemon }),
     });
-    return await act(lab);
+    return await action(lab);
   } finally {
     await labDown({ dir });
     rmSync(parent, { recursive: true, force: true });
   }
 }
 
-/** null: it does not answer. */
+/** Returns the agent's status, or null if the agent does not answer. */
 export async function statusOf(node: LabNode): Promise<AgentStatus | null> {
   try {
     return await agentStatus(node, 1_000);
@@ -57,8 +61,8 @@ export interface Settled {
 }
 
 /**
- * All answer, agree on leader and term, see each other, have applied the same; the leader holds the master
- * IP.
+ * Returns the cluster's state if it has settled, or else null. All agents must answer, agree on the leader
+ * and the term, see each other and be up to date with the Raft log. The leader must hold the master IP.
  */
 async function settledNow(lab: Lab): Promise<Settled | null> {
   const all = await Promise.all(lab.nodes.map(async (node) => ({ node, status: await statusOf(node) })));
@@ -81,8 +85,8 @@ async function settledNow(lab: Lab): Promise<Settled | null> {
 }
 
 /**
- * Waits until the cluster is whole and has a voter on every node. Looks three times, so that it also stays
- * so.
+ * Waits until the cluster has settled and every node is a voter. This must hold in three consecutive polls,
+ * to show that it is stable.
  */
 export async function settled(lab: Lab, timeout_ms = 60_000): Promise<Settled> {
   let good = 0;
@@ -114,7 +118,7 @@ export async function submitNoop(client: ApiClient, timeout_ms: number): Promise
   return job;
 }
 
-/** Puts ended jobs aside, so that rounds do not slow each other down. */
+/** Archives the finished jobs, so that earlier rounds do not slow down later ones. */
 export async function archiveEnded(node: LabNode): Promise<void> {
   const { rows } = await node.call('query', { resource: 'job' });
   const ended = rows.filter((row) => row.end_ts !== null).map((row) => Number(row.id));

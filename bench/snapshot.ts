@@ -1,4 +1,4 @@
-/** How long a snapshot holds a guest up, as the guest sees it and as Skein reports it. */
+/** Measures how long a snapshot pauses a guest, both as the guest sees it and as Skein reports it. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Lab } from '../cli/lab/lab.ts';

@@ -1,6 +1,6 @@
-/** Order statistics of measured values. Pure. */
+/** Computes the median, minimum and maximum of measured values. */
 
-/** What is shown of a row of values. */
+/** The summary of a series of values that the report shows. */
 export interface Spread {
   readonly count: number;
   readonly median: number;
@@ -8,7 +8,7 @@ export interface Spread {
   readonly max: number;
 }
 
-/** The middle value, or the mean of the middle two. @throws RangeError when there is none. */
+/** The middle value, or the mean of the middle two. @throws RangeError when there are no values. */
 export function median(values: readonly number[]): number {
   if (values.length === 0) throw new RangeError('the median of no values');
   const sorted = [...values].sort((a, b) => a - b);

@@ -1,4 +1,6 @@
-/** Creating 20 fake instances with OpenTofu, beside `skein instance batch-create`. */
+/**
+ * Benchmarks the creation of 20 fake instances with OpenTofu, compared with `skein instance batch-create`.
+ */
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -26,7 +26,10 @@ const timeWhen = (condition: string) => `new Promise((resolve) => {
   check();
 })`;
 
-/** The compressed bytes of the interface's own files, from the login form to a page. */
+/**
+ * Measures the compressed size of the interface's files that the browser loads, from the login form until a
+ * page is shown.
+ */
 async function firstLoad(context: BenchContext, browser: Browser, base: string, name: string, path: string) {
   const { page } = await newVisit(browser);
   await logIn(page, `${base}/ui/${path}`, user.name, user.password);
@@ -67,7 +70,7 @@ async function scrolling(context: BenchContext, page: Page): Promise<void> {
   })()`);
   for (const time_ms of frames) times.add(time_ms);
   times.emit('60 pixels a frame, without a GPU');
-  // The figure means nothing unless the rows follow the scroll bar.
+  // Check that the rows follow the scroll bar, because the measurement would otherwise be meaningless.
   await page.evaluate('scrollTo(0, document.body.scrollHeight)');
   await page.locator(`tr[aria-rowindex="${sizeOf(context).instances + 1}"]`).waitFor();
   await page.evaluate('scrollTo(0, 0)');

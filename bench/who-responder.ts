@@ -1,7 +1,8 @@
 /**
- * Says over HTTP who it is, like Skein's own status page: what stands behind keepalived's address.
+ * An HTTP server that answers with its node's name, like Skein's status page. It runs behind keepalived's
+ * virtual address.
  *
- *   node bench/who-responder.ts PORT NAME
+ *     node bench/who-responder.ts PORT NAME
  */
 import { createServer } from 'node:http';
 import process from 'node:process';

@@ -1,7 +1,7 @@
 /**
- * The walls of the house (docs/architecture.md): which folder may import which, and where clock, chance and
- * I/O may appear. Reads source text only; strings and comments are blanked first, so that a word in a message
- * is no offence.
+ * Checks the architecture's boundaries (docs/architecture.md): which folder may import which, and where
+ * clocks, randomness and I/O may be used. It only reads source text. Strings and comments are blanked first,
+ * so that a word in a message is not reported.
  */
 
 export interface Violation {
@@ -10,7 +10,10 @@ export interface Violation {
   readonly message: string;
 }
 
-/** `types`: `import type` only. A path ending in `.ts` allows that file alone. */
+/**
+ * A permitted import. If `types` is true, only `import type` is allowed. A path that ends in `.ts` allows
+ * only that file.
+ */
 interface Allowed {
   readonly path: string;
   readonly types: boolean;
@@ -30,7 +33,7 @@ const runtime = all('src/runtime/');
 /** These use no clock of their own and do no I/O. */
 const pure_runtime = ['backoff', 'task', 'turns'].map((name) => all(`src/runtime/${name}.ts`));
 
-/** The table of docs/architecture.md; a folder may always import itself. */
+/** The import table of docs/architecture.md. A folder may always import its own files. */
 const import_table: readonly { readonly folder: string; readonly may: readonly Allowed[] }[] = [
   { folder: 'src/text/', may: [] },
   { folder: 'src/errors/', may: [] },
@@ -128,7 +131,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'test/', may: everything },
 ];
 
-/** Where the outside world is allowed in. */
+/** The files that may use I/O, clocks and randomness. */
 const io_allowed: readonly RegExp[] = [
   /^src\/drivers\//,
   /^src\/text\/read-file\.ts$/,
@@ -151,16 +154,18 @@ const io_allowed: readonly RegExp[] = [
   /^src\/gate\/(fast-path|flush-server|resend|thread-pool|unsynced-ranges)\.ts$/,
   /^(cli|scripts|bench|test)\//,
   /^terraform\/(main\.ts$|protocol\/|cluster\/)/,
-  // The simulator's command line; its world may not.
+  // The simulator's command line may use I/O, but the simulation itself may not.
   /^sim\/run[^/]*\.ts$/,
 ];
 
 const allowsIo = (path: string): boolean => io_allowed.some((pattern) => pattern.test(path));
 
-/** Tests and what only tests use: free of both tables. */
+/** Matches tests and test helpers, which are exempt from the import and I/O rules. */
 const test_file = /\.test\.ts$|(^|\/)testing\//;
 
-/** Modules of Node that compute and nothing else; a list of names where the module holds other things too. */
+/**
+ * The modules of Node.js that only compute. If a module also has impure exports, its pure ones are listed.
+ */
 const pure_modules: Readonly<Record<string, readonly string[] | 'all'>> = {
   'node:assert': 'all',
   'node:assert/strict': 'all',
@@ -213,7 +218,7 @@ const banned: readonly { readonly pattern: RegExp; readonly what: string; readon
   { pattern: /(?<![.\w])globalThis\b/g, what: 'globalThis', instead: 'an interface that is handed in' },
 ];
 
-/** Every breach in one file. `path` is relative to the project, with forward slashes. */
+/** Returns all violations in one file. `path` is relative to the project, with forward slashes. */
 export function checkBoundaries(path: string, source: string): readonly Violation[] {
   if (test_file.test(path)) return [];
   const code = blanked(source);
@@ -244,9 +249,11 @@ export function checkBoundaries(path: string, source: string): readonly Violatio
 interface Import {
   readonly specifier: string;
   readonly at: number;
-  /** Nothing of it is left at run time. */
+  /** True if only types are imported, so that nothing remains at run time. */
   readonly types: boolean;
-  /** null: everything (a namespace, a dynamic import, a re-export of all). */
+  /**
+   * The imported names, or null for the whole module (a namespace import, a dynamic import or `export *`).
+   */
   readonly names: readonly string[] | null;
 }
 
@@ -292,7 +299,7 @@ function importsOf(source: string, code: string): readonly Import[] {
       continue;
     }
     const end = match.index + match[0].length;
-    // `import('x').T` in a type leaves nothing at run time; after `await` or `=` it is a real one.
+    // `import('x').T` in a type leaves nothing at run time. After `await` or `=`, it is a real import.
     const before = code.slice(0, match.index).trimEnd();
     const types =
       match[1] === 'import' &&
@@ -393,7 +400,7 @@ export function blanked(source: string): string {
   const blank = (from: number, to: number): void => {
     for (let i = from; i < to && i < out.length; i++) if (out[i] !== '\n') out[i] = ' ';
   };
-  /** Depth of braces at which each open template goes on. */
+  /** For each open template literal, the brace depth at which its text resumes. */
   const templates: number[] = [];
   let depth = 0;
   let at = 0;
@@ -451,7 +458,7 @@ export function blanked(source: string): string {
   return out.join('');
 }
 
-/** A slash after a value divides; anywhere else it begins a regular expression. */
+/** Returns whether the slash at `at` begins a regular expression. After a value, a slash is a division. */
 function startsRegExp(source: string, at: number): boolean {
   const before = source.slice(Math.max(0, at - 40), at).trimEnd();
   return (

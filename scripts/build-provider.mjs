@@ -1,12 +1,12 @@
 /**
- * Lays the Terraform provider out as a filesystem mirror in dist/terraform. A copy of that directory works
- * anywhere.
+ * Writes the Terraform provider to dist/terraform in the layout of a filesystem mirror. A copy of that
+ * directory works anywhere.
  */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { putWhole } from './put-whole.mjs';
 
-/** All get the same files, so one lock file is valid for all of them. */
+/** All platforms get the same files, so one lock file is valid for all of them. */
 const platforms = ['linux_amd64', 'linux_arm64', 'darwin_amd64', 'darwin_arm64'];
 const launcher = 'terraform-provider-skein';
 

@@ -42,8 +42,8 @@ function licences(inputs) {
 }
 
 /**
- * The chunks that an output file imports statically. The page preloads them, which saves a round trip for
- * each level.
+ * Returns the chunks that an output file imports statically. The page preloads them, which saves a round trip
+ * for each level of imports.
  */
 function staticImports(outputs, file) {
   const direct = outputs[file].imports
@@ -76,7 +76,7 @@ async function bundle(esbuild, files, entry, options) {
   const [script, { cssBundle }] = Object.entries(metafile.outputs).find(
     ([, { entryPoint }]) => entryPoint === entry,
   );
-  // The entry point's style sheet contains those of all pages.
+  // Keep only the entry point's style sheet, because it contains the styles of all pages.
   for (const { path, contents } of outputFiles)
     if (extname(path) !== '.css' || basename(path) === basename(cssBundle))
       files.set(`assets/${basename(path)}`, contents);
@@ -84,11 +84,11 @@ async function bundle(esbuild, files, entry, options) {
 }
 
 /**
- * All files below /ui/, by their names. The assets come first, so that no page is written before what it
- * loads.
+ * Returns all files below /ui/ by name. The assets come first, so that no page is written before the assets
+ * that it loads.
  */
 export async function uiFiles(esbuild) {
-  // These are loaded late, so that build.mjs can report missing libraries itself.
+  // These modules are imported late, so that build.mjs can report missing libraries itself.
   const { buildManual } = await import('./manual/site.mjs');
   const { buildVersion } = await import('./build-version.mjs');
   const files = new Map();
@@ -99,7 +99,8 @@ export async function uiFiles(esbuild) {
   };
   const icon = addAsset('icon.svg', read('ui', 'icon.svg'));
   const app = await bundle(esbuild, files, 'ui/main.tsx', { format: 'esm', splitting: true });
-  // Shared chunks would split the first load of the interface into more files.
+  // The manual is bundled separately, because shared chunks would split the first load of the interface into
+  // more files.
   const manual = await bundle(esbuild, files, 'ui/manual/main.tsx', { entryNames: 'manual-[hash]' });
   const assets = { icon, script: url(manual.script), style: url(manual.style) };
   for (const [name, contents] of buildManual(root, buildVersion(root), assets, addAsset))

@@ -1,14 +1,16 @@
 /**
- * The version of a build. A release has the version in package.json. Between releases that is the next
- * version with `-dev`, and a build adds the time of its commit, so that each sorts after the builds before it
- * and before the release.
+ * Computes the version of a build. A release has the version in package.json. Between releases, package.json
+ * has the next version with `-dev`, and a build appends the time of its commit. Each build then sorts after
+ * earlier builds and before the release.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 
-/** The time is used because a shallow clone cannot count its commits. */
+/**
+ * Returns the time of the last commit, or '' without git. A commit count would not work in a shallow clone.
+ */
 function commitTime(root) {
   const { status, stdout } = spawnSync(
     'git',

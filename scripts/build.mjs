@@ -1,8 +1,11 @@
 /**
- * Bundles what the launchers in bin/ run, into dist/: the `skein` command, the agent and its keeper. Runs on
- * the system's own Node too (18 and later), because npm's `prepare` does. Same sources, same bytes; each file
- * appears whole or not at all, so builds may run side by side with each other and with tests. Fails when
- * anything cannot be built, or when a program can load something that its package lacks.
+ * Bundles the programs that the launchers in bin/ run into dist/: the `skein` command, the agent and its
+ * keeper. This script must also run on the system's Node (18 and later), because npm's `prepare` step uses
+ * that.
+ *
+ * The build is reproducible. Each file is replaced atomically, so builds may run concurrently with each other
+ * and with tests. The build fails if anything cannot be built, or if a program can load something that its
+ * package lacks.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -19,18 +22,21 @@ import { putWhole } from './put-whole.mjs';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const sourcemap = process.argv.includes('--sourcemap') ? 'inline' : false;
 
-/** Packages with native parts stay outside and are found in node_modules at run time. */
+/** Packages with native code are not bundled, but loaded from node_modules at run time. */
 const external = ['level', 'classic-level', 'msgpackr'];
 /** The client package has no node_modules. msgpackr works without its native part. */
 const client_external = ['msgpackr-extract'];
 /**
- * Lets CommonJS code run in a file that Node takes for an ES module. `import` would evaluate every export of
- * Node's own modules, and so load parts of Node that are never used, such as its HTTP client.
+ * Lets CommonJS code run in a file that Node treats as an ES module. It avoids `import`, which would evaluate
+ * every export of Node's own modules, and so load parts of Node that are never used, such as its HTTP client.
  */
 const module_banner =
   "const __skeinUrl=import.meta.url,require=process.getBuiltinModule('node:module').createRequire(__skeinUrl);";
 
-/** CommonJS has no import.meta: sources find their own place through this. */
+/**
+ * The options for CommonJS bundles. CommonJS has no `import.meta`, so `import.meta.url` is replaced by a
+ * variable.
+ */
 const cjs = {
   format: 'cjs',
   minify: true,
@@ -40,8 +46,8 @@ const cjs = {
 };
 
 /**
- * Commander could run commands that are programs of their own. There are none, and what it would start them
- * with takes 2 ms to load.
+ * Keeps `node:child_process` out of Commander, which saves 2 ms at start-up. Commander needs it only for
+ * subcommands that are separate programs, and Skein has none.
  */
 const commander_alone = {
   name: 'commander-alone',
@@ -53,7 +59,10 @@ const commander_alone = {
   },
 };
 
-/** Much is behind these groups of commands, and whoever types others would pay for loading it. */
+/**
+ * These command groups contain much code. They are left out of the usual bundle, so that other commands start
+ * faster.
+ */
 const rare_groups = [
   'completion/completion',
   'commands/alert/alert',
@@ -68,9 +77,9 @@ const rare_groups = [
 ].map((name) => `./${name}.ts`);
 
 /**
- * In place of a rare group, the whole program starts and takes over, and the import never ends. That is safe
- * only for the table of groups, which is loaded before a command has done anything. So all other imports stay
- * in the bundle.
+ * Replaces the import of a rare group with a stub that starts the complete bundle, which then takes over. The
+ * import never resolves. That is safe only in the table of groups, which is loaded before a command has done
+ * anything, so all other imports stay in the bundle.
  */
 const without_rare_groups = {
   name: 'without-rare-groups',
@@ -93,7 +102,7 @@ const bundles = [
     out: 'skein-often.cjs',
     ...cjs,
     external: client_external,
-    // import() is not for code that comes from a cache.
+    // `import()` does not work in code that is loaded from the compile cache.
     supported: { 'dynamic-import': false },
     plugins: [commander_alone, without_rare_groups],
   },
@@ -157,14 +166,14 @@ const bundles = [
     entry: 'terraform/main.ts',
     out: 'provider.cjs',
     ...cjs,
-    // It must run without node_modules. msgpackr works without its native part, and only gRPC's diagnostics
-    // need the loader.
+    // The provider must run without node_modules. msgpackr works without its native part, and only gRPC's
+    // diagnostics need the loader.
     external: ['msgpackr-extract', '@grpc/proto-loader'],
     put: (_path, contents) => putProvider(root, contents),
   },
 ];
 
-/** Files that sources look for beside themselves: copied beside the bundles. */
+/** Files that the code expects next to itself. They are copied next to the bundles. */
 const assets = [
   'src/drivers/master-ip/master-ip-setup',
   'src/drivers/storage/drbd/skein-drbd-helper',
@@ -192,8 +201,8 @@ async function loadEsbuild() {
 }
 
 /**
- * Node keeps a bundle's source in memory, and a single wide character doubles its size. esbuild leaves such
- * characters in comments and regular expressions.
+ * Escapes all non-ASCII characters. Node keeps a bundle's source in memory, and a single wide character
+ * doubles its size. esbuild leaves such characters in comments and regular expressions.
  */
 function asciiOnly(source) {
   return source.replace(
@@ -223,14 +232,17 @@ async function build(esbuild, bundle, version) {
   for (const text of await esbuild.formatMessages(warnings, { kind: 'warning' })) console.error(text);
   for (const { path, text } of result.outputFiles) {
     const contents = Buffer.from(asciiOnly(text));
-    // By this, cli/start.ts knows whose compiled code it has.
+    // cli/start.ts uses this hash to check that its cached compiled code belongs to this bundle.
     const id = createHash('sha256').update(contents).digest('hex').slice(0, 16);
     put(path, Buffer.concat([Buffer.from(`//${id}\n`), contents]));
   }
   return reachOfBundle(root, result);
 }
 
-/** It looks only at what this build writes, because dist/ keeps the files of earlier commits. */
+/**
+ * Returns what the programs can load but their packages lack. Only the files of this build count, because
+ * dist/ keeps the files of earlier commits.
+ */
 function packagingProblems(reaches) {
   const launchers = ['bin/skein', 'bin/skeind'];
   const names = [

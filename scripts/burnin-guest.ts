@@ -47,7 +47,10 @@ export function compileGuest(sources: readonly string[] = filesIn(source_dir, /\
   }
 }
 
-/** Ties a program to the present source, so that a test without a compiler notices a change to either. */
+/**
+ * Returns a hash of the program and its current sources, so that a test without a compiler notices a change
+ * to either.
+ */
 export function buildDigest(program: Uint8Array): string {
   const hash = createHash('sha256').update(compiler_flags.join(' ')).update(program);
   for (const file of filesIn(source_dir, /\.(c|h|S|ld)$/)) hash.update(readFileSync(file));

@@ -1,7 +1,8 @@
 /**
- * Loaded before each file of tests: node:test follows every promise, to tell which test an error belongs to
- * that nobody caught. That costs the simulators a quarter of their time. Without it such an error is still a
- * failure, of the file. Properties draw their cases from SKEIN_TEST_SEED, where it is set.
+ * This module is loaded before each test file. It turns off the promise tracking with which node:test
+ * attributes an uncaught error to a test, because that costs the simulators a quarter of their time. Such an
+ * error then fails the whole file instead. The module also seeds property tests from SKEIN_TEST_SEED, if that
+ * is set.
  */
 import async_hooks, { type HookCallbacks } from 'node:async_hooks';
 import { enableCompileCache } from 'node:module';

@@ -1,6 +1,6 @@
 /**
- * Which Debian packages this host lacks (scripts/debian-packages.txt says why each is needed), and installing
- * them.
+ * Finds the Debian packages that this host lacks, and installs them. scripts/debian-packages.txt says why
+ * each is needed.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -33,7 +33,7 @@ export function missingPackages(): readonly Package[] {
   return needed.filter(({ name }) => missing.includes(name));
 }
 
-/** @throws Error naming what apt-get said. */
+/** @throws Error with the last lines of apt-get's output if it fails */
 export function installPackages(names: readonly string[]): void {
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   for (const args of [

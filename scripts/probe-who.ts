@@ -1,6 +1,6 @@
 /**
- * Asks an address who answers there, over a fresh connection each time, and prints each answer as a JSON
- * line: `{at, name}` (wall clock, ms). Runs in the lab's client namespace.
+ * Repeatedly asks which node answers at an address, over a new connection each time. It prints each answer as
+ * a JSON line `{at, name}`, where `at` is the wall clock in ms. It runs in the lab's client namespace:
  * `node probe-who.ts ADDRESS PORT EVERY_MS`.
  */
 import { connect } from 'node:net';

@@ -1,7 +1,7 @@
 /**
- * The main job: a lab of three nodes, a guest made from a node that does not lead, the leader's agent killed,
- * the guest's host cut off; and a timeline of it all with the measured times. Leaves the lab up. `--down`
- * removes it.
+ * `npm start`: a demonstration of Skein. It starts a lab of three nodes, creates a guest through a follower,
+ * kills the leader's agent, and cuts the guest's host off the network. It then prints a timeline with the
+ * measured times. The lab keeps running, and `--down` removes it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -70,7 +70,7 @@ async function statusOf(node: LabNode): Promise<AgentStatus | null> {
   try {
     return await node.call('status', {}, { timeout_ms: 2_000 });
   } catch {
-    // A host that is down has no status: that is what is asked here.
+    // An error is expected here, because the host may be down.
     return null;
   }
 }
@@ -85,7 +85,7 @@ async function leaderOf(lab: Lab, not = ''): Promise<LabNode> {
   });
 }
 
-/** Submits one opcode and waits for its job; throws with the job's own words. */
+/** Submits one opcode and waits for its job. If the job fails, it throws the job's error message. */
 async function run(node: LabNode, op: Record<string, unknown> & { OP_ID: string }): Promise<number> {
   const client = await connectApi(node.socket);
   try {
@@ -107,7 +107,10 @@ interface Answer {
   readonly name: string;
 }
 
-/** Follows who answers at the master IP, from a fourth host. */
+/**
+ * Tracks which node answers at the master IP, from the lab's client namespace. Returns null if the lab has
+ * none.
+ */
 function followMaster(lab: Lab): { answers: Answer[]; child: ChildProcess } | null {
   if (!lab.client) return null;
   const script = new URL('./probe-who.ts', import.meta.url).pathname;
@@ -130,8 +133,8 @@ interface Console {
 }
 
 /**
- * An agent that has just started may not be connected to the guest's host yet, and a guest that has just
- * begun may not have its console yet: tried again for a while.
+ * Attaches to a guest's console, and retries for a while. An agent that has just started may not be connected
+ * to the guest's host yet, and a guest that has just started may not have its console yet.
  */
 async function followConsole(node: LabNode, instance: string): Promise<Console> {
   let last = '';
@@ -231,7 +234,7 @@ async function loseHost(lab: Lab, host: LabNode): Promise<void> {
       const found = await instanceRow(watcher);
       return found['pnode'] !== host.name && found['status'] === 'running' ? found : null;
     } catch {
-      // No quorum for a moment if the lost host led.
+      // The query fails for a moment if the lost host was the leader.
       return null;
     }
   });
@@ -337,8 +340,8 @@ ${login}
 }
 
 /**
- * Most waits that end in vain do so because others keep the processors: said, so that nobody looks for a
- * fault.
+ * Returns a hint if the machine is overloaded, or else ''. Load causes most timeouts, and the hint saves the
+ * user from looking for a bug.
  */
 function busy(): string {
   const [load = 0] = loadavg();

@@ -7,7 +7,8 @@ const root = join(import.meta.dirname, '..');
 
 export interface Suite {
   /**
-   * Patterns, in the order in which files begin: the slowest first, so that both processors finish together.
+   * Glob patterns, in the order in which the files start. The slowest come first, so that both processors
+   * finish together.
    */
   readonly files: readonly string[];
   readonly concurrency: number;
@@ -34,7 +35,8 @@ export const suites: Readonly<Record<string, Suite>> = {
     concurrency: 2,
     timeout_ms: 600_000,
   },
-  // A fixed row in the plan moves a unit test out of the quick suite, and CI still runs it every time.
+  // A unit test with a `fixed` row in test/plan.ts moves from the quick suite to this one. CI still runs it
+  // every time.
   thorough: {
     files: Object.keys(plan).filter((file) => plan[file]!.fixed && !file.startsWith('test/')),
     concurrency: 2,

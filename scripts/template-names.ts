@@ -1,12 +1,12 @@
 /**
- * Refuses the name of a disk template in product code. Code that compares names silently does the wrong thing
- * for the next template; code that asks src/config/disk-templates.ts does not. Names inside messages are not
- * checked.
+ * Reports disk template names that are hard-coded in product code. Code that compares names silently does the
+ * wrong thing when a template is added, so it should ask src/config/disk-templates.ts instead. Names inside
+ * messages are not checked.
  */
 import { policy_template_names } from '../src/config/disk-templates.ts';
 import { blanked, type Violation } from './boundaries.ts';
 
-/** Where names are allowed: all of them, or only the listed ones. */
+/** The files that may name templates. If `names` is given, only those templates are allowed. */
 const exceptions: readonly { readonly path: RegExp; readonly names?: readonly string[] }[] = [
   // The table and the drivers.
   { path: /^src\/config\/disk-templates\.ts$/ },

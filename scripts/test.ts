@@ -1,11 +1,12 @@
 /**
- * Runs suites of tests (docs/internals/testing.md): `node scripts/test.ts [--no-skips] [SUITE…]
- * [FILE…]`, by default the quick suite `unit`. It prints each file's duration, and ends with the first
- * failures and one line of counts over all of them. With `--no-skips` or CI=true, a skipped test counts as
- * failed, unless test/expected-skips.ts lists it.
+ * Runs test suites (docs/internals/testing.md): `node scripts/test.ts [--no-skips] [SUITE…]
+ * [FILE…]`. The default is the quick suite, `unit`. It prints each file's duration, and ends with the first
+ * failures and one line of totals. With `--no-skips` or CI=true, a skipped test counts as failed, unless
+ * test/expected-skips.ts lists it.
  *
- * Random cases are drawn from SKEIN_TEST_SEED. Unless it is set, it comes from what is committed in src, so
- * every change of the code gets other cases, and the same code gets the same cases everywhere.
+ * Random test cases are seeded from SKEIN_TEST_SEED. By default the seed is derived from the committed
+ * contents of src. Every change of the code therefore gets other cases, and the same code gets the same cases
+ * everywhere.
  */
 import { spawnSync } from 'node:child_process';
 import { relative, resolve } from 'node:path';
@@ -19,7 +20,10 @@ import { useChosenQemu } from '../test/hosts/qemu10.ts';
 import { installPackages, missingPackages } from './packages.ts';
 import { filesOf, suites } from './suites.ts';
 
-/** Without root, the tests that need a missing package skip themselves and say so. */
+/**
+ * Installs missing Debian packages. Without root it only names them, and the tests that need them skip
+ * themselves.
+ */
 function preparePackages(): void {
   const missing = missingPackages();
   if (missing.length === 0) return;
@@ -32,7 +36,7 @@ function preparePackages(): void {
   installPackages(missing.map(({ name }) => name));
 }
 
-/** 1 outside of a git checkout. */
+/** Derives a seed from the git tree of src. Returns 1 outside of a git checkout. */
 function seedOfCommit(): number {
   const { stdout } = spawnSync('git', ['rev-parse', '--verify', 'HEAD:src'], {
     encoding: 'utf8',
@@ -48,7 +52,8 @@ interface Counts {
 }
 
 /**
- * The runner prints a failure with its suite, which may be thousands of lines before the end of the output.
+ * Failures are collected for the summary, because the runner prints each with its suite, which may be
+ * thousands of lines earlier.
  */
 const failures: string[] = [];
 
@@ -56,7 +61,10 @@ const failures: string[] = [];
 const stopped = new AbortController();
 process.once('SIGTERM', () => stopped.abort());
 
-/** By the runner's own API: the command sorts files by name, and what takes longest would begin last. */
+/**
+ * Runs a suite through the API of node:test. `node --test` would sort the files by name, so the slowest could
+ * start last.
+ */
 async function runSuite(name: string, only: readonly string[], no_skips: boolean): Promise<Counts> {
   const { concurrency, timeout_ms } = suites[name]!;
   const found = only.length > 0 ? only : filesOf(name);
@@ -95,7 +103,7 @@ async function runSuite(name: string, only: readonly string[], no_skips: boolean
   });
   events.on('test:fail', ({ name: title, file = '', details: { error } }) => {
     if ((error as { failureType?: string }).failureType === 'subtestsFailed') return;
-    // An error that could not be serialized arrives without a prototype, on which String throws.
+    // An error that could not be serialized arrives without a prototype, and `String()` would throw on it.
     const reason = format('%s', error.cause ?? error).slice(0, 2_000);
     failures.push(`\nFailed: ${title} (${relative('.', file)})\n${reason}\n`);
   });

@@ -4,7 +4,7 @@ import { serve } from './protocol/serve.ts';
 import { createProvider } from './provider.ts';
 
 function fail(message: string): never {
-  // Terraform shows the first line of the standard output, and hides the standard error.
+  // Print to standard output, because Terraform shows its first line and hides standard error.
   console.log(`terraform-provider-skein: ${message}`);
   process.exit(1);
 }

@@ -109,7 +109,7 @@ async function answer(handler: Handler, request: Request, session: Session | nul
     return { ...(await handler(request, { session, warn })), diagnostics };
   } catch (error) {
     diagnostics.push({ severity: severity.error, summary: (error as Error).message });
-    // The state stays as it was. The next refresh finds any part of a change that has taken effect.
+    // Return the previous state. The next refresh finds any part of the change that has taken effect.
     return { state: request.prior, memo: request.memo, diagnostics };
   }
 }
@@ -125,7 +125,8 @@ export function createProvider(env: NodeJS.ProcessEnv): Methods {
       return {};
     },
     StopProvider() {
-      // Jobs go on in the cluster. Waiting for those that have begun gets their objects into the state.
+      // Do not abort during an apply. Jobs continue in the cluster anyway, and waiting for them gets their
+      // objects into the state.
       if (!session?.is_applying) stop.abort(new Error('the command was interrupted'));
       return {};
     },

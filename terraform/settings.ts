@@ -1,4 +1,4 @@
-/** The block `provider "skein"`. */
+/** The settings of the block `provider "skein"`, and the connection that they configure. */
 
 import { createRemoteClient } from '../cli/remote/client.ts';
 import { readCaFile, remoteSettings } from '../cli/remote/settings.ts';

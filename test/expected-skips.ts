@@ -5,7 +5,7 @@
 
 export interface ExpectedSkip {
   readonly path: string;
-  /** The test's own words. If it is skipped with other words, it still fails. */
+  /** The exact skip message. A skip with another message still counts as a failure. */
   readonly message: string;
   readonly why: string;
 }
@@ -53,7 +53,7 @@ export const expected_skips: readonly ExpectedSkip[] = [
   },
 ];
 
-/** @param message true for a skip without words */
+/** @param message The skip message, or true for a skip without one. */
 export function isExpectedSkip(path: string, message: string | boolean): boolean {
   return expected_skips.some((skip) => skip.path === path && skip.message === message);
 }

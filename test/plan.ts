@@ -1,11 +1,12 @@
 /**
- * What CI knows about each test file outside of the quick suite (docs/internals/testing.md). `npm run check`
- * refuses a file without a row, and `npm test -- SUITE FILE` prints the seconds for a new one.
+ * The test plan: what CI knows about each test file outside of the quick suite (docs/internals/testing.md).
+ * `npm run check` refuses a file without a row, and `npm test -- SUITE FILE` prints the seconds for a new
+ * one.
  */
 
 export interface CondaProgram {
   readonly program: string;
-  /** Its package, as micromamba takes it. */
+  /** The program's package specification for micromamba. */
   readonly spec: string;
 }
 
@@ -128,7 +129,7 @@ export const subjects = {
   simulator: ['sim'],
   sites: ['{src,cli,ui}/**/{site,sites,site-link}'],
   snapshots: ['{cli,src/node,src/ops,src/drivers}/**/*snapshot*'],
-  /** Mutants quote lines from all over the source. */
+  /** The mutation tests (sim/mutants) quote lines from all over the source. */
   source: ['src', 'sim/mutants'],
   terraform: ['terraform', 'scripts/build-provider.mjs'],
   ui: ['ui', 'scripts/manual'],
@@ -150,18 +151,24 @@ export interface Row {
    * `seconds`.
    */
   readonly cpu_seconds?: number;
-  /** A change to one of these subjects selects the file. So does a change to the file or to its support. */
+  /**
+   * A change to one of these subjects selects the file. So does a change to the file itself or to its support
+   * files.
+   */
   readonly covers: readonly (keyof typeof subjects)[];
   readonly needs?: readonly NeedName[];
-  /** Nothing ever runs beside it, because it asserts a speed or keeps both cores busy. */
+  /** The file always runs alone, because it asserts a speed or keeps both cores busy. */
   readonly alone?: true;
-  /** Only a full run puts a light file beside it. */
+  /** The file runs alone, except in a full run, where a light file may run beside it. */
   readonly heavy?: true;
-  /** Its work depends on the change. `seconds` is for the most work, and no measurement replaces it. */
+  /**
+   * The file's amount of work depends on the change. `seconds` is the maximum, and no measurement replaces
+   * it.
+   */
   readonly varies?: true;
   /** Every run of CI includes it. */
   readonly fixed?: true;
-  /** Why only a full run includes it. */
+  /** If set, only a full run includes the file. The value gives the reason. */
   readonly release_only?: string;
 }
 
@@ -169,7 +176,7 @@ export interface TestFile extends Row {
   readonly path: string;
 }
 
-/** A group of files: those that meet all of its conditions. */
+/** The estimated CPU load of a group of files. A file belongs to the group if it meets all the conditions. */
 export interface EstimatedLoad {
   readonly cores: number;
   readonly files?: string;
@@ -191,7 +198,7 @@ export const estimated_loads: readonly EstimatedLoad[] = [
   { cores: 0.95, need: 'uml' },
   { cores: 1, need: 'chromium' },
   { cores: 1.2, files: 'test/walk/**' },
-  // The high end of the remaining groups.
+  // Heavy files get the upper end of the range of the following groups.
   { cores: 1, heavy: true },
   { cores: 0.85, files: 'test/hosts/sites/**' },
   { cores: 0.5, files: 'test/hosts/mistakes/**' },

@@ -12,7 +12,7 @@ export type { PageProps };
 export const nav_groups = ['', 'Guests', 'Infrastructure', 'Protection', 'Operations'] as const;
 
 export interface PageEntry {
-  /** Below `/ui`. `:name` matches one segment, and `:name?` matches an optional last segment. */
+  /** The path below `/ui`. `:name` matches one segment, and `:name?` matches an optional last segment. */
   readonly path: string;
   readonly title: string;
   /** The icon of the page in the side bar. Pages without one are not listed there. */

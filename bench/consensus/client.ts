@@ -1,11 +1,11 @@
-/** What the load needs of a store, whichever it is. */
+/** The client interface through which the consensus benchmark loads either store, Skein or etcd. */
 
 export interface StoreClient {
-  /** Resolves when the store says that it is committed. */
+  /** Resolves when the store reports that the write is committed. */
   put(key: string, value: Uint8Array): Promise<void>;
   /**
-   * Linearizable. Resolves to the number of bytes of the answer, the value among them; rejects when there is
-   * none.
+   * Performs a linearizable read. Resolves to the size of the response in bytes, including the value. Rejects
+   * if there is no response.
    */
   get(key: string): Promise<number>;
   close(): void;

@@ -1,7 +1,8 @@
 /**
- * Client of etcd over its native gRPC: just enough of HTTP/2 (RFC 9113) and HPACK (RFC 7541) for unary calls
- * over one connection, written for little overhead. Node's own HTTP/2 client takes several times the
- * processor time a request, which on a small machine would be taken from etcd and make the comparison unfair.
+ * An etcd client that uses its native gRPC. It implements just enough of HTTP/2 (RFC 9113) and HPACK (RFC
+ * 7541) for unary calls over one connection, with little overhead. Node's own HTTP/2 client needs several
+ * times as much CPU time per request. On a small machine etcd would lack that time, and the comparison would
+ * be unfair.
  */
 import { Buffer } from 'node:buffer';
 import { connect, type Socket } from 'node:net';
@@ -10,9 +11,9 @@ import { JoinedWrites, type StoreClient } from './client.ts';
 const types = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goaway: 7, window_update: 8 } as const;
 const flags = { end_stream: 1, ack: 1, end_headers: 4 } as const;
 const head_bytes = 9;
-/** The window that either side may send into before it hears of a larger one. */
+/** The flow control window that each side may use until its peer announces a larger one. */
 const initial_window = 65_535;
-/** What we let the server send; renewed in steps far below it. */
+/** The flow control window that we grant the server. It is replenished in much smaller steps. */
 const our_window = 1 << 30;
 const window_step = 1 << 20;
 
@@ -33,7 +34,7 @@ export class EtcdClient implements StoreClient {
   #received = 0;
   #failure: Error | null = null;
 
-  /** @param address `HOST:PORT` of a member's clients' side */
+  /** @param address The `HOST:PORT` at which a member serves clients. */
   constructor(address: string) {
     const [host = '', port = ''] = address.split(':');
     this.#authority = address;
@@ -63,7 +64,7 @@ export class EtcdClient implements StoreClient {
   }
 
   async get(key: string): Promise<number> {
-    // Linearizable unless asked otherwise (`serializable`, field 7).
+    // A range request is linearizable unless `serializable` (field 7) is set.
     const answer = await this.#call('/etcdserverpb.KV/Range', field(1, Buffer.from(key, 'latin1')));
     return answer.length;
   }
@@ -94,8 +95,8 @@ export class EtcdClient implements StoreClient {
   }
 
   /**
-   * The first request puts what stays the same into the server's table; later ones name it by its place
-   * there.
+   * Encodes the request headers. The first request adds the constant headers to the server's HPACK table, and
+   * later requests refer to them by index.
    */
   #headers(path: string, first: boolean): Buffer {
     const method_and_scheme = Buffer.from([0x83, 0x86]);
@@ -110,7 +111,7 @@ export class EtcdClient implements StoreClient {
         ? Buffer.concat([Buffer.from([0x40]), text(name), text(value)])
         : Buffer.from([0x80 | (61 + same.length - at)]),
     );
-    // Pseudo-headers come first: `:authority` leads the others.
+    // Pseudo-headers must come first, which is why `:authority` is the first of `others`.
     return Buffer.concat([method_and_scheme, literal_path, ...others]);
   }
 

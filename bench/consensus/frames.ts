@@ -1,11 +1,12 @@
 /**
- * What a client and a replica of this benchmark say to each other over TCP: frames of a length, the request's
- * number, a code and a body. Requests are answered in any order. Pure: bytes in, frames out.
+ * The wire format between a client and a replica of this benchmark. A frame consists of a length, a request
+ * ID, a code and a body. Responses may arrive in any order. This module only encodes and decodes, and does no
+ * I/O.
  */
 import { Buffer } from 'node:buffer';
 
 export const op_codes = { put: 1, get: 2, leads: 3 } as const;
-/** In answers. `failed` has the reason as its body. */
+/** The codes of responses. The body of a `failed` response is the reason. */
 export const status_codes = { done: 0, failed: 1 } as const;
 
 export interface Frame {
@@ -25,7 +26,7 @@ export function encodeFrame(id: number, code: number, ...body: readonly Uint8Arr
   return Buffer.concat([head, ...body], head_bytes + length);
 }
 
-/** Whole frames out of a byte stream, as they are complete; bodies are views of what was pushed. */
+/** Splits a byte stream into complete frames. Their bodies are views of the pushed bytes, not copies. */
 export class FrameSplitter {
   #rest: Buffer = Buffer.alloc(0);
 
@@ -45,7 +46,9 @@ export class FrameSplitter {
   }
 }
 
-/** A put: the key's length, the key, the value. It is the entry in the log, too. */
+/**
+ * Encodes a put as the key's length, the key and the value. The same bytes become the entry in the Raft log.
+ */
 export function encodePut(key: string, value: Uint8Array): Buffer {
   const name = Buffer.from(key, 'latin1');
   return Buffer.concat([Buffer.from([name.length]), name, value]);

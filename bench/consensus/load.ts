@@ -1,9 +1,10 @@
 /**
- * The clients, all in one process that measures both stores in turn, so that neither has the better minute:
- * each client waits for its answer before it asks again. One connection a store. Prints one line of JSON a
- * measurement.
+ * The load generator of the consensus benchmark. One process runs all clients and measures both stores
+ * alternately, so that varying load on the machine favors neither. Each client waits for its response before
+ * it sends the next request. There is one connection per store. Each measurement is printed as a line of
+ * JSON.
  *
- *   node bench/consensus/load.ts SPEC.json
+ *     node bench/consensus/load.ts SPEC.json
  */
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
@@ -29,9 +30,9 @@ export interface LoadSpec {
   readonly targets: Readonly<Record<Store, Target>>;
   readonly client_counts: readonly number[];
   readonly rounds: number;
-  /** Of one measurement. */
+  /** The duration of one measurement. */
   readonly round_ms: number;
-  /** Of each store and kind of request before anything is measured. */
+  /** The warm-up time for each store and each kind of request. */
   readonly warm_ms: number;
   readonly value_bytes: number;
   readonly keys: number;
@@ -46,14 +47,14 @@ export interface LoadResult {
   readonly p99_ms: number;
   /** Processor time of all members together, for a thousand requests. */
   readonly members_cpu_ms: number;
-  /** Of this process, for as many. */
+  /** The processor time of this process, for a thousand requests. */
   readonly client_cpu_ms: number;
 }
 
-/** One request of the measurement. */
+/** Sends one request and waits for its response. */
 type Ask = () => Promise<void>;
 
-/** USER_HZ: what /proc counts processor time in, on every Linux. */
+/** USER_HZ, the unit of processor time in /proc. It is the same on every Linux system. */
 const ticks_per_s = 100;
 
 /** User and system time of a process, in ms. */
@@ -142,7 +143,7 @@ async function main(spec: LoadSpec): Promise<void> {
   const of = { skein: asks(clients.skein, spec), etcd: asks(clients.etcd, spec) };
   const most = Math.max(...spec.client_counts);
   for (const store of stores) {
-    // Every key is there before the first read.
+    // Write every key before the first read.
     for (let key = 0; key < spec.keys; key += most) {
       await Promise.all(Array.from({ length: most }, () => of[store].write()));
     }
@@ -151,7 +152,7 @@ async function main(spec: LoadSpec): Promise<void> {
   for (let at = 0; at < spec.rounds; at++) {
     for (const operation of operations) {
       for (const count of spec.client_counts) {
-        // The other one first in every second round.
+        // Alternate which store is measured first.
         for (const store of at % 2 === 0 ? stores : stores.toReversed()) {
           const result = await measure(store, operation, count, spec, of[store][operation]);
           process.stdout.write(`${JSON.stringify(result)}\n`);

@@ -1,4 +1,7 @@
-/** Three members of either store on loopback, in folders side by side: started, asked who leads, ended. */
+/**
+ * Starts a cluster of three Skein replicas or three etcd members on loopback, finds its leader, and stops it.
+ * The data directories are next to each other.
+ */
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -19,13 +22,17 @@ const host = '127.0.0.1';
 
 export interface Members {
   /**
-   * The leader, as soon as there is one that answers. Rejects when a member has ended or none leads in time.
+   * Resolves to the leader as soon as it responds. Rejects if a member has exited, or if no leader is elected
+   * in time.
    */
   leader(): Promise<Target>;
   close(): Promise<void>;
 }
 
-/** Free now; they may be taken until they are used, which a benchmark can live with. */
+/**
+ * Returns ports that are free now. Another program could take one before it is used, which is acceptable for
+ * a benchmark.
+ */
 async function freePorts(count: number): Promise<readonly number[]> {
   const servers = Array.from({ length: count }, () => createServer());
   const ports: number[] = [];
@@ -47,7 +54,7 @@ interface Member {
   readonly log: string;
 }
 
-/** @throws Error with the end of its log when a member has ended */
+/** @throws Error if a member has exited, with the last lines of its log file */
 function checkRunning(name: string, members: readonly Member[]): void {
   const ended = members.find(({ child }) => !child.running());
   if (ended === undefined) return;
@@ -74,7 +81,7 @@ function membersOf(
   };
 }
 
-/** @param dir gets a folder and a log file for each member */
+/** @param dir The directory in which each member gets a folder and a log file. */
 export async function startReplicas(dir: string): Promise<Members> {
   const ports = await freePorts(2 * member_ids.length);
   const peers = await Promise.all(
@@ -102,7 +109,10 @@ export async function startReplicas(dir: string): Promise<Members> {
   });
 }
 
-/** False too while it does not answer: it is still starting. */
+/**
+ * Returns whether the replica is the leader. It also returns false if the replica is still starting and
+ * refuses connections.
+ */
 async function leads(address: string): Promise<boolean> {
   const client = new SkeinClient(address);
   try {
@@ -115,13 +125,16 @@ async function leads(address: string): Promise<boolean> {
   }
 }
 
-/** What `etcdctl endpoint status` tells of a member. */
+/** The status of one member, as `etcdctl endpoint status` prints it. */
 interface EndpointStatus {
   readonly Endpoint: string;
   readonly Status: { readonly header: { readonly member_id: number }; readonly leader?: number };
 }
 
-/** With the settings it comes with. @param dir gets a folder and a log file for each member */
+/**
+ * Starts etcd with its default settings.
+ * @param dir The directory in which each member gets a folder and a log file.
+ */
 export async function startEtcd(dir: string): Promise<Members> {
   const ports = await freePorts(2 * member_ids.length);
   const url = (port: number | undefined): string => `http://${host}:${port}`;
@@ -144,7 +157,7 @@ export async function startEtcd(dir: string): Promise<Members> {
   return membersOf('etcd', members, () => etcdLeader(endpoints));
 }
 
-/** null while they do not all answer and agree. */
+/** Returns the leader's endpoint, or null until all members respond and agree on the leader. */
 async function etcdLeader(endpoints: readonly string[]): Promise<string | null> {
   const argv = ['--endpoints', endpoints.join(','), '--command-timeout', '2s', '-w', 'json'];
   let text: string;
@@ -152,7 +165,7 @@ async function etcdLeader(endpoints: readonly string[]): Promise<string | null> 
     const env = { ...process.env, ETCDCTL_API: '3' };
     ({ stdout: text } = await execute('etcdctl', [...argv, 'endpoint', 'status'], { timeout: 10_000, env }));
   } catch (error) {
-    // Fails while a member does not answer; a missing program would be another matter.
+    // etcdctl fails while a member does not respond, which is expected. A missing etcdctl is a real error.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw error;
     await sleep(100);
     return null;

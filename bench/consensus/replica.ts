@@ -1,9 +1,10 @@
 /**
- * One replica of the benchmark as a process: the consensus of the agent with its real log store and mesh,
- * without an agent; the state is a map in memory. Serves puts and linearizable reads over TCP. It must never
- * be started twice on the same folder: its state is gone when it ends, and its log says otherwise.
+ * One replica process of the consensus benchmark. It runs the agent's Raft implementation with the real log
+ * store and mesh, but without an agent. It serves puts and linearizable reads over TCP, and its state is a
+ * map in memory. Never start it twice on the same folder: the state is lost when the process ends, but the
+ * Raft log assumes that it was saved.
  *
- *   node bench/consensus/replica.ts SPEC.json
+ *     node bench/consensus/replica.ts SPEC.json
  */
 import { Buffer } from 'node:buffer';
 import { readFileSync } from 'node:fs';
@@ -29,16 +30,17 @@ import { decodePut, encodeFrame, type Frame, FrameSplitter, op_codes, status_cod
 
 export interface ReplicaSpec {
   readonly id: number;
-  /** Holds `identity.key`; the log is made in it. */
+  /** The directory that contains `identity.key`. The Raft log is created in it. */
   readonly dir: string;
   readonly client_port: number;
-  /** All of the group, this one too. */
+  /** All members of the Raft group, including this one. */
   readonly peers: readonly MeshPeer[];
 }
 
 const read_timeout_ms = 10_000;
 /**
- * A member that lags because the machine is busy is to catch up from the log: there are no snapshots here.
+ * This benchmark has no snapshots, so keep enough entries for a member that lags on a busy machine to catch
+ * up from the Raft log.
  */
 const compaction = { keep_entries: 50_000 };
 
@@ -66,7 +68,10 @@ class MapMachine implements StateMachine {
     this.#applied = { ...this.#applied, configuration };
   }
 
-  /** Not true, and no matter: nobody opens it again. The log is cut as it is in an agent. */
+  /**
+   * Claims that the state is durable, so that the Raft log is compacted as in an agent. The claim is false
+   * but harmless, because the folder is never opened again.
+   */
   flush(): Promise<SnapshotMeta> {
     return Promise.resolve(this.#applied);
   }
@@ -106,7 +111,7 @@ async function open(spec: ReplicaSpec): Promise<void> {
   const answer = async ({ code, body }: Frame): Promise<Uint8Array> => {
     switch (code) {
       case op_codes.put:
-        // A copy: the frame is a view of what the socket handed over.
+        // Copy the body, because it is a view of the socket's buffer.
         await replica.propose(new Uint8Array(body));
         return Buffer.alloc(0);
       case op_codes.get: {
@@ -140,7 +145,7 @@ async function open(spec: ReplicaSpec): Promise<void> {
     });
   };
   createServer(serve).listen(spec.client_port, '127.0.0.1');
-  // An orderly end, so that `--cpu-prof` writes what it has.
+  // Exit cleanly, so that `--cpu-prof` writes its profile.
   process.once('SIGTERM', () => {
     replica
       .close()

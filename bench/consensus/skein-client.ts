@@ -1,4 +1,7 @@
-/** Client of a replica of this benchmark: many requests at a time over one connection. */
+/**
+ * The client for a Skein replica in the consensus benchmark. It sends many concurrent requests over one
+ * connection.
+ */
 import { Buffer } from 'node:buffer';
 import { connect, type Socket } from 'node:net';
 import { JoinedWrites, type StoreClient } from './client.ts';
@@ -15,7 +18,7 @@ export class SkeinClient implements StoreClient {
   readonly #out: JoinedWrites;
   #last_id = 0;
 
-  /** @param address `HOST:PORT` of a replica's clients' side */
+  /** @param address The `HOST:PORT` at which a replica serves clients. */
   constructor(address: string) {
     const [host = '', port = ''] = address.split(':');
     const splitter = new FrameSplitter();
@@ -45,7 +48,7 @@ export class SkeinClient implements StoreClient {
     return (await this.#call(op_codes.get, Buffer.from(key, 'latin1'))).length;
   }
 
-  /** Whether this replica leads and may be asked. */
+  /** Returns whether this replica is the leader and is ready for requests. */
   async leads(): Promise<boolean> {
     return (await this.#call(op_codes.leads, Buffer.alloc(0)))[0] === 1;
   }

@@ -1,6 +1,6 @@
 /**
- * What a host with 40 guests spends while the cluster has 4,000 instances in 100 groups, all in one private
- * network.
+ * Measures the CPU time that network updates cost a host with 40 guests. The cluster has 4,000 instances in
+ * 100 security groups, all in one private network.
  */
 import { readFileSync } from 'node:fs';
 import { accept, now } from '../../src/config/testing/fixtures.ts';
@@ -81,7 +81,7 @@ await measureCpu('one new instance on another host', 5, 50, () => {
   return host.update();
 });
 
-// Every rule has its own peers and ports, and every group has as many of them as it may.
+// The worst case: every rule has its own peers and ports, and every group has the maximum number of rules.
 const largest = Array.from({ length: 16 }, (_, group) => `large${group}`);
 for (const [group, name] of largest.entries()) {
   const rule = (at: number): string =>

@@ -1,4 +1,7 @@
-/** How soon the pings of two Linux guests on a private network follow a new rule and a migration. */
+/**
+ * Measures how soon a new firewall rule takes effect, and how soon traffic resumes after a migration. Two
+ * Linux guests on a private network ping each other.
+ */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lab } from '../../cli/lab/lab.ts';
@@ -19,11 +22,14 @@ const guests = [
 const skein = (lab: Lab, line: string, ...more: string[]): Promise<string> =>
   cliOk(lab, 'n1', [...line.split(' '), ...more]);
 
-/** The sequence numbers of the answers in a console's log. */
+/** The sequence numbers of the ping replies in a console's log. */
 const answersIn = (log: string): readonly number[] =>
   [...log.matchAll(/seq=(\d+) /g)].map(([, number]) => Number(number));
 
-/** Returns the last answer on the source. Its log is opened first, because the migration deletes it. */
+/**
+ * Migrates guest `two`, and returns the sequence number of its last ping reply on the source. The console log
+ * is opened first, because the migration deletes it.
+ */
 async function migrate(lab: Lab, source: string, target: string): Promise<number> {
   const log = await open(join(lab.node(source).run_dir, 'kvm/two/console.log'));
   try {
@@ -94,8 +100,8 @@ async function measureRules(context: BenchContext, lab: Lab): Promise<void> {
 }
 
 /**
- * A paused guest sends nothing, so the pings that it loses show how much later than the guest its traffic
- * resumes.
+ * Measures how long after a migrated guest resumes its traffic flows again. A paused guest sends no pings, so
+ * the lost pings show only this extra delay.
  */
 async function measureMoves(context: BenchContext, lab: Lab): Promise<void> {
   const series = measureSeries(context, 'guest-networks/traffic resumes after a migrated guest', 'ms', {

@@ -21,7 +21,7 @@ export const parent: Pick<BenchContext, 'emit'> = {
 
 export const addressOf = (guest: number): string => `10.10.${1 + (guest >> 8)}.${guest & 255}`;
 
-/** Creates `wire`, whose other end is in the returned namespace of node 2. */
+/** Creates the veth interface `wire`. Its other end is in the returned namespace, which stands for node 2. */
 export async function createUnderlay(): Promise<NetworkNamespace> {
   assert.equal(process.pid, 1, 'this program must run in namespaces of its own; use npm run bench');
   await host_network.run(['mount', '-t', 'tmpfs', 'none', '/run']);

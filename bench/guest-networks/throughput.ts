@@ -1,6 +1,6 @@
 /**
- * One TCP stream between two guests. They are namespaces, so no hypervisor hides the cost of the path between
- * them.
+ * Measures the throughput of one TCP stream between two guests. The guests are network namespaces, so no
+ * hypervisor hides the cost of the path between them.
  */
 import { host_network } from '../../src/drivers/network/namespace.ts';
 import { until } from '../clock.ts';
@@ -8,13 +8,14 @@ import { emitRatio, measureSeries } from '../measure.ts';
 import { addressOf, BenchHost, createUnderlay, guestOf, parent, trials } from './host.ts';
 
 const checked = { link: 'br1', source_check: true };
-/** Case N has the client 2N on node 1 and the server 2N + 1. */
+/** In case N, guest 2N on node 1 is the client, and guest 2N + 1 is the server. */
 const cases = [
   { name: 'unfiltered', node: 1, client: { link: 'br0' }, server: { link: 'br0' } },
   { name: '100 rules', node: 1, client: { link: 'br0' }, server: { link: 'br0', firewall: 'many' } },
   { name: 'VXLAN made by hand', node: 2, client: { link: 'br1' }, server: { link: 'br1' } },
   { name: 'private network', node: 2, client: {}, server: {} },
-  // A private network also checks sources. This case tells the cost of that from the cost of the tunnel.
+  // A private network also checks source addresses. This case separates that cost from the cost of the
+  // tunnel.
   { name: 'VXLAN made by hand with source checks', node: 2, client: checked, server: checked },
 ];
 

@@ -1,4 +1,7 @@
-/** What placing one new instance costs inside a process that has the cluster at hand, in CPU milliseconds. */
+/**
+ * Measures the CPU milliseconds for placing one new instance, in a process that already has the cluster in
+ * memory.
+ */
 
 import { openPlacing, type Wanted } from '../../src/placement/allocate/allocate.ts';
 import { byScore } from '../../src/placement/allocate/allocate-group.ts';
@@ -7,8 +10,9 @@ import type { PlacementCluster, PlacementInstance } from '../../src/placement/mo
 import { buildTable } from '../../src/placement/model/table.ts';
 
 /**
- * One with a copy on a second node, like the cluster's first instance: every pair of nodes is a candidate.
- * @param warm how often before it counts: the agent that does this has run for long
+ * Times the placement of an instance like the cluster's first, with a replica on a second node. Every pair of
+ * nodes is a candidate.
+ * @param warm The number of warm-up runs that are not counted. A real agent has been running for a long time.
  */
 export function allocationTimes(cluster: PlacementCluster, warm: number, trials: number): readonly number[] {
   const instance = { ...cluster.instances[0]!, name: 'new', uuid: 'new', primary: -1, secondary: -1 };
@@ -24,9 +28,9 @@ export function allocationTimes(cluster: PlacementCluster, warm: number, trials:
 }
 
 /**
- * A whole question as an agent's placement thread answers it, the table built anew: one node for an instance
- * whose disks every node reaches, so that the loss of any node can still be made up for.
- * @param apart every so many-th instance must not share its node with about twenty others
+ * Times a whole placement request as an agent's placement thread answers it, including building the table.
+ * The request is for one node for an instance on shared storage, and N+1 redundancy must be kept.
+ * @param apart Every `apart`-th instance gets an anti-affinity rule with about twenty others.
  */
 export function questionTimes(
   given: PlacementCluster,

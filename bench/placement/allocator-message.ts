@@ -1,7 +1,10 @@
-/** A cluster and a request as one IAllocator message: what Ganeti's masterd hands to hail. */
+/** Formats a cluster and a request as one IAllocator message, as Ganeti's masterd passes it to hail. */
 import type { PlacementCluster, Spec } from '../../src/placement/model/cluster.ts';
 
-/** Instances that are to run; node names as in the cluster. */
+/**
+ * Returns the message as JSON. Its instances are configured to run, and its nodes keep their names from
+ * `cluster`.
+ */
 export function allocatorMessage(cluster: PlacementCluster, request: object): string {
   const { groups, nodes, instances } = cluster;
   return JSON.stringify({

@@ -1,6 +1,7 @@
 /**
- * How far `hbal --search` gets beyond the greedy solution, on clusters of every kind: scores, moves, and GiB
- * of copies. Exit status 1 if it is not better on four of five of them at least.
+ * Shows how much `hbal --search` improves on the greedy solution, on clusters of every kind. It prints the
+ * scores, the moves and the GiB copied. The exit status is 1 unless the search is better on at least four out
+ * of five clusters.
  *
  *     node bench/placement/beyond-greedy.ts [SECONDS [NODESxINSTANCES …]]     # 8 s; 20x200 40x400
  */
@@ -37,7 +38,8 @@ for (const size of given.length > 0 ? given : ['20x200', '40x400']) {
     const table = buildTable(cluster);
     const group = nodesOfGroup(table, 0);
     const greedy = [...balance(buildTable(cluster), group, options)];
-    // Of this process's own: what others take of the machine is no part of the figure.
+    // Use the CPU time of this process as the clock, so that other load on the machine does not affect the
+    // result.
     const now_ms = (): number => process.cpuUsage().user / 1000;
     const time = { now_ms, budget_ms: Number(seconds) * 1000, seed: 1 };
     const { steps, greedy_score } = searchBalance(table, group, options, time);

@@ -1,8 +1,9 @@
 /**
- * Whether our hbal ends at a score as low as Ganeti's or lower, and sends no more for it: on clusters of
- * every kind, to the end of both. Exit status 1 if there is one where it does not.
+ * Checks that our hbal reaches a score at least as low as Ganeti's, without moving more data. Both run to the
+ * end, on clusters of every kind. The exit status is 1 if ours is worse on any cluster. The default sizes are
+ * 10x100, 20x200 and 40x400, and Ganeti's hbal needs minutes for the last.
  *
- *     node bench/placement/compare.ts [NODESxINSTANCES …]     # 10x100 20x200 40x400; Ganeti's needs minutes for 40x400
+ *     node bench/placement/compare.ts [NODESxINSTANCES …]
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

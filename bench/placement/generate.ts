@@ -1,11 +1,13 @@
 /**
- * Clusters to measure and to compare with: the same for the same request, on every machine.
+ * Generates clusters for measurements and comparisons. The same request gives the same cluster on every
+ * machine.
  *
- * They are lopsided on purpose (the first nodes hold more), but sound: nothing is overfull, no node fails N+1
- * at the start unless so much was asked for that there is no other way. Used by the benchmarks, by the
- * comparison with Ganeti's htools, and by the property tests of `src/placement`.
+ * The clusters are unbalanced on purpose: the first nodes hold more instances. They are still valid. No node
+ * is overfull or fails N+1 at the start, unless the request makes that unavoidable. The benchmarks, the
+ * comparison with Ganeti's htools and the property tests of `src/placement` use them. As a program, it prints
+ * Ganeti's text format:
  *
- *     node bench/placement/generate.ts '{"nodes":80,"instances":800}' > FILE     # in Ganeti's text format
+ *     node bench/placement/generate.ts '{"nodes":80,"instances":800}' > FILE
  */
 import { pathToFileURL } from 'node:url';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
@@ -25,26 +27,32 @@ export interface ClusterRequest {
   readonly instances: number;
   readonly seed?: number;
   readonly groups?: number;
-  /** One is drawn for each instance. */
+  /** The disk templates, from which each instance gets one at random. */
   readonly templates?: readonly DiskTemplate[];
-  /** Share of the nodes; the ones of a group are its last. */
+  /** The fraction of the nodes that are offline. They are the last nodes of each group. */
   readonly offline?: number;
-  /** Nodes of three sizes, and of two speeds. */
+  /** If true, the nodes have three different sizes and two different speeds. */
   readonly mixed_nodes?: boolean;
-  /** Instances without any two of one size. */
+  /** If true, the sizes of the instances vary by small amounts, so that they are rarely equal. */
   readonly odd_sizes?: boolean;
-  /** Share of the instances that are down, not balanced, or reservations. */
+  /**
+   * The fractions of the instances that are stopped (`down`), excluded from balancing (`unbalanced`) and
+   * reservations (`forthcoming`).
+   */
   readonly down?: number;
   readonly unbalanced?: number;
   readonly forthcoming?: number;
-  /** Services of which no two instances should share a node. */
+  /** If true, some instances get exclusion tags. Instances with the same tag should not share a node. */
   readonly exclusion?: boolean;
-  /** Racks; and wishes for one. */
+  /**
+   * `locations` puts the nodes into racks. `desired` does too, and also gives some instances a preferred
+   * rack.
+   */
   readonly locations?: boolean;
   readonly desired?: boolean;
-  /** Half of the nodes have a newer hypervisor. */
+  /** If true, migration tags mark half of the nodes as having a newer hypervisor. */
   readonly migration?: boolean;
-  /** Share of the memory of all nodes that instances take, in 0 … 1. */
+  /** The fraction of all nodes' memory that the instances use, from 0 to 1. */
   readonly fill?: number;
 }
 
@@ -52,8 +60,8 @@ const cpus_per_node = 32;
 const largest_mib = 65536;
 const sizes_mib = [1024, 2048, 2048, 4096, 4096, 8192];
 
-/** What is left on each node while instances are placed. */
-interface Room {
+/** The free memory and disk space of each node while instances are placed. */
+interface FreeCapacity {
   readonly memory: number[];
   readonly disk: number[];
 }
@@ -75,20 +83,20 @@ export function generateCluster(request: ClusterRequest): PlacementCluster {
   const nodes = Array.from({ length: request.nodes }, (_, at) => generateNode(request, at, group_count));
   const memory = nodes.reduce((sum, node) => sum + node.total_memory_mib - node.node_memory_mib, 0);
   const mean_mib = (memory * (request.fill ?? 0.4)) / Math.max(1, request.instances);
-  const room: Room = {
+  const free: FreeCapacity = {
     memory: nodes.map((node) => node.total_memory_mib - node.node_memory_mib),
     disk: nodes.map((node) => node.total_disk_mib),
   };
   const instances: PlacementInstance[] = [];
   for (let at = 0; at < request.instances; at++) {
-    instances.push(generateInstance(request, random, nodes, room, at, mean_mib));
+    instances.push(generateInstance(request, random, nodes, free, at, mean_mib));
   }
   return {
     groups,
     nodes: nodes.map((node, at) => ({
       ...node,
-      free_memory_mib: Math.max(0, room.memory[at]!),
-      free_disk_mib: room.disk[at]!,
+      free_memory_mib: Math.max(0, free.memory[at]!),
+      free_disk_mib: free.disk[at]!,
     })),
     instances,
     tags: clusterTags(request),
@@ -142,7 +150,7 @@ function generateInstance(
   request: ClusterRequest,
   random: () => number,
   nodes: readonly PlacementNode[],
-  room: Room,
+  free: FreeCapacity,
   at: number,
   mean_mib: number,
 ): PlacementInstance {
@@ -150,7 +158,7 @@ function generateInstance(
   const template = templates[Math.floor(random() * templates.length)] ?? 'drbd';
   const drawn = sizes_mib[Math.floor(random() * sizes_mib.length)]! / 3584;
   const odd = request.odd_sizes === true ? at % 97 : 0;
-  // No instance is larger than half a node: few instances do not fill a cluster.
+  // No instance is larger than half a node, so a small number of instances may not reach `fill`.
   const wanted_mib = Math.max(128, Math.round((drawn * mean_mib) / 128) * 128);
   const drawn_mib = Math.min(largest_mib, wanted_mib) + odd;
   const disk_mib = 10240 * (1 + Math.floor(random() * 4)) + odd;
@@ -158,14 +166,14 @@ function generateInstance(
   const auto_balance = random() >= (request.unbalanced ?? 0);
   const forthcoming = random() < (request.forthcoming ?? 0);
   const local = template === 'drbd' || template === 'plain';
-  const primary = choose(random, nodes, room, drawn_mib, local ? disk_mib : 0, -1);
-  // Where it fits nowhere it is smaller, unless more was asked for than there is.
-  const fits = room.memory[primary]! > drawn_mib || (request.fill ?? 0) > 1;
-  const memory_mib = fits ? drawn_mib : Math.max(128, Math.floor(room.memory[primary]! / 2));
-  const secondary = template === 'drbd' ? choose(random, nodes, room, 0, disk_mib, primary) : -1;
-  if (status === 'running' && !forthcoming) room.memory[primary]! -= memory_mib;
-  if (local && !forthcoming) room.disk[primary]! -= disk_mib;
-  if (secondary >= 0 && !forthcoming) room.disk[secondary]! -= disk_mib;
+  const primary = choose(random, nodes, free, drawn_mib, local ? disk_mib : 0, -1);
+  // An instance that fits nowhere is made smaller, unless the request overfills the cluster on purpose.
+  const fits = free.memory[primary]! > drawn_mib || (request.fill ?? 0) > 1;
+  const memory_mib = fits ? drawn_mib : Math.max(128, Math.floor(free.memory[primary]! / 2));
+  const secondary = template === 'drbd' ? choose(random, nodes, free, 0, disk_mib, primary) : -1;
+  if (status === 'running' && !forthcoming) free.memory[primary]! -= memory_mib;
+  if (local && !forthcoming) free.disk[primary]! -= disk_mib;
+  if (secondary >= 0 && !forthcoming) free.disk[secondary]! -= disk_mib;
   const tags: string[] = [];
   if (request.exclusion === true && at % 3 === 0) tags.push(`service:${Math.floor(at / 24)}`);
   if (request.desired === true && at % 5 === 0) tags.push(`rack:${at % 4}`);
@@ -191,13 +199,13 @@ function generateInstance(
 }
 
 /**
- * One with room, rather an early one; the secondary in the group of the primary. The roomiest if chance finds
- * none.
+ * Picks a random node with enough capacity, preferring the first nodes. A secondary node must be in the group
+ * of `primary`. If the random attempts fail, it picks the node with the most free memory.
  */
 function choose(
   random: () => number,
   nodes: readonly PlacementNode[],
-  room: Room,
+  free: FreeCapacity,
   memory_mib: number,
   disk_mib: number,
   primary: number,
@@ -205,15 +213,15 @@ function choose(
   const fits = (at: number): boolean =>
     at !== primary &&
     (primary === -1 || nodes[at]!.group === nodes[primary]!.group) &&
-    room.memory[at]! > memory_mib &&
-    room.disk[at]! > disk_mib;
+    free.memory[at]! > memory_mib &&
+    free.disk[at]! > disk_mib;
   for (let tries = 0; tries < 20; tries++) {
     const at = Math.floor(random() ** 1.3 * nodes.length);
     if (fits(at)) return at;
   }
   const others = nodes.map((_, at) => at).filter(fits);
   const candidates = others.length > 0 ? others : nodes.map((_, at) => at).filter((at) => at !== primary);
-  return candidates.reduce((best, at) => (room.memory[at]! > room.memory[best]! ? at : best));
+  return candidates.reduce((best, at) => (free.memory[at]! > free.memory[best]! ? at : best));
 }
 
 function pad(value: number, width: number): string {

@@ -1,7 +1,7 @@
 /**
- * A program run to its end, with what the kernel counted of it: CPU seconds in user and system mode, and the
- * most memory that it had. Node reports that of itself only, so a few lines of Python start the program and
- * wait for it (`wait4`).
+ * Runs a program to its end and returns what the kernel measured: its CPU seconds in user and system mode,
+ * and its peak memory. Node.js reports these only for itself, so a few lines of Python start the program and
+ * wait for it with `wait4`.
  */
 import { spawnSync } from 'node:child_process';
 import { nowMs } from '../clock.ts';
@@ -25,7 +25,7 @@ _, status, usage = os.wait4(pid, 0)
 print(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024, os.WEXITSTATUS(status), file=sys.stderr)
 `;
 
-/** @throws Error unless the program ends well */
+/** @throws Error unless the program exits with status 0 */
 export function measuredRun(argv: readonly string[]): MeasuredRun {
   const begun_ms = nowMs();
   const { stdout, stderr, error } = spawnSync('python3', ['-S', '-c', waiter, ...argv], {

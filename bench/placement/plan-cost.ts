@@ -1,21 +1,21 @@
 /**
- * What a plan that hbal printed comes to, ours or Ganeti's: the score that it ends at, and what is sent for
- * it. Pure.
+ * Parses a plan that our hbal or Ganeti's has printed, and computes its final score and the amount of data
+ * that it moves. This module does no I/O.
  */
 import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 
 export interface PlanCost {
-  /** As printed: eight digits. */
+  /** The score as hbal prints it, with eight decimal places. */
   readonly initial_score: number;
   readonly final_score: number;
   readonly moves: number;
-  /** New copies of disks, and the memory of instances that change their primary. */
+  /** The size of the new disk replicas, plus the memory of the instances that change their primary node. */
   readonly moved_mib: number;
 }
 
 /**
- * @param output of `hbal -v` for the whole cluster
- * @throws Error where it is no such output
+ * @param output The output of `hbal -v` for the whole cluster.
+ * @throws Error if the text is not output of hbal
  */
 export function planCost(output: string, cluster: PlacementCluster): PlanCost {
   const initial = /^Initial score: ([\d.]+)$/m.exec(output)?.[1];

@@ -1,6 +1,6 @@
 /**
- * Clusters out of balance, of every kind that hbal can meet, of one size. A thing that is to be so of
- * generated clusters is tried on these.
+ * Returns requests for unbalanced clusters of one size, one for each kind of cluster that hbal can meet.
+ * Properties that should hold for all generated clusters are tested on these.
  */
 import type { ClusterRequest } from './generate.ts';
 

@@ -1,4 +1,4 @@
-/** The list of instances over HTTPS, for a member of one project and for an administrator. */
+/** Benchmarks listing instances over HTTPS, as a member of one project and as an administrator. */
 import { randomUUID } from 'node:crypto';
 import type { Lab, LabNode } from '../../cli/lab/lab.ts';
 import { awaitRemoteApi, labWeb } from '../../cli/lab/web.ts';

@@ -2,7 +2,7 @@
 import { type Benchmark, rowsOf } from './benchmarks.ts';
 import { type Comparison, compare, type Sample, type Version } from './compare.ts';
 
-const most_runs = 3;
+const max_runs = 3;
 
 export interface Runner {
   /** Resolves with no samples if the benchmark fails. */
@@ -32,7 +32,7 @@ export async function alternate(
   const took_ms = new Map<Benchmark, number>();
   const comparisonsOf = (benchmark: Benchmark): readonly Comparison[] =>
     rowsOf(benchmark).map((row) => compare(row, samples));
-  for (let run = 0; run < most_runs; run++) {
+  for (let run = 0; run < max_runs; run++) {
     const order: readonly [Version, Version] =
       run % 2 === 0 ? ['release', 'checkout'] : ['checkout', 'release'];
     for (const benchmark of benchmarks) {

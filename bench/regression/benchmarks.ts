@@ -1,6 +1,6 @@
 /**
- * The short forms of the headline benchmarks. Each version runs its own code for them, which starts its own
- * agents.
+ * Short forms of the headline benchmarks, for comparing two versions. Each version runs its own benchmark
+ * code, which starts that version's agents.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -10,10 +10,10 @@ import type { Sample } from './compare.ts';
 
 export interface Benchmark {
   readonly name: string;
-  /** The file in bench/ that exports it. */
+  /** The file in bench/ that exports the benchmark. */
   readonly file: string;
   readonly trials: number;
-  /** Both versions can run it at the same time. */
+  /** If true, the benchmark mostly waits, so both versions can run it at the same time. */
   readonly mostly_waits?: true;
 }
 
@@ -24,7 +24,7 @@ export const benchmarks: readonly Benchmark[] = [
   { name: 'failover-kill', file: 'failover-kill.ts', trials: 3 },
   { name: 'consensus', file: 'consensus.ts', trials: 3 },
   { name: 'mirror', file: 'mirror.ts', trials: 5 },
-  // The guest's host is the leader only in every second round.
+  // This needs two trials, because the guest's host is the leader only in every second round.
   { name: 'repair-dead', file: 'repair.ts', trials: 2, mostly_waits: true },
   { name: 'repair-fast', file: 'repair.ts', trials: 1 },
 ];
@@ -46,8 +46,8 @@ export async function loadFigure(root: string, { name, file }: Benchmark): Promi
 }
 
 /**
- * Ends the benchmark as soon as it has given its headline figures, because its peers and later phases take
- * most of its time.
+ * Runs the benchmark and aborts it as soon as it has reported its headline figures. Measuring the competing
+ * products and the later phases would take most of its time.
  */
 export async function measureHeadline(
   figure: Pick<Figure, 'run'>,
@@ -61,7 +61,7 @@ export async function measureHeadline(
   function emit(sample: Sample): void {
     if (missing.delete(sample.name)) samples.push(sample);
     if (missing.size === 0) complete.abort();
-    // The benchmark removes its lab, as it does after any error.
+    // Throwing makes the benchmark remove its lab, as it does after any error.
     signal.throwIfAborted();
   }
   const { trials } = benchmark;

@@ -1,4 +1,4 @@
-/** Compares the headline figures of the checkout with those of a release. Pure. */
+/** Compares the headline figures of the checkout with those of a release. This module does no I/O. */
 import type { Measurement } from '../figure.ts';
 import { type Row, valueText } from '../headline.ts';
 import { aligned } from '../report.ts';

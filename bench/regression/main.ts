@@ -13,7 +13,7 @@ import { alternate, type Runner } from './alternate.ts';
 import { type Benchmark, benchmarks, loadFigure, measureHeadline } from './benchmarks.ts';
 import { comparisonTable, flagged_percent, type Version } from './compare.ts';
 
-/** The rest of the ten minutes lets the last round end and remove its lab. */
+/** The time for measuring. The rest of the ten-minute budget lets the last round end and remove its lab. */
 const measuring_ms = 555_000;
 
 const names = benchmarks.map(({ name }) => name);

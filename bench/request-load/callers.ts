@@ -19,7 +19,9 @@ export interface Caller {
 }
 
 export interface Outcome {
-  /** `ok`, the code of an API error, an HTTP status, or `broken` if there was no complete answer. */
+  /**
+   * The result: `ok`, the code of an API error, an HTTP status, or `broken` if there was no complete answer.
+   */
   readonly code: string;
   /** The beginning of the answer. */
   readonly text: string;
@@ -35,7 +37,10 @@ const kept_bytes = 1_000;
 const api_port = 5080;
 const early_refusals: readonly string[] = ['401', '403', '404'];
 
-/** Keeps the beginning of each line. It stops at the first line for which `isLast` holds, or at the end. */
+/**
+ * Reads a stream and keeps only the beginning of each line. It stops at the first line for which `isLast`
+ * returns true, or at the end of the stream.
+ */
 async function readLines(
   stream: Readable,
   isLast: (start: string) => boolean,
@@ -67,7 +72,11 @@ function failure(error: Error, signal: AbortSignal): Outcome {
   return { code: signal.aborted ? 'abandoned' : 'broken', text: error.message, bytes: 0 };
 }
 
-/** @param line such as `GET /version` @param body JSON, unless it is a buffer */
+/**
+ * Sends an HTTPS request.
+ * @param line The method and the path, such as `GET /version`.
+ * @param body It is sent as JSON, unless it is a buffer.
+ */
 export async function sendRequest(
   target: Target,
   caller: Caller,

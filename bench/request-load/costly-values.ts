@@ -13,7 +13,7 @@ export const rights: readonly string[] = times(limits.rights_per_token, (at) => 
 export const allFields = ({ fields }: Turn, kind: QueryKind): readonly string[] =>
   fields(kind).slice(0, 1_000);
 
-/** No row matches, so every part is tried on every row. */
+/** Returns a filter that matches no row, so that every one of its patterns is tried on every row. */
 export const patternFilter = (field: string, parts: number): readonly unknown[] => [
   '|',
   ...times(parts, (at) => ['=~', field, `(.*[a-z0-9]){20}x${at}$`]),
@@ -27,7 +27,7 @@ export const jobRule = (patterns: number, repeats: number) => ({
   ],
 });
 
-/** It fails, because the instance does not have these tags. */
+/** Returns an opcode that removes tags. It fails, because the instance does not have them. */
 export const untag = (count: number, name = stopped) => ({
   OP_ID: 'OP_TAGS_DEL',
   kind: 'instance',

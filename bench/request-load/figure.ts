@@ -1,6 +1,6 @@
 /**
- * How much the costliest requests delay leases and an administrator's `instance list`, beside the same
- * cluster at rest.
+ * Measures how much the costliest requests delay lease renewals and an administrator's `instance list`,
+ * compared with the same cluster when idle.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';

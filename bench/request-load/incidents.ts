@@ -1,4 +1,7 @@
-/** What must not happen to a lab under the load. */
+/**
+ * Detects incidents that the request load must not cause in a lab, such as elections, lost leases and killed
+ * guests.
+ */
 import { readFileSync } from 'node:fs';
 import { agentStatus, favorAgent, logFile } from '../../cli/lab/host.ts';
 import type { Lab } from '../../cli/lab/lab.ts';
@@ -7,7 +10,10 @@ import { agentPid } from '../../test/cluster/support.ts';
 const harm =
   /killing a guest|paus(ed|ing) (a |the )?guest|lease ran out|lease was not renewed|lease had expired|agent ended|out of memory|uncaught exception|unhandled rejection|"role":"(pre-)?candidate"/;
 
-/** The clients of the load share the processors with the agents, which those of a real cluster do not. */
+/**
+ * Gives the agents a higher scheduling priority. The benchmark's clients share the processors with the
+ * agents, unlike the clients of a real cluster.
+ */
 export function favorAgents(lab: Lab): void {
   for (const { name } of lab.nodes) favorAgent(agentPid(lab, name));
 }

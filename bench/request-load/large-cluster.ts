@@ -1,5 +1,5 @@
 /**
- * Fills a lab with instances, a job history and callers. It uses a few large log entries, because jobs would
+ * Fills a lab with instances, a job history and callers. It uses a few large Raft entries, because jobs would
  * take many minutes.
  */
 import { randomUUID } from 'node:crypto';
@@ -14,7 +14,7 @@ import { runJob } from '../fake-guests.ts';
 import type { Caller } from './callers.ts';
 import { instance_count, instanceName, password, project, running_count, times } from './case.ts';
 
-/** An agent that needs a larger heap crashes. */
+/** The heap limit of the agents. An agent that needs more crashes. */
 export const heap_cap_mib = 512;
 
 const per_entry = 100;
@@ -141,7 +141,7 @@ export async function fillJobHistory(leader: LabNode, owner?: string): Promise<v
   }
 }
 
-/** Gives all instances to one project, which ends anonymous access. Returns its UUID. */
+/** Assigns all instances to a new project, which disables anonymous access. Returns the project's UUID. */
 export async function addProject(leader: LabNode): Promise<string> {
   await runJob(leader, { OP_ID: 'OP_CLUSTER_SET_PARAMS', require_authentication: true });
   await runJob(leader, { OP_ID: 'OP_PROJECT_ADD', project_name: project, networks: ['lan'] });
@@ -162,7 +162,10 @@ const remoteCaller = (name: string, at: number, headers: Readonly<Record<string,
 export const anonymousCallers = (count: number): readonly Caller[] =>
   times(count, (at) => remoteCaller(`anonymous${at}`, 10 + at, {}));
 
-/** Root, an administrator's token and session, an operator and a viewer of the project, and a stranger. */
+/**
+ * Creates the callers: root, an administrator with a token and one with a session, an operator and a viewer
+ * of the project, and an anonymous caller.
+ */
 export async function addCallers(leader: LabNode): Promise<readonly Caller[]> {
   const callers: Caller[] = [{ name: 'root', remote: null }];
   for (const wanted of [

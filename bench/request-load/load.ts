@@ -1,6 +1,6 @@
 /**
- * Sends the cases to the leader of a lab, each from all callers at once, and then the costliest ones all
- * together.
+ * Sends the cases of the request load to the leader of a lab. All callers send each case at once. The
+ * costliest cases are also sent together as a mix.
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -66,7 +66,7 @@ const open_routes: ReadonlySet<string> = new Set(
 
 export const titleOf = ({ name, label }: Case): string => (label ? `${name} (${label})` : name);
 
-/** The requests of the load, and what they need besides the cluster. */
+/** Sends the requests of the load, and provides the server and the files that they refer to. */
 export class Load {
   readonly results: CaseResult[] = [];
   readonly #leader: LabNode;
@@ -75,7 +75,7 @@ export class Load {
   readonly #fields = new Map<string, readonly string[]>();
   readonly #answers = new Map<string, string>();
   #job = 0;
-  /** Is told of each case when it has ended. */
+  /** Is called with the result of each case when the case has ended. */
   onResult: (result: CaseResult) => void = () => undefined;
 
   private constructor(lab: Lab, leader: LabNode) {
@@ -102,9 +102,9 @@ export class Load {
   }
 
   /**
-   * Sends every case. A cluster with projects has no anonymous readers, so these come first.
-   * @param mix runs while the history is still full. It gets a function that sends the mix until its signal
-   * is aborted.
+   * Sends every case. The anonymous requests come first, because a cluster with projects refuses them.
+   * @param mix Runs while the job history is still full. It gets a function that sends the mix until its
+   * signal is aborted.
    */
   async run(mix: (send: (signal: AbortSignal) => Promise<void>) => Promise<void>): Promise<void> {
     await this.#refill();
@@ -174,7 +174,8 @@ export class Load {
   }
 
   /**
-   * Each remote caller keeps several requests open, and begins at another place in the list. Root stays free.
+   * Sends the mix. Each remote caller keeps several requests open, and each starts at a different position in
+   * the list. Root sends nothing.
    */
   async #sendMix(callers: readonly Caller[], cases: readonly Case[], signal: AbortSignal): Promise<void> {
     const mixed = cases.filter((each) => each.mixed);
@@ -186,8 +187,8 @@ export class Load {
         for (let at = lane * 7; !signal.aborted && mixed.length > 0; at++) {
           const outcome = await this.#send(mixed[at % mixed.length]!, caller, signal);
           outcomes.push(outcome);
-          // Callers that are refused at once would otherwise use up the processors that the agents share with
-          // them.
+          // Pause after a refusal. Callers that are refused at once would otherwise use up the processors
+          // that they share with the agents.
           if (outcome.code !== 'ok') await sleep(100);
         }
       }),

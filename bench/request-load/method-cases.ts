@@ -25,7 +25,7 @@ const send = (params: Params = {}, traits: Traits = {}): readonly MethodCase[] =
 ];
 const read = (params: Params = {}, traits: Traits = {}) => send(params, { mixed: true, ...traits });
 const refused = (code: string, params: Params = {}) => send(params, { expect: [code] });
-/** The limits of queries may refuse it. */
+/** A request that may be refused for exceeding the limits of queries. */
 const excessive = (label: string, params: Params) =>
   read(params, { label, expect: ['ok', 'invalid', 'refused'] });
 const rootOnly = (params: Params = {}) => send(params, { remote_only: true, expect: ['403'] });
@@ -124,12 +124,13 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
       label: 'too complex',
       expect: ['refused'],
     }),
-    // These stay for the submissions that follow.
+    // These rules stay in force for the submissions that follow.
     ...send(({ own }) => ({ uuid: own, ...costly.jobRule(100, 6) })),
   ],
   'filter.list': send(),
   submit: [
-    // The later submissions push the jobs that it names out of the history.
+    // This case comes first, because the later submissions push the jobs that it depends on out of the
+    // history.
     ...submission('dependencies', ({ job }) =>
       times(24, () => ({
         ops: [costly.untag(1)],
@@ -204,7 +205,7 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'upload.create': send(({ own }) => ({ name: own, size_bytes: 1 })),
   'upload.list': send(),
   'upload.get': send(upload),
-  // JSON cannot carry the stream that it reads. The case of its route sends data.
+  // This method reads a stream, which JSON cannot carry. The case for its HTTP route sends real data.
   'upload.append': refused('403', (turn) => ({ ...upload(turn), offset: 0 })),
   'upload.remove': send(upload),
   'site.add': send(({ own, port }) => ({ name: own, advertise: [`127.0.0.1:${port}`] })),

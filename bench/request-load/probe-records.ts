@@ -1,4 +1,4 @@
-/** Reads what agent-probe.cjs has recorded. */
+/** Reads the event loop delays and lease renewals that agent-probe.cjs has recorded in the agents. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LabNode } from '../../cli/lab/lab.ts';
@@ -12,18 +12,21 @@ interface ProbeRecord {
   readonly lease_left_ms?: number;
 }
 
-/** On the wall clock. */
+/** A period of wall clock time. */
 export interface Period {
   readonly from_ms: number;
   readonly to_ms: number;
 }
 
 export interface Delays {
-  /** The longest time for which an event loop did not turn. */
+  /** The longest time for which an event loop was blocked. */
   readonly blocked_ms: number;
-  /** The most CPU time that one turn took. Unlike `blocked_ms`, it does not grow when the machine is busy. */
+  /**
+   * The most CPU time that one turn of an event loop took. Unlike `blocked_ms`, it does not grow when the
+   * machine is busy.
+   */
   readonly cpu_ms: number;
-  /** The longest time from when a renewal was due until the keeper was told of the grant. */
+  /** The longest time from when a lease renewal was due until the keeper learned that it was granted. */
   readonly renewal_ms: number;
 }
 

@@ -26,7 +26,7 @@ interface Request extends Traits {
 const resolve = <T>(given: Given<T>, turn: Turn): T =>
   typeof given === 'function' ? (given as (turn: Turn) => T)(turn) : given;
 
-/** Makes the cases of the routes whose path has these values in its places. */
+/** Returns a builder of cases for routes whose path placeholders get these values. */
 const about =
   (...path: readonly Given<string | number>[]) =>
   ({ query = '', body, ...traits }: Request = {}): readonly RouteCase[] => [
@@ -55,7 +55,7 @@ const bulk = { query: 'bulk=1', mixed: true } as const;
 const two_callers = { callers: ['admin', 'viewer'] };
 const dry = { query: 'dry-run=1' };
 const dry_body = { body: { dry_run: true } };
-/** As many as fit into the headers of a request. */
+/** As many tags as fit into the header section of a request. */
 const tagging = { query: `dry-run=1&${times(1_500, (at) => `tag=t${at}`).join('&')}` };
 const may_be_refused = { expect: ['ok', '400', '413', '429', '503'], mixed: true } as const;
 const endless = { endless: true, copies: 8, expect: ['abandoned'], mixed: true } as const;
@@ -292,7 +292,7 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
     expect: ['400'],
   }),
   'DELETE /skein/v1/session/totp': plain({ body: { password } }),
-  // The right password would end the session.
+  // The password is wrong on purpose, because a successful change would end the session.
   'PUT /skein/v1/session/password': plain({
     body: { password: 'wrong', new_password: password },
     expect: ['403'],

@@ -1,4 +1,7 @@
-/** Which files of the plan a run of CI wants, and in which order. Everything here is a pure function. */
+/**
+ * Chooses which files of the test plan (test/plan.ts) a CI run executes, and in which order. Everything here
+ * is a pure function.
+ */
 import { matchesGlob } from 'node:path';
 import { type NeedName, needs, type Row, subjects, type TestFile } from '../../test/plan.ts';
 import { in_pairs, type Overlap } from './overlap.ts';
@@ -8,7 +11,10 @@ export const share_s = 9 * 60;
 
 export interface Choice {
   readonly file: TestFile;
-  /** The part of the run that it belongs to. Only `fixed` and `named` run regardless of the clock. */
+  /**
+   * The part of the run that the file belongs to. Only `fixed` and `named` files run even if the time budget
+   * is used up.
+   */
   readonly part: 'fixed' | 'named' | 'selected' | `share ${number}` | 'failed before' | 'remaining';
 }
 
@@ -26,7 +32,10 @@ export function setupSeconds(names: Iterable<NeedName>): number {
   return [...new Set(names)].reduce((sum, name) => sum + needs[name].seconds, 0);
 }
 
-/** The time that these files take together on a new machine, if they always fill it. */
+/**
+ * Returns the seconds that these files take on a fresh machine, including installation, assuming that they
+ * keep it fully busy.
+ */
 export function costOf(files: readonly TestFile[], { weightOf, capacity }: Overlap = in_pairs): number {
   const running = files.reduce((sum, file) => sum + (file.seconds * weightOf(file)) / capacity, 0);
   return running + setupSeconds(files.flatMap((file) => file.needs ?? []));
@@ -40,7 +49,7 @@ function shortestFirst(a: TestFile, b: TestFile): number {
   return a.seconds - b.seconds;
 }
 
-/** For each changed subject, test file or support file, the tests that it concerns. */
+/** Returns the affected test files, in one list for each changed subject, test file or support file. */
 function concerned(files: readonly TestFile[], change: Change): readonly (readonly TestFile[])[] {
   const source = change.paths.filter((path) => !path.endsWith('.test.ts'));
   const touched = (pattern: string): boolean =>
@@ -75,8 +84,8 @@ export function select(
 }
 
 /**
- * Packs the optional files into shares. Files with the same needs are neighbours, so that few shares install
- * them.
+ * Packs the optional files into shares, which are batches of at most `limit_s`. Files that need the same
+ * packages are kept together, so that few shares install them.
  */
 export function packShares(
   files: readonly TestFile[],
@@ -96,12 +105,15 @@ export function packShares(
   return shares;
 }
 
-/** Shares are numbered from 1. */
+/** Picks the share that a commit runs first, from its hash. Shares are numbered from 1. */
 export function shareOfCommit(hash: string, count: number): number {
   return (Number.parseInt(hash.slice(0, 8), 16) % count) + 1;
 }
 
-/** A core idles whenever a file waits to be alone, so such files come after the others of their part. */
+/**
+ * Assigns the files to a part. Files that must run alone come last, because a core idles while such a file
+ * waits for the others to end.
+ */
 function partOf(part: Choice['part'], files: readonly TestFile[]): readonly Choice[] {
   return files
     .toSorted((a, b) => in_pairs.weightOf(a) - in_pairs.weightOf(b))
@@ -124,7 +136,7 @@ export function queueOf(
   const shares = packShares(files).map((share, index) =>
     share
       .filter((file) => !selected.includes(file))
-      // Near the end of a run, only short files still fit.
+      // Start the longest files first, because only short ones still fit near the end of a run.
       .sort((a, b) => shortestFirst(b, a))
       .map((file): Choice => ({ file, part: `share ${index + 1}` })),
   );

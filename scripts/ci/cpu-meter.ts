@@ -1,15 +1,15 @@
 /**
- * Adds up the CPU time of a process and of everything that it starts. The times that a parent learns of its
- * children miss a lab's daemons, which are detached. So does a cgroup of version 2, because keepers move
- * their guests into groups of their own. Nothing moves a process in the hierarchy of the controller
- * `cpuacct`, which only counts.
+ * Adds up the CPU time of a process and of everything that it starts, with the cgroup v1 controller
+ * `cpuacct`. The child times that a parent gets from the kernel would miss a lab's detached daemons. A cgroup
+ * of version 2 would miss the guests, because keepers move them into their own groups. Nothing moves a
+ * process in the `cpuacct` hierarchy, which only counts.
  */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
- * Undefined unless `cpuacct` is mounted by itself. Together with `cpu`, a new group would change the
- * scheduling.
+ * Returns the directory of this process's `cpuacct` group. It is undefined without root, or unless `cpuacct`
+ * is mounted by itself. If it were mounted together with `cpu`, a new group would change the scheduling.
  */
 export function ownAccountingGroup(): string | undefined {
   const group = /^\d+:cpuacct:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
@@ -18,7 +18,7 @@ export function ownAccountingGroup(): string | undefined {
   return existsSync(join(mount, group)) ? join(mount, group) : undefined;
 }
 
-/** A measurement must never fail a test, and a process may end at any moment. */
+/** Ignores errors, because a measurement must never fail a test, and a process may end at any moment. */
 function attempt<T>(action: () => T): T | undefined {
   try {
     return action();
@@ -27,7 +27,7 @@ function attempt<T>(action: () => T): T | undefined {
   }
 }
 
-/** Processes that a test has left behind go on in `parent`. */
+/** Removes a cgroup. Processes that a test has left running are moved to `parent`. */
 function removeGroup(group: string, parent: string): void {
   for (const entry of readdirSync(group, { withFileTypes: true }))
     if (entry.isDirectory()) removeGroup(join(group, entry.name), parent);

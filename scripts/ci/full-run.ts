@@ -1,5 +1,6 @@
 /**
- * What a full run still has to do, and how it is divided among machines. Everything here is a pure function.
+ * Works out which test files a full CI run still has to execute, and divides them among machines. Everything
+ * here is a pure function.
  */
 import type { TestFile } from '../../test/plan.ts';
 import { type Choice, costOf } from './choose.ts';
@@ -8,8 +9,8 @@ import { type Result, verdicts } from './record.ts';
 import type { Source } from './source.ts';
 
 /**
- * A full run treats the quick suite as one more file, so that it runs once on each source and not once in
- * each part.
+ * A full run treats the quick suite as one more file, so that it runs once for each version of the source,
+ * and not once in each part.
  */
 export const quick_suite: TestFile = { path: 'npm test', seconds: 600, covers: [], alone: true };
 
@@ -17,7 +18,10 @@ function longestFirst(files: readonly TestFile[]): readonly TestFile[] {
   return files.toSorted((a, b) => b.seconds - a.seconds);
 }
 
-/** Parts of about the same duration. They follow from the plan alone, so every machine gets the same ones. */
+/**
+ * Divides the files into parts of about the same duration. The result depends only on the plan, so every
+ * machine computes the same parts.
+ */
 export function divide(files: readonly TestFile[], count: number): readonly (readonly TestFile[])[] {
   const parts = Array.from({ length: count }, (): TestFile[] => []);
   for (const file of longestFirst(files))
@@ -44,7 +48,7 @@ export function remainingQueue(
   ];
 }
 
-/** One line for each file, and then a summary. */
+/** Returns a status line for each file, followed by a summary. */
 export function statusLines(
   files: readonly TestFile[],
   record: readonly Result[],

@@ -26,7 +26,7 @@ function installFromConda({ program, spec }: CondaProgram): void {
   process.env[variable] = path;
 }
 
-/** Two tests that run at once must not both fill the cache. */
+/** Unpacks QEMU 10 in advance, so that two concurrent tests do not both fill the cache. */
 function unpackQemu10(): void {
   const mirror = debianMirror();
   if (mirror === undefined)

@@ -1,8 +1,8 @@
 /**
  * Runs the files of test/plan.ts that CI chooses for this commit (docs/internals/testing.md), and installs
- * what they need: `node scripts/ci/main.ts [--dry-run] [--spent SECONDS] [FILE…]`. Named files take the place
- * of the choice. Each result is added to the record, and `--status` says what the record has for this source.
- * `--update-plan` writes the recorded times into the plan.
+ * what they need: `node scripts/ci/main.ts [--dry-run] [--spent SECONDS] [FILE…]`. If files are named, only
+ * those run. Each result is added to the record of test results, and `--status` shows the recorded results
+ * for this source tree. `--update-plan` writes the recorded times into the plan.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -189,7 +189,7 @@ const queue = full
   : named.length > 0
     ? namedQueue(named)
     : chooseQueue(files);
-// The tests run the bundles, and a result of stale ones must not count for this source.
+// Build first. The tests run the bundles, and the results of stale bundles must not count for this source.
 if (!dry_run && queue.length > 0)
   execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: root, stdio: 'inherit', timeout: 600_000 });
 const outcomes = new Map<string, Outcome>();

@@ -3,10 +3,10 @@ import { matchesGlob } from 'node:path';
 import { estimated_loads, type TestFile } from '../../test/plan.ts';
 
 export interface Overlap {
-  /** The weights of the running files add up to at most this. */
+  /** The limit for the sum of the weights of the running files. */
   readonly capacity: number;
   weightOf(file: TestFile): number;
-  /** Whether a file may start before an earlier one of its part that has no room yet. */
+  /** Whether a file may start before an earlier file of its part that is still waiting for free capacity. */
   readonly overtakes: boolean;
   /** Whether all packages are installed before the first file, instead of when a file needs them. */
   readonly installs_first: boolean;
@@ -26,7 +26,10 @@ export function coresOf({ path, seconds, cpu_seconds, needs = [], heavy }: TestF
   )!.cores;
 }
 
-/** An ordinary run of CI must not fail by chance, so it does not rely on the loads. */
+/**
+ * Runs two files at a time, or one that is `alone` or `heavy`. An ordinary CI run uses this, because it must
+ * not fail by chance and so does not rely on the measured loads.
+ */
 export const in_pairs: Overlap = {
   capacity: 2,
   weightOf: ({ alone, heavy }) => (alone || heavy ? 2 : 1),
@@ -34,22 +37,26 @@ export const in_pairs: Overlap = {
   installs_first: false,
 };
 
-/** A lab with a lease of 2 s fails beside saturated processors, so a part of them stays free. */
+/**
+ * Part of the two cores stays free, because a lab with a lease of 2 s fails when the processors are
+ * saturated.
+ */
 const usable_cores = 1.8;
 /**
  * An average hides the peaks of a file that mostly waits. With this minimum, at most three files run at once.
  */
-const least_cores = 0.5;
+const min_cores = 0.5;
 
 function loadOf(file: TestFile): number {
   if (file.alone) return usable_cores;
   const cores = coresOf(file);
-  // Two files that each fit on one core run together in every ordinary run too.
+  // Cap a file that fits on one core at half the capacity, because two such files also run together in every
+  // ordinary run.
   const most = cores <= 1 && !file.heavy ? usable_cores / 2 : usable_cores;
-  return Math.min(most, Math.max(least_cores, cores));
+  return Math.min(most, Math.max(min_cores, cores));
 }
 
-/** A full run fills the processors. */
+/** Runs as many files as their CPU loads allow. A full run uses this. */
 export const by_load: Overlap = {
   capacity: usable_cores,
   weightOf: loadOf,

@@ -14,7 +14,7 @@ const result_schema = z.object({
   passed: z.boolean(),
   ended: z.iso.datetime(),
   seconds: z.number(),
-  /** Absent if the machine could not count it. */
+  /** Undefined if the machine could not measure the CPU time. */
   cpu_seconds: z.number().optional(),
 });
 
@@ -24,12 +24,12 @@ function parseLine(line: string): readonly Result[] {
   try {
     return [result_schema.parse(JSON.parse(line))];
   } catch {
-    // A run that was killed may leave half a line. The file that it was about then runs again.
+    // A run that was killed may leave half a line. That line's test file then runs again.
     return [];
   }
 }
 
-/** The oldest result comes first. */
+/** Reads all results, oldest first. */
 export function readRecord(dir: string): readonly Result[] {
   return globSync('*.jsonl', { cwd: dir })
     .flatMap((name) => readFileSync(join(dir, name), 'utf8').split('\n'))
@@ -46,7 +46,10 @@ export function recorder(dir: string): (result: Result) => void {
   };
 }
 
-/** Whether each file passed when it last ran: on this source, or on any if none is given. */
+/**
+ * Returns whether each file passed when it last ran on the tree `source`, or on any tree if `source` is
+ * undefined.
+ */
 export function verdicts(record: readonly Result[], source?: string): ReadonlyMap<string, boolean> {
   return new Map(
     record

@@ -1,6 +1,6 @@
 /**
- * Runs one file of the plan in a process of its own, and collects its output, so that two files do not mix
- * theirs.
+ * Runs one test file of the plan in its own process. It collects the output, so that the outputs of
+ * concurrent files are not interleaved.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,9 +13,9 @@ export interface Outcome {
   readonly passed: number;
   readonly failed: number;
   readonly skipped: number;
-  /** Undefined if this machine cannot count it. */
+  /** Undefined if this machine cannot measure the CPU time. */
   readonly cpu_seconds: number | undefined;
-  /** Without its line of counts. */
+  /** The output, without the line that has the counts. */
   readonly output: string;
 }
 

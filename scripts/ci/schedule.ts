@@ -1,6 +1,5 @@
 /**
- * Runs a queue of test files on two cores, and leaves out the optional ones for which the time does not
- * suffice.
+ * Runs a queue of test files on two cores, and skips the optional files that do not fit into the time budget.
  */
 import type { NeedName } from '../../test/plan.ts';
 import { type Choice, setupSeconds } from './choose.ts';
@@ -61,7 +60,7 @@ export async function runQueue(
     return machine.now() + expected_s + Math.max(reserve_s, expected_s / 2) <= budget_s;
   }
 
-  function hasRoom(choice: Choice): boolean {
+  function hasCapacity(choice: Choice): boolean {
     if (began.size === 0) return true;
     // An installation may replace programs and libraries, so no test runs during it.
     if (missingFor([choice]).length > 0) return false;
@@ -75,7 +74,7 @@ export async function runQueue(
     const candidates = overtakes
       ? waiting.filter(({ part }) => part === waiting[0]!.part)
       : waiting.slice(0, 1);
-    const next = candidates.find((choice) => !hasTime(choice) || hasRoom(choice));
+    const next = candidates.find((choice) => !hasTime(choice) || hasCapacity(choice));
     if (next === undefined) {
       await awaitOne();
       continue;
@@ -93,7 +92,7 @@ export async function runQueue(
   return left_out;
 }
 
-/** A machine that runs nothing. Everything takes its planned time, multiplied by `slowness`. */
+/** A simulated machine that runs nothing. Everything takes its planned time, multiplied by `slowness`. */
 export function imaginedMachine(
   start_s: number,
   slowness: number,

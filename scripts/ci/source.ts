@@ -7,14 +7,15 @@ import { join } from 'node:path';
 export interface Source {
   /** The git tree that a commit of all files would have. Ignored files are not part of it. */
   readonly tree: string;
-  /** HEAD if it has this tree, and undefined if there are changes or new files. */
+  /** HEAD if it has this tree, or undefined if there are uncommitted changes or new files. */
   readonly commit: string | undefined;
 }
 
-/** Undefined outside of a git checkout. */
+/** Identifies the current contents of the checkout. Returns undefined outside of a git checkout. */
 export function sourceOf(root: string): Source | undefined {
   const scratch = mkdtempSync(join(tmpdir(), 'skein-source-'));
-  // A new index leaves the developer's alone, and makes git read every file instead of trusting its time.
+  // A temporary index leaves the developer's index untouched, and makes git read every file instead of
+  // trusting its timestamp.
   const env = { ...process.env, GIT_INDEX_FILE: join(scratch, 'index') };
   function git(...args: readonly string[]): string | undefined {
     const { status, stdout } = spawnSync('git', args, { cwd: root, env, encoding: 'utf8', timeout: 60_000 });

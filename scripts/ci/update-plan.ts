@@ -4,8 +4,8 @@ import type { Result } from './record.ts';
 const figures = /^( {2}'([^']+)': \{ )seconds: \d+(?:, cpu_seconds: \d+)?(.*)$/gm;
 
 /**
- * Each row gets the figures of its latest passed result that has a CPU time. Other rows, and those that vary,
- * stay.
+ * Updates each row with the times of its latest passed result that has a CPU time. Rows without such a
+ * result, and rows with `varies: true`, are unchanged.
  */
 export function withMeasurements(text: string, record: readonly Result[]): string {
   const usable = record.filter(({ passed, cpu_seconds }) => passed && cpu_seconds !== undefined);

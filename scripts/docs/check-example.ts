@@ -1,7 +1,7 @@
 /**
- * Judges a command line without a cluster. Most values are read by a command's action or by the agent, so the
- * action runs against a stand-in that refuses everything, and the agent's own parsers then read what it was
- * sent.
+ * Checks whether a command line from the manual or from a message is valid, without a cluster. Most values
+ * are parsed only by a command's action or by the agent. The action therefore runs against a fake agent that
+ * refuses everything, and the real agent's parsers then check the requests that it received.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ import { within } from '../../src/runtime/within.ts';
 import { unknown_value, type Words } from './examples.ts';
 
 const silent: Terminal = { ...processTerminal(), columns: 80, out: () => undefined, err: () => undefined };
-/** It serves as a password and as a key. */
+/** The input for commands that read a secret. It is valid both as a password and as an age key. */
 const secret = `AGE-SECRET-KEY-1${'Q'.repeat(58)}\n`;
 const wrap: Wrap = () => async () => undefined;
 
@@ -47,7 +47,7 @@ async function commandRunBy(words: Words): Promise<Command> {
   const program = await programFor(words);
   const argv = words[0] === 'skein' ? words.slice(1) : expandOptionPrefixes(program, words.slice(1));
   return new Promise((resolve, reject) => {
-    // The hook never ends, because the hooks after it may already act.
+    // This hook never resolves, because the later hooks could already have side effects.
     program.hook('preAction', (_program, command) => new Promise(() => resolve(command)));
     program.parseAsync([...argv], { from: 'user' }).catch(reject);
   });
@@ -59,8 +59,8 @@ const pathOf = (command: Command): string =>
 const all_programs = allPrograms(silent);
 
 /**
- * Removes the words of a sentence that follow a command. They begin at a plain word that the command does not
- * need.
+ * Removes the rest of the sentence that follows a command. The sentence resumes at the first plain word that
+ * the command does not need.
  */
 export async function withoutProse(words: Words): Promise<Words> {
   const program = (await all_programs).find((each) => each.name() === words[0]);
@@ -118,7 +118,10 @@ function checkRequest({ method, params }: FakeAgent['requests'][number]): void {
   }
 }
 
-/** Their actions would reach this machine or another one, and not only the stand-in. */
+/**
+ * These commands are not run, because their actions would affect this machine or another one, and not only
+ * the fake agent.
+ */
 const acts_without_agent = /^(skein (lab|sim|remote|inventory|host)|gnt-cluster init)\b/;
 
 async function checkValues(words: Words, command: Command, agent: FakeAgent): Promise<void> {
@@ -193,8 +196,10 @@ function blamesPlaceholder(message: string, words: Words): boolean {
 }
 
 /**
- * What is wrong with a command line, or null. The value of a placeholder, such as `TOKEN`, is never wrong.
- * @param is_whole false if it is part of a sentence, which may leave out arguments and required options
+ * Returns what is wrong with a command line, or null if it is valid. A placeholder, such as `TOKEN`, is
+ * accepted as any value.
+ * @param is_whole False if the command is part of a sentence, where it may omit arguments and required
+ * options.
  */
 export async function problemOf(words: Words, is_whole: boolean, agent: FakeAgent): Promise<string | null> {
   try {

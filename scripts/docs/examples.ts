@@ -13,7 +13,9 @@ export const guides: readonly string[] = globSync(['README.md', 'docs/{guide,run
   cwd: root,
 }).sort();
 
-/** Takes the place of what a message fills in, and of an argument that a sentence leaves out. */
+/**
+ * The placeholder for a value that is interpolated into a message, and for an argument that a sentence omits.
+ */
 export const unknown_value = 'xvaluex';
 
 /** A program and its arguments, as a shell would pass them. */
@@ -61,7 +63,7 @@ export function commandsInMessage(text: string): readonly Words[] {
   );
 }
 
-/** The strings of a source file. What a template fills in becomes {@link unknown_value}. */
+/** Returns the string literals of a source file. Each `${…}` in a template becomes {@link unknown_value}. */
 export function stringsOf(source: string): readonly string[] {
   const strings: string[] = [];
   const keep = (literal: string): string => {
@@ -73,7 +75,7 @@ export function stringsOf(source: string): readonly string[] {
   const literal = new RegExp(`${quoted.source}|${plain_template.source}`, 'g');
   const joined = source.replace(/(['`]) \+\n\s*\1/g, '');
   for (let line of joined.split('\n').filter((each) => !/^\s*(\/?\*|\/\/)/.test(each))) {
-    // From the inside out, because the expression in a template may have strings of its own.
+    // Replace the innermost `${…}` first, because its expression may contain strings of its own.
     for (let before = ''; line !== before; ) {
       before = line;
       line = line.replace(/\$\{((?:[^{}]|(?<!\$)\{[^{}]*\})*)\}/g, (_all, expression: string) => {

@@ -1,6 +1,6 @@
-/** The little Markdown that the generated reference needs. */
+/** Helpers that write the Markdown of the generated reference pages. */
 
-/** Text that is shown as it is. Code spans are kept, because help texts use them. */
+/** Escapes text so that Markdown shows it literally. Code spans are kept, because help texts use them. */
 export function prose(text: string): string {
   return text
     .replace(/\s+/g, ' ')

@@ -1,4 +1,7 @@
-/** The ports on which a host listens by default. Every number comes from the code that uses it. */
+/**
+ * Generates the manual's table of the ports on which a host listens by default. Every number comes from the
+ * code that uses it.
+ */
 import { readFileSync } from 'node:fs';
 import { drbd_ports } from '../../src/config/disks/drbd.ts';
 import { hypervisors } from '../../src/config/hypervisors/index.ts';
@@ -46,7 +49,7 @@ export const network_ports: readonly Row[] = [
     `On ${agent.mond!.host} only`,
     '`skeind --mond-listen`',
   ],
-  // Memory and local disks each have a range.
+  // There are two ranges of ports, one for the memory and one for local disks.
   [
     migrationPorts('kvm', 2 * ports_tried),
     'Live migration with KVM',

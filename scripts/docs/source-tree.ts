@@ -1,5 +1,6 @@
 /**
- * The source tree of docs/architecture.md. The folders are read from the checkout, so none can be missing.
+ * Generates the source tree in docs/architecture.md. The folders are read from the checkout, so none can be
+ * missing.
  */
 import { globSync } from 'node:fs';
 import { basename, join } from 'node:path';

@@ -1,11 +1,11 @@
 /** The HTML around each page of the manual. Only the search, the theme and a phone's menu need JavaScript. */
 import { escapeHtml } from './markdown.mjs';
 
-/** @typedef {Record<'icon' | 'style' | 'script' | 'sections', string>} Assets their URLs */
+/** @typedef {Record<'icon' | 'style' | 'script' | 'sections', string>} Assets The URL of each asset. */
 /** @typedef {{ version: string, groups: import('./markdown.mjs').Group[], assets: Assets }} Site */
 
-/** A longer table of contents lists only the top level. */
-const most_headings = 40;
+/** With more headings than this, the table of contents lists only the top level. */
+const max_headings = 40;
 
 /** @type {(group: import('./markdown.mjs').Group, here: string) => string} */
 function navigationGroup({ name, links }, here) {
@@ -19,7 +19,7 @@ function navigationGroup({ name, links }, here) {
 
 /** @type {(sections: import('./markdown.mjs').Section[]) => string} */
 function tableOfContents(sections) {
-  const deepest = sections.length > most_headings ? 2 : 3;
+  const deepest = sections.length > max_headings ? 2 : 3;
   const items = sections
     .filter(({ depth }) => depth > 1 && depth <= deepest)
     .map(
@@ -31,8 +31,8 @@ function tableOfContents(sections) {
 }
 
 /**
- * The frame's ids have capitals, which no anchor of a heading has. The script is not deferred, because a dark
- * page would then flash white.
+ * Returns a complete HTML page. The frame's ids contain capitals, so they cannot collide with the anchors of
+ * headings. The script is not deferred, because a dark page would then flash white.
  * @type {(site: Site, page: import('./markdown.mjs').Page, url: string) => string}
  */
 export function framed({ version, groups, assets }, { title, html, sections }, url) {

@@ -48,12 +48,12 @@ export function renderMarkdown(source, urlOf) {
       image(token) {
         return standard.image.call(this, { ...token, href: urlOf(token.href) });
       },
-      // What may scroll sideways must be reachable with the keyboard.
+      // An element that may scroll sideways must be reachable with the keyboard.
       table(token) {
         return `<div class="wide" tabindex="0">${standard.table.call(this, token)}</div>\n`;
       },
       code: ({ text }) => `<pre class="wide" tabindex="0"><code>${escapeHtml(text)}</code></pre>\n`,
-      // The manual has no markup of its own, so <name> is a placeholder.
+      // The manual uses no raw HTML, so text such as <name> is a placeholder and is escaped.
       html: ({ text }) => (isComment(text) ? '' : escapeHtml(text)),
     },
   });

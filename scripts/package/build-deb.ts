@@ -1,8 +1,10 @@
 /**
- * `npm run package`: builds the Debian package and prints its path. With a key, it also writes an APT
- * repository. The package does not depend on the time, the place or the user of the build. /usr/lib/skein has
- * the layout of a checkout. It must keep it: a running keeper outlives upgrades and starts
- * node_modules/node-linux-ARCH/bin/node and dist/agent.mjs by the paths it was given.
+ * `npm run package`: builds the Debian package and prints its path. With a signing key, it also writes an APT
+ * repository. The package does not depend on the time, the directory or the user of the build.
+ *
+ * /usr/lib/skein has the layout of a checkout, and that layout must not change. A running keeper outlives
+ * upgrades, and starts node_modules/node-linux-ARCH/bin/node and dist/agent.mjs by the paths that it was
+ * given.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -86,7 +88,8 @@ function stagePrograms(node_dir: string): void {
   for (const path of hostFiles(built)) copy(join(built, path), join(lib, path));
   // Terraform and OpenTofu both search this directory without any configuration.
   renameSync(join(built, 'dist/terraform'), staged('usr/share/terraform/plugins'));
-  // Debian's Ganeti packages own the other names in /usr/bin and /usr/sbin, and are installed during a move.
+  // Ganeti's command names go into a private directory. Debian's Ganeti packages own them in /usr/bin and
+  // /usr/sbin, and are still installed during a move from Ganeti.
   for (const [name, target] of Object.entries(manifestOf(root).bin))
     link(join(lib, target), name.startsWith('skein') ? `usr/bin/${name}` : `${lib}/ganeti/${name}`);
 }
@@ -135,13 +138,13 @@ async function stageDocumentation(notices: Notices): Promise<void> {
 
 const stagedPaths = (): string[] => readdirSync(stage, { recursive: true, encoding: 'utf8' }).sort();
 
-/** Comes last, because it records checksums and the size. */
+/** Writes the control files. This must come last, because they record the checksums and the size. */
 function stageControl(deb_version: string, architecture: string): void {
   const sums: string[] = [];
   let size_kib = 0;
   for (const path of stagedPaths()) {
     const stats = lstatSync(join(stage, path));
-    // The size of a directory depends on the file system.
+    // Count 1 KiB for anything but a file, because the size of a directory depends on the file system.
     size_kib += stats.isFile() ? Math.ceil(stats.size / 1024) : 1;
     if (stats.isFile() && !path.startsWith('etc/'))
       sums.push(
@@ -191,13 +194,14 @@ async function main(): Promise<void> {
     process.stdout.write(usage);
     return;
   }
-  // npm runs scripts in the checkout; paths are meant from where the command was typed.
+  // npm runs scripts in the checkout, but relative paths refer to the directory where the user typed the
+  // command.
   const given = (path: string): string => resolve(process.env['INIT_CWD'] ?? '.', path);
   const [out, node_dir] = [given(values.out), given(values['node-dir'])];
   const architecture = runTool('dpkg', ['--print-architecture']).trim();
   const file = join(out, `skein_${values['deb-version']}_${architecture}.deb`);
 
-  // Mistakes should show before the build.
+  // Check the arguments first, so that mistakes are reported before the long build.
   runTool('dpkg', ['--validate-version', '--', values['deb-version']]);
   const key = values['sign-key'] === undefined ? null : findSigningKey(values['sign-key']);
   if (key !== null) checkRepository(out);

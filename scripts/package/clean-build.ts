@@ -1,6 +1,6 @@
 /**
- * A build that depends only on the sources. The checkout's own dist/ keeps files of earlier commits, and may
- * be in use.
+ * Builds a fresh copy of the sources for packaging. The checkout's own dist/ is unsuitable, because it keeps
+ * files of earlier commits and may be in use.
  */
 import { cpSync, existsSync, globSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,8 +1,8 @@
 export interface Package {
   readonly name: string;
-  /** Paths from the package's root. */
+  /** The package's files, relative to its root. */
   readonly files: readonly string[];
-  /** What it has in node_modules. */
+  /** The modules that the package has in node_modules. */
   readonly modules: readonly string[];
 }
 

@@ -1,11 +1,11 @@
 /**
- * What each package takes from a build. The packers copy by these lists, and the build checks its bundles
- * against them.
+ * Lists which files of a build go into each package. The packaging scripts copy these files, and the build
+ * checks its bundles against the lists.
  */
 
 /** The Debian package has these in /usr/lib/skein, beside Node and the `dependencies` of package.json. */
 export const host_parts = ['bin', 'dist', 'package.json'];
-/** The Debian package has the provider elsewhere, and compiled code belongs to one machine. */
+/** The Debian package installs the provider elsewhere, and the compile cache is valid only on one machine. */
 export const host_omits = ['dist/terraform', 'dist/cache'];
 export const client_parts = ['dist/skein.cjs', 'dist/skein-often.cjs', 'dist/skein-whole.cjs'];
 export const provider_bundle = 'dist/provider.cjs';

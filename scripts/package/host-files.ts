@@ -12,7 +12,7 @@ export interface Manifest {
 }
 
 export const node_package = `node_modules/node-linux-${process.arch}`;
-/** C++ sources, and the binaries of other platforms. */
+/** Matches files that are not shipped: C++ sources, and the binaries of other platforms. */
 const unused = new RegExp(`/classic-level/deps$|/prebuilds/(?!linux-${process.arch})|\\.musl\\.node$`);
 
 export function manifestOf(dir: string): Manifest {
@@ -39,7 +39,7 @@ function moduleDirs(root: string): readonly string[] {
 export function hostFiles(root: string): readonly string[] {
   function filesAt(path: string): readonly string[] {
     if (host_omits.includes(path) || unused.test(path)) return [];
-    // Another build may be renaming its temporary files.
+    // A file may have vanished, because a concurrent build renames its temporary files.
     const stats = statSync(join(root, path), { throwIfNoEntry: false });
     if (stats?.isDirectory())
       return readdirSync(join(root, path)).flatMap((name) => filesAt(join(path, name)));

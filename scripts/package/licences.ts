@@ -47,7 +47,10 @@ function locate(root: string, from: string, name: string): string | null {
   return from === '.' ? null : locate(root, dirname(from), name);
 }
 
-/** Skein's libraries and all that they depend on, even where the bundler finds no use for one. */
+/**
+ * Returns Skein's libraries and all their dependencies, including those that the bundler leaves out as
+ * unused.
+ */
 export function bundledLibraries(root: string): readonly Library[] {
   const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
     packages: Record<string, LockEntry>;

@@ -7,7 +7,7 @@ import { examplesOf } from '../../cli/runtime/examples.ts';
 import { version } from '../../src/node/base/host/version.ts';
 import { parameters, subcommands, wholeProgram } from '../docs/commands.ts';
 
-/** Text that roff prints as it is. */
+/** Escapes text so that roff prints it literally. */
 function text(plain: string): string {
   return plain
     .replaceAll('\\', '\\e')

@@ -6,13 +6,15 @@ export interface Reach {
   readonly program: string;
   readonly files: readonly string[];
   readonly modules: readonly string[];
-  /** Its sources that compute a name, so that it cannot be checked. */
+  /** The source files that compute the name of what they load, which therefore cannot be checked. */
   readonly computed: readonly string[];
 }
 
 export const reach_options: BuildOptions;
-/** @param result of one bundle that was built in `root` with {@link reach_options} and `write: false` */
+/**
+ * @param result The result of building one bundle in `root` with {@link reach_options} and `write: false`.
+ */
 export function reachOfBundle(root: string, result: BuildResult): Reach;
 export function reachOfLauncher(root: string, program: string): Reach;
-/** One sentence for each thing that a program can load and a package with that program lacks. */
+/** Returns an error message for each file or module that a program can load but that its package lacks. */
 export function missingParts(reaches: readonly Reach[], packages: readonly Package[]): readonly string[];

@@ -1,6 +1,6 @@
 /**
- * Finds what a program can load at run time, so that the build can refuse one whose package lacks it. A
- * checkout hides such a mistake, because it has the sources and all libraries.
+ * Finds the files and modules that a program can load at run time, so that the build can fail if a package
+ * lacks one of them. A checkout hides such a mistake, because it has the sources and all libraries.
  */
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -14,7 +14,10 @@ const optional_modules = {
   '@grpc/proto-loader': 'only gRPC’s diagnostics use it, and the provider does not serve them',
 };
 
-/** The sources that compute what they load, by the ends of their paths, and why that is safe. */
+/**
+ * The source files that compute the name of what they load, and why that is safe. The keys match the ends of
+ * their paths.
+ */
 const reviewed_sources = {
   'cli/lab/host.ts': 'it searches for bin/skeind, and reports a package without it',
   'cli/start.ts': 'it loads the bundles that it names, and those are checked',
@@ -37,7 +40,10 @@ const static_imports = /\b(from|import|import\(|require\()\s*(['"])[^'"]*\2/g;
 const source_branches = /(\.endsWith\('\.ts'\)|\bfrom_source)\s*\?[^:]*:/g;
 const relative_paths = /(?:(?:new URL\(|dirname,)\s*['"](?![a-z]+:|\/)|['"](?=\.\.?\/))([^'"\n]+)['"]/g;
 
-/** @type {(source: string) => string[] | null} null if the source does not ask where it is */
+/**
+ * Returns the relative paths that a source file refers to, or null if it never looks up its own location.
+ * @type {(source: string) => string[] | null}
+ */
 function pathsBeside(source) {
   const code = source.replace(comments, '');
   if (!own_place.test(code)) return null;
@@ -59,7 +65,7 @@ export function reachOfBundle(root, { metafile, outputFiles, warnings }) {
     const beside = pathsBeside(readFileSync(join(root, file), 'utf8'));
     if (beside === null) continue;
     if (beside.length === 0) computed.add(file);
-    // The bundle may have only another part of the source.
+    // Keep only the paths that appear in the bundle, which may contain just a part of this source file.
     paths.push(...beside.filter((path) => outputFiles[0].text.includes(JSON.stringify(path))));
   }
   return {

@@ -18,7 +18,7 @@ const other_names = [
   'skein.asc',
 ] as const;
 
-/** With an origin of its own, unattended-upgrades does not take the packages for Debian's. */
+/** With a separate origin, unattended-upgrades does not mistake these packages for Debian's. */
 const release_fields = ['Origin=Skein', 'Label=Skein'];
 
 export interface Notices {
@@ -57,8 +57,8 @@ function indexAndSign(dir: string, fingerprint: string, notices: Notices): void 
   put('Packages', index('packages'));
   put('SHA256SUMS', runTool('sha256sum', fs.readdirSync(dir).sort(), { cwd: dir }));
   put('SHA256SUMS.asc', sign(fingerprint, '--detach-sign', join(dir, 'SHA256SUMS')));
-  // Its date is the present and not that of the commit, because apt silently ignores an index that is older
-  // than the one it has.
+  // The index gets the current date and not that of the commit, because apt silently ignores an index that is
+  // older than the one it has.
   put(
     'InRelease',
     index(...release_fields.flatMap((field) => ['-o', `APT::FTPArchive::Release::${field}`]), 'release'),
@@ -66,7 +66,10 @@ function indexAndSign(dir: string, fingerprint: string, notices: Notices): void 
   put('InRelease', sign(fingerprint, '--clearsign', join(dir, 'InRelease')));
 }
 
-/** Returns the file names of the packages. Earlier versions are among them, so that a host can go back. */
+/**
+ * Writes the repository and returns the file names of its packages. Earlier versions are included, so that a
+ * host can downgrade.
+ */
 export function writeRepository(out: string, fingerprint: string, notices: Notices): readonly string[] {
   checkRepository(out);
   const packages = fs
@@ -78,7 +81,7 @@ export function writeRepository(out: string, fingerprint: string, notices: Notic
     const fresh = join(work, 'new');
     fs.mkdirSync(fresh);
     for (const name of packages) {
-      // apt-ftparchive would index a file that has been cut off.
+      // Check that the package is complete, because apt-ftparchive would also index a truncated file.
       runTool('dpkg-deb', ['--contents', join(out, name)]);
       fs.copyFileSync(join(out, name), join(fresh, name));
     }

@@ -1,4 +1,4 @@
-/** Runs the programs that make a package. */
+/** Runs the external tools that build and sign a package. */
 import { type SpawnSyncOptions, spawnSync } from 'node:child_process';
 import { basename } from 'node:path';
 

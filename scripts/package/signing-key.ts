@@ -1,12 +1,12 @@
 /**
- * The site's OpenPGP key. Its private part stays with gpg, which is asked only for signatures and for the
- * public part.
+ * Finds the OpenPGP key that signs the APT repository, and signs with it. The private key stays with gpg,
+ * which is asked only for signatures and for the public key.
  */
 import { runTool } from './run-tool.ts';
 
 interface Key {
   readonly fingerprint: string;
-  /** Why it cannot sign a repository, with a next step. */
+  /** Why the key cannot sign a repository, with a suggested next step. Null if the key is usable. */
   readonly problem: string | null;
 }
 
@@ -43,7 +43,7 @@ function parseKey(listing: string): Key {
 
 function secretKeys(name: string): readonly Key[] {
   const list = ['--batch', '--quiet', '--with-colons', '--with-sig-list', '--list-secret-keys'];
-  // gpg fails if nothing matches. Listing all keys first tells that from a gpg that does not work.
+  // gpg fails if no key matches. Listing all keys first distinguishes that case from a broken gpg.
   runTool('gpg', list);
   let listing: string;
   try {
@@ -72,7 +72,7 @@ export function findSigningKey(name: string): string {
     const fingerprints = usable.map(({ fingerprint }) => fingerprint).join(', ');
     throw new Error(`"${name}" matches several keys: ${fingerprints}\nTry: --sign-key FINGERPRINT`);
   }
-  // A missing passphrase or smartcard should show before the build.
+  // Sign once as a test, so that a missing passphrase or smartcard is reported before the build.
   sign(key.fingerprint, '--detach-sign', '/dev/null');
   return key.fingerprint;
 }

@@ -6,7 +6,7 @@ import { type ErrorInfo, hasReason, withInfo } from '../../src/errors/error-info
 import { opErrorInfo } from '../../src/errors/received.ts';
 import type { Context, Session } from './session.ts';
 
-/** The job has ended, and has failed. After any other error, it may still be running. */
+/** The job has ended with a failure. After any other kind of error, the job may still be running. */
 export class JobFailed extends Error {
   /** The class of the error, such as `insufficient_resources`. */
   readonly code: string;
@@ -108,14 +108,15 @@ export async function dryRun(context: Context, ops: readonly OpInput[]): Promise
 const hasLostNode = (error: unknown): boolean => hasReason(error, 'node-lost');
 
 /**
- * A job survives the leader, but fails if the host on which it works dies. Another host can then do the work.
+ * Runs `action`, and retries it if its job failed because a node was lost. A job survives the loss of the
+ * leader, but fails if the host on which it works dies. Another host can then do the work.
  */
-export async function despiteLostNode<T>(act: () => Promise<T>, retries = 2): Promise<T> {
+export async function despiteLostNode<T>(action: () => Promise<T>, retries = 2): Promise<T> {
   try {
-    return await act();
+    return await action();
   } catch (error) {
     if (!hasLostNode(error) || retries === 0) throw error;
     await sleep(failover_pause_ms);
-    return despiteLostNode(act, retries - 1);
+    return despiteLostNode(action, retries - 1);
   }
 }

@@ -15,7 +15,7 @@ interface Answer {
 }
 
 const unknown_field = 1;
-/** An earlier release does not know these, and the provider does without them. */
+/** Fields that earlier releases do not know. The provider also works without them. */
 const later_fields: readonly string[] = ['project', 'site_role', 'reserved_tags', 'backup_limits'];
 
 export async function queryRows<Row>(
@@ -41,6 +41,6 @@ export async function queryRow<Row>(
   { field, value }: Key,
 ): Promise<Row | null> {
   const rows = await queryRows<Record<string, unknown>>(session, kind, fields, ['==', field, value]);
-  // The filter also matches web1.example.org for web1.
+  // Compare exactly, because the filter for web1 also matches web1.example.org.
   return (rows.find((row) => row[field] === value) as Row | undefined) ?? null;
 }

@@ -20,19 +20,19 @@ export interface Session {
   readonly job_timeout_ms: number;
   readonly check_capacity: boolean;
   /**
-   * The objects that the state has, as `TYPE/NAME`. Terraform plans a replacement as if the object did not
-   * exist.
+   * The objects that are in Terraform's state, as `TYPE/NAME`. This is needed because Terraform plans a
+   * replacement as if the object did not exist.
    */
   readonly managed: Set<string>;
   /** The objects that this plan creates or changes, as `TYPE/NAME`. A dry run cannot rely on them. */
   readonly pending: Set<string>;
-  /** Terraform plans each resource again during the apply, where dry runs would only cost time. */
+  /** True during the apply. Terraform then plans each resource again, and dry runs would only cost time. */
   is_applying: boolean;
   /** See {@link inTurn}. */
   readonly checks: Queue;
 }
 
-/** One call of Terraform. */
+/** The context of one call from Terraform to the provider. */
 export interface Context {
   readonly session: Session;
   warn(message: string): void;
@@ -63,25 +63,27 @@ export const mayAll = ({ caller }: Session, kind: RightKind, verb: RightVerb): b
 export const hasRole = ({ caller }: Session, project: unknown, needed: Role): boolean =>
   includesRole(caller.projects?.find(({ name }) => name === project)?.role, needed);
 
-/** The project of a token that has a role instead of rights. */
+/** Returns the token's project if the token has a role instead of rights, or else undefined. */
 export const ownProject = ({ caller }: Session): string | undefined => caller.projects?.[0]?.name;
 
-/** Accepts that an earlier attempt, whose answer was lost, has removed the object. */
+/**
+ * Deletes an object and ignores a 404, because an earlier attempt whose answer was lost may have removed it.
+ */
 export async function deleteOnce(session: Session, path: string): Promise<void> {
   await session.request('DELETE', path).catch((error: unknown) => {
     if (!(error instanceof RemoteError && error.status === 404)) throw error;
   });
 }
 
-/** @throws Error */
+/** @throws Error if the token lacks this right */
 export function needRight({ caller }: Session, kind: RightKind, verb: RightVerb, name: string): void {
   if (!isAmong(name, namesAllowed(caller.rights, kind, verb)))
     throw new Error(`the token ${caller.name} lacks ${kind}:${verb} for ${name}`);
 }
 
 /**
- * The dry run of a new instance holds capacity while it runs. If such checks overlapped, an instance could
- * count twice.
+ * Runs `check` after all earlier checks have ended. The dry run of a new instance holds capacity while it
+ * runs, so an instance could count twice if such checks overlapped.
  */
 export function inTurn<T>(session: Session, check: () => Promise<T>): Promise<T> {
   return session.checks.take(check);

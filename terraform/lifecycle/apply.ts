@@ -18,8 +18,8 @@ function resultOf({ session }: Context, resource: Resource, planned: Named, foun
 }
 
 /**
- * A failure leaves nothing in the state. Terraform would mark the object as tainted, and the next apply would
- * destroy it.
+ * Creates an object. A failure stores nothing in the state, because Terraform would otherwise mark the object
+ * as tainted, and the next apply would destroy it.
  */
 async function create(context: Context, resource: Resource, planned: Named): Promise<Stored> {
   try {
@@ -46,7 +46,7 @@ async function update(context: Context, resource: Resource, prior: Stored, plann
       state: fillUnknown(attributes, planned, present) as Named,
       memo: { applied: present, ...now.memo },
     };
-  // Undoing somebody else's change is not what the user has approved.
+  // Refuse to undo a change that somebody made after the plan, because the user has not approved that.
   const wanted = fillUnknown(attributes, planned, present);
   const outdated = changedKeys(attributes, prior.state, present).find(
     (key) => !isSame(attributes[key]!, present[key], wanted[key]),
@@ -58,7 +58,7 @@ async function update(context: Context, resource: Resource, prior: Stored, plann
 }
 
 async function remove(context: Context, resource: Resource, prior: Stored): Promise<null> {
-  // The plan cannot check this for -replace or for a tainted resource.
+  // Check the protection again, because the plan cannot do so for -replace or for a tainted resource.
   refuseIfProtected(prior.state);
   const present = await refresh(context.session, resource, prior);
   refuseIfInactive(present?.memo.inactive);

@@ -22,8 +22,8 @@ export function refuseIfProtected({ name, deletion_protection }: Named): void {
 }
 
 /**
- * A standby may be the only copy after a disaster, and a diverged instance has writes that exist nowhere
- * else.
+ * Refuses to destroy a standby or a diverged instance. A standby may be the only copy after a disaster, and a
+ * diverged instance has writes that exist nowhere else.
  */
 export function refuseIfInactive(inactive: string | null | undefined): void {
   if (inactive)
@@ -61,7 +61,8 @@ export function planChange(
       warn(
         `the new value of ${key} is only recorded; it takes effect when ${state.name} is replaced (-replace)`,
       );
-  // Terraform would carry out the replacement even if the value turned out to be the same.
+  // Refuse an unknown value, because Terraform would replace the object even if the value turned out to be
+  // unchanged.
   const unknown = replace.find((key) => hasUnknown(planned[key]));
   if (unknown && 'deletion_protection' in attributes)
     throw new Error(
@@ -79,7 +80,10 @@ async function checkName({ session }: Context, resource: Resource, name: string)
     throw new Error(`${name} already exists; import it, or choose another name`);
 }
 
-/** With -replace, or for a tainted object, only its name tells that a new object replaces another. */
+/**
+ * Checks what would be lost if a new object replaces an existing one. With -replace, or for a tainted object,
+ * only the equal name reveals the replacement.
+ */
 async function checkLosses({ session }: Context, resource: Resource, config: Values): Promise<void> {
   const value = String(config['name']);
   if (!session.managed.has(`${resource.type}/${value}`)) return;
@@ -122,7 +126,7 @@ export async function checkPlan(
     await checkName(context, resource, wanted.name);
     return resource.checkCreate(context, wanted).catch(unlessAwaited);
   }
-  // Terraform plans the successor with a call of its own.
+  // Only the removal is checked here, because Terraform plans the replacement object in a separate call.
   if (replace.length > 0) return resource.checkRemove(context, prior.state);
   const present = await refresh(session, resource, prior);
   if (present && !present.memo.inactive)

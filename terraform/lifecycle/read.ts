@@ -1,6 +1,6 @@
 /**
- * Refreshes and imports. An object counts as deleted only if its own cluster says so to a token that could
- * see it.
+ * Refreshes and imports objects. An object counts as deleted only if its own cluster reports it missing, to a
+ * token that would be allowed to see it.
  */
 
 import { mayAll, ownProject, type Session } from '../cluster/session.ts';
@@ -8,16 +8,18 @@ import { complete } from '../model/attributes.ts';
 import { refreshValues } from '../model/compare.ts';
 import type { Named, Resource } from '../resources/resource.ts';
 
-/** What Terraform stores for the provider beside the attributes. */
+/** The provider's private data, which Terraform stores next to the attributes. */
 export interface Memo {
   readonly cluster_name?: string;
   /** What the cluster reported when the state was written. */
   readonly reported?: Named;
   /** The object was imported, and no apply has changed it since. */
   readonly imported?: true;
-  /** It was imported at some time, so it keeps the settings that are not named. */
+  /**
+   * The object was imported at some time, so it keeps the settings that the configuration does not mention.
+   */
   readonly adopted?: true;
-  /** What the configuration set at the last apply (unnamed.ts). */
+  /** The paths of the settings that the configuration set at the last apply (see unnamed.ts). */
   readonly named?: readonly string[];
   /** Why the object is left alone. Its state then follows the configuration, and not the cluster. */
   readonly inactive?: string;
@@ -42,7 +44,8 @@ function confirmDeleted(session: Session, { filtered_by }: Resource, { state, me
       `${state.name} is in the cluster ${memo.cluster_name}, but the endpoints belong to ${cluster_name}. ${advice}`,
     );
   const project = ownProject(session);
-  // If it was only moved out of the project, its name is still taken, so no second one can be created.
+  // Treating the object as deleted is safe even if it only left the project. Its name is then still taken, so
+  // no duplicate can be created.
   if (project && (memo.reported ?? state)['project'] === project) return null;
   if (project)
     throw new Error(
@@ -56,7 +59,8 @@ function confirmDeleted(session: Session, { filtered_by }: Resource, { state, me
 }
 
 /**
- * Resolves with null if the object was deleted. The state also has the further values that `read` returned.
+ * Reads the object's current state, or resolves to null if it was deleted. The state also has the additional
+ * values that `read` returned.
  */
 export async function refresh(session: Session, resource: Resource, stored: Stored): Promise<Stored | null> {
   const found = await resource.read(
@@ -66,8 +70,8 @@ export async function refresh(session: Session, resource: Resource, stored: Stor
     stored.state,
   );
   const { inactive: was_inactive, applied, ...kept } = stored.memo;
-  // A removed standby returns with the next transfer, and a new instance in its place would run at both
-  // sites.
+  // Keep a removed standby in the state. The next transfer brings it back, and a new instance in its place
+  // would run at both sites.
   if (found === null) return was_inactive ? stored : confirmDeleted(session, resource, stored);
   session.managed.add(`${resource.type}/${found.name}`);
   const inactive = resource.whyInactive?.(found);

@@ -21,7 +21,10 @@ function kindsWithIds(attributes: Attributes, values: Values | null | undefined)
   });
 }
 
-/** An ID that the token cannot look up is left for the cluster to judge. */
+/**
+ * Lists the names and UUIDs of one kind of object. If the token may not read them, the list is empty, and IDs
+ * are passed to the cluster unchanged.
+ */
 async function listObjects(session: Session, kind: ReferredKind): Promise<readonly Row[]> {
   try {
     if (kind === 'realm') return await session.request('GET', '/skein/v1/realms');
@@ -32,7 +35,7 @@ async function listObjects(session: Session, kind: ReferredKind): Promise<readon
   }
 }
 
-/** A map has its references in its keys. */
+/** Applies `rename` to a string, to the items of a list, or to the keys of a map. */
 function renamed(value: unknown, rename: Rename): unknown {
   if (typeof value === 'string') return rename(value);
   if (Array.isArray(value)) return value.map((item) => renamed(item, rename));
@@ -48,8 +51,8 @@ function withNames(attributes: Attributes, values: Values, rename: Rename): Valu
 }
 
 /**
- * An ID and a name are then two spellings of one value, so a switch between them changes and replaces
- * nothing.
+ * Returns attributes that treat an ID and its name as the same value, so that switching between them changes
+ * and replaces nothing.
  */
 function comparingNames(attributes: Attributes, rename: Rename): Attributes {
   return mapValues(attributes, (attribute) => {
@@ -59,7 +62,10 @@ function comparingNames(attributes: Attributes, rename: Rename): Attributes {
   });
 }
 
-/** The resource as it treats these values. It asks the cluster nothing unless they contain IDs. */
+/**
+ * Returns a variant of the resource that resolves the IDs in these values to names. It queries the cluster
+ * only if the values contain IDs.
+ */
 export async function resolvingIds(
   session: Session | null,
   resource: Resource,

@@ -1,6 +1,7 @@
 /**
- * Keeps the settings that a configuration has never named: all those of an imported object, and the entries
- * of `shared` maps. A setting that an apply has named returns to its default when it is left out again. Pure.
+ * Preserves the settings that a Terraform configuration has never mentioned: all such settings of an imported
+ * object, and the entries of `shared` maps. A setting that an earlier apply has set returns to its default
+ * when it is omitted again. This module does no I/O.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -10,7 +11,10 @@ import type { Memo, Stored } from './read.ts';
 
 export const isAdopted = ({ adopted, imported }: Memo): boolean => Boolean(adopted ?? imported);
 
-/** What the configuration sets, such as `iso`, `nic/eth0/vlan` and `hypervisor_parameters/uefi`. */
+/**
+ * Returns the paths of the settings in the configuration, such as `iso`, `nic/eth0/vlan` and
+ * `hypervisor_parameters/uefi`.
+ */
 export function namedPaths(attributes: Attributes, config: Values): string[] {
   return Object.entries(attributes).flatMap(([key, { fields, shared }]) => {
     const value = config[key];
@@ -23,11 +27,14 @@ export function namedPaths(attributes: Attributes, config: Values): string[] {
   });
 }
 
-/** An earlier release did not record what was named, but it was the cluster that set the sandbox. */
+/**
+ * Returns whether the last apply set this path. States of earlier releases have no such record. There every
+ * path counts as set, except for an imported object and for the sandbox parameter, which the cluster sets.
+ */
 const wasNamed = (memo: Memo, path: string): boolean =>
   memo.named?.includes(path) ?? !(isAdopted(memo) || path === 'hypervisor_parameters/sandbox');
 
-/** The values with the entries of shared maps that must stay. */
+/** Returns `values`, plus the existing entries of shared maps that the configuration has never set. */
 export function withKeptEntries<T extends Values>(
   attributes: Attributes,
   { state, memo }: Stored,
@@ -60,7 +67,7 @@ function withImported(
   });
 }
 
-/** The configuration as if it named the settings that stay. */
+/** Returns the configuration, completed with the unmentioned settings that are preserved. */
 export function withUnnamed(
   attributes: Attributes,
   prior: Stored,
@@ -81,8 +88,9 @@ export function withUnnamed(
 }
 
 /**
- * Terraform cannot plan a block that the configuration lacks. Disks have a rule of their own.
- * @throws Error
+ * Refuses a plan that would silently remove a block of a freshly imported object. Terraform cannot plan a
+ * block that the configuration lacks. Disks have a separate rule.
+ * @throws Error if a block is missing
  */
 export function refuseUnnamedBlocks(attributes: Attributes, { state, memo }: Stored, config: Values): void {
   if (!memo.imported) return;

@@ -1,6 +1,6 @@
 /**
- * How a resource declares its attributes. The schema, plans, refreshes and the reference are derived from
- * this.
+ * The types with which a resource declares its attributes. The Terraform schema, plans, refreshes and the
+ * reference manual are derived from these declarations.
  */
 
 /** A value is undefined if it is unknown until the apply, and null if it is not set. */
@@ -17,26 +17,30 @@ export interface Attribute {
   readonly required?: true;
   readonly default?: unknown;
   /**
-   * If it is left out, the cluster chooses the value of a new object, and an existing object keeps its value.
+   * If the attribute is omitted, the cluster chooses the value for a new object, and an existing object keeps
+   * its value.
    */
   readonly chosen?: true;
-  /** Only the cluster sets it. */
+  /** Only the cluster sets the attribute. */
   readonly output?: true;
-  /** The cluster chooses it again when this other attribute changes. */
+  /** The name of another attribute. When that attribute changes, the cluster chooses this one again. */
   readonly follows?: string;
-  /** A change of this field of a block does not affect what `follows` the blocks. */
+  /**
+   * For a field of a block: changing the field does not affect the attributes that `follows` ties to these
+   * blocks.
+   */
   readonly unfollowed?: true;
-  /** It tells how the object was created, so a refresh does not change it. */
+  /** The attribute records how the object was created, so a refresh does not change it. */
   readonly origin?: true;
   /** A change replaces the object. */
   readonly replaces?: true;
-  /** The cluster does not report it, so only the state has it. */
+  /** The cluster does not report the attribute, so only Terraform's state has its value. */
   readonly unreadable?: true;
-  /** It names objects of these kinds, and may have the `id` of one in place of its name. */
+  /** The attribute refers to objects of these kinds, by name or by `id`. */
   readonly refers?: readonly ReferredKind[];
   /**
-   * The cluster and its administrators add entries to this map, which stay unless the configuration has named
-   * them.
+   * The cluster and its administrators may add entries to this map. Such entries are preserved unless the
+   * configuration has set them.
    */
   readonly shared?: true;
   readonly sensitive?: true;
@@ -80,7 +84,7 @@ export function complete(attributes: Attributes, values: Values): Values {
   );
 }
 
-/** @throws Error for what Terraform's types allow, but the provider does not */
+/** @throws Error for values that Terraform's types allow but the provider does not */
 export function validate(attributes: Attributes, config: Values): void {
   for (const [key, { type, fields }] of Object.entries(attributes)) {
     const value = config[key];

@@ -1,4 +1,7 @@
-/** Compares the configuration, the state and what the cluster reports. Pure. */
+/**
+ * Compares the Terraform configuration, the state and the values that the cluster reports. This module does
+ * no I/O.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -85,9 +88,9 @@ function refreshBlocks(fields: Attributes, state: unknown, before: unknown, now:
 }
 
 /**
- * The state after a refresh. The cluster rounds sizes, rewrites addresses and hides secrets. A value
- * therefore keeps the user's spelling for as long as the cluster reports what it reported `before`, when that
- * value was stored.
+ * Returns the state after a refresh. The cluster rounds sizes, rewrites addresses and hides secrets. A value
+ * therefore keeps the user's spelling while the cluster's report (`now`) equals its report from when the
+ * value was stored (`before`).
  */
 export function refreshValues(attributes: Attributes, state: Values, before: Values, now: Values): Values {
   return mapValues(attributes, (attribute, key) => {

@@ -1,11 +1,11 @@
-/** Values and schemas in the protocol's form. */
+/** Converts values and schemas to and from the wire format of Terraform's plugin protocol. */
 
 import { addExtension, Packr } from 'msgpackr';
 import { type Attribute, type Attributes, mapValues, type Values } from '../model/attributes.ts';
 import { list_nesting, type WireValue } from './messages.ts';
 
-// Extension 0 is an unknown value, and msgpackr maps it to undefined. Extension 12 is one with hints, such as
-// a prefix.
+// MessagePack extension 0 is an unknown value, which msgpackr maps to undefined. Extension 12 is an unknown
+// value with hints, such as a prefix.
 addExtension({ type: 12, unpack: () => undefined });
 const packr = new Packr({ useRecords: false, variableMapSize: true, int64AsType: 'number' });
 
@@ -17,7 +17,10 @@ function typeOf({ type, fields }: Attribute): unknown {
   return ['list', 'set', 'map'].includes(type) ? [type, 'string'] : type;
 }
 
-/** A block cannot be computed, so a data source has a list of objects in its place. */
+/**
+ * Returns whether an attribute is a Terraform block. A block cannot be computed, so a data source has a list
+ * of objects instead.
+ */
 const isBlock = ([, { fields, output }]: [string, Attribute]): boolean => fields !== undefined && !output;
 
 function attributeOf([name, attribute]: [string, Attribute], is_planned: boolean): object {

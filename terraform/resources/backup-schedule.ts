@@ -1,4 +1,4 @@
-/** `skein_backup_schedule`. */
+/** The Terraform resource `skein_backup_schedule`. */
 
 import type { OpInput } from '../../src/config/model.ts';
 import { cronOf } from '../../src/ops/opcodes/schedule/calendar.ts';

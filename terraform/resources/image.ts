@@ -1,4 +1,4 @@
-/** `skein_image`. */
+/** The Terraform resource `skein_image`. */
 
 import { queryRow } from '../cluster/query.ts';
 import { integer, text } from '../model/attributes.ts';

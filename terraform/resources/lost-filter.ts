@@ -1,4 +1,7 @@
-/** An object keeps a filter that its configuration leaves out, but its successor would start without it. */
+/**
+ * Refuses a replacement that would lose a traffic filter. An existing object keeps a filter that its
+ * configuration omits, but its replacement would start without it.
+ */
 
 import { blocksIn, type Values } from '../model/attributes.ts';
 import type { Named } from './resource.ts';
@@ -16,7 +19,10 @@ export function refuseLostFilter(subject: string, present: Values, config: Value
       );
 }
 
-/** If a NIC has no block any more, every new NIC may be its successor. */
+/**
+ * Refuses to lose the filter of a replaced NIC. If a NIC no longer has a block, any new NIC could be its
+ * replacement, so all are checked.
+ */
 export function refuseLostNicFilters(present: Named, config: Values, is_replaced: boolean): void {
   const [nics, blocks] = [blocksIn(present['nic']), blocksIn(config['nic']).filter(Boolean)];
   const describes = ({ name, previous_name }: Values, nic: Values): boolean =>

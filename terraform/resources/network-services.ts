@@ -1,10 +1,10 @@
-/** The attributes of `skein_network` for filters, DHCP and private networks. Pure. */
+/** The attributes of `skein_network` for filters, DHCP and private networks. This module does no I/O. */
 
 import { addressValue, prefixRange } from '../../src/config/networks/addresses.ts';
 import { type Attributes, flag, integer, list, set, text, type Values } from '../model/attributes.ts';
 import { changedKeys } from '../model/compare.ts';
 
-/** None has a default, so that a configuration which leaves them out does not turn them off. */
+/** These attributes have no default, so that a configuration which omits them does not turn them off. */
 export const service_attributes: Attributes = {
   firewall: set('The names of the security groups of all its NICs.', { chosen: true, refers: ['firewall'] }),
   source_check: flag('Lets guests send only from their own addresses. It is on in a new private network.', {
@@ -17,7 +17,7 @@ export const service_attributes: Attributes = {
   nat: flag('Lets the guests of a private network reach the outside.', { chosen: true }),
 };
 
-/** What a new network has unless it asks for something else. */
+/** The default values of a new network. */
 export const initialServices = (overlay: boolean): Values => ({
   firewall: [],
   source_check: overlay,
@@ -35,8 +35,8 @@ export function serviceChanges(present: Values, wanted: Values): Values {
 }
 
 /**
- * Returns null for the gateway that a private network gets by itself, which is the first address of its
- * subnet.
+ * Returns the gateway, or null if it is the automatic gateway of a private network, which is the first
+ * address of its subnet.
  */
 export function ownGateway(subnet: string | null, gateway: string | null): string | null {
   return subnet && gateway && addressValue(gateway) === prefixRange(subnet)!.first + 1n ? null : gateway;

@@ -1,4 +1,4 @@
-/** `skein_network`. */
+/** The Terraform resource `skein_network`. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { OpInput } from '../../src/config/model.ts';
@@ -172,7 +172,8 @@ export const network: Resource<Network> = {
       group: row.group_list?.map(([name, mode, link, vlan]) => ({ name, mode, link, vlan })),
       dns_domain: row['dns_domain'] ?? '',
       mtu: row['mtu'] ?? 0,
-      // What a private network gets by itself must not show in a plan. The data source has it.
+      // Hide the automatic settings of a private network, which must not appear in a plan. The data source
+      // still shows them.
       ...(row['overlay'] === true &&
         !with_status && {
           group: [],
@@ -200,7 +201,8 @@ export const network: Resource<Network> = {
   },
   create: (context, wanted) =>
     actions.create(context, wanted).catch(async (error: unknown) => {
-      // If only a connection has failed, the new network would be in the way of the next apply.
+      // If the network was created but connecting it failed, remove it. It would otherwise block the next
+      // apply.
       if (error instanceof JobFailed && error.op > 0)
         await actions.remove(context, {
           ...wanted,

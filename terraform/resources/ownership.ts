@@ -5,17 +5,21 @@ import { hasRole, type Session } from '../cluster/session.ts';
 import { type Attribute, text, type Values } from '../model/attributes.ts';
 
 /**
- * It has no default, so that a configuration which leaves it out does not take an object from its project.
+ * The `project` attribute. It has no default, so that a configuration which omits it does not take an object
+ * out of its project.
  */
 export const owner: Attribute = text(
   'The project that owns it, or `""` for none. The default is the project of the provider\'s token.',
   { chosen: true, replaces: true, refers: ['project'] },
 );
 
-/** A cluster of an older release refuses the parameter even if it is empty. */
+/** Omits an empty project, because a cluster of an older release refuses the parameter even then. */
 export const projectParam = ({ project }: Values): Values => (project ? { project } : {});
 
-/** An image or a security group that lost its project would be visible to all other projects. */
+/**
+ * Refuses a replacement that would silently lose its project. An image or a security group would then be
+ * visible to all other projects.
+ */
 export function refuseLostProject(session: Session, { name, project }: Values, config: Values): void {
   if (project && config['project'] === null && !hasRole(session, project, 'viewer'))
     throw new Error(

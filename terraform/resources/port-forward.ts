@@ -1,6 +1,6 @@
 /**
- * `skein_port_forward`. It cannot be an attribute of its network, because it needs an instance, which needs
- * the network.
+ * The Terraform resource `skein_port_forward`. A forward cannot be an attribute of its network, because it
+ * depends on an instance, which depends on the network.
  */
 
 import { isIPv4 } from 'node:net';
@@ -12,7 +12,7 @@ import { byJobs, type Named, type Resource } from './resource.ts';
 
 type Forward = Named & Readonly<{ network: string; address: string; target_port: number }>;
 
-/** Refuses what would be read back as something else. */
+/** Formats a forward for the cluster. It refuses values that would be read back differently. */
 function textOf({ name, address, target_port }: Forward): string {
   if (!/^(tcp|udp):[1-9]\d*$/.test(name))
     throw new Error(`name is ${name}: expected tcp or udp and a port, such as tcp:8080`);

@@ -1,4 +1,4 @@
-/** `skein_project`. */
+/** The Terraform resource `skein_project`. */
 
 import { dnKey } from '../../src/config/access/distinguished-names.ts';
 import type { OpInput } from '../../src/config/model.ts';
@@ -152,7 +152,8 @@ export const project: Resource<Project> = {
     actions.checkUpdate(context, present, checkable(context.session, wanted)),
   create: (context, wanted) =>
     actions.create(context, wanted).catch(async (error: unknown) => {
-      // A grant has failed. The state will not have the project, so the cluster must not keep it.
+      // A grant has failed after the project was created. Remove the project, because it will not be in the
+      // state.
       if (error instanceof JobFailed && error.op > 0) await actions.remove(context, wanted);
       throw error;
     }),

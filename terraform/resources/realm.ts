@@ -1,4 +1,4 @@
-/** `skein_realm`. */
+/** The Terraform resource `skein_realm`. */
 
 import { checkRights, expandPresets } from '../../src/config/access/api-token.ts';
 import { storedDn } from '../../src/config/access/distinguished-names.ts';
@@ -116,7 +116,7 @@ export const realm: Resource<Realm> = {
     const { name, group } = wanted;
     await context.session.request('POST', path, { name, ...bodyOf(wanted) });
     await sendSurplus(context.session, `${path}/${name}/grant`, group, []).catch(async (error: unknown) => {
-      // The state will not have the realm, so the cluster must not keep it.
+      // Remove the realm again, because it will not be in the state.
       await realm.remove(context, wanted);
       throw error;
     });
@@ -125,7 +125,7 @@ export const realm: Resource<Realm> = {
   async update({ session }, present, wanted) {
     const url = `${path}/${present.name}`;
     await session.request('PUT', url, bodyOf(wanted, present));
-    // In the other order, a moment without a right would remove the tokens that need it.
+    // Grant before revoking, because a moment without a right would remove the tokens that need it.
     await sendSurplus(session, `${url}/grant`, wanted.group, present.group);
     await sendSurplus(session, `${url}/revoke`, present.group, wanted.group);
   },

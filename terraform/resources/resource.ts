@@ -24,7 +24,7 @@ export interface Actions<T> {
 export interface Resource<T extends Named = Named> extends Actions<T> {
   readonly type: `skein_${string}`;
   readonly about: string;
-  /** They include `id` and `name`. */
+  /** The resource's attributes, including `id` and `name`. */
   readonly attributes: Attributes;
   /**
    * Further attributes of the data source. They change by themselves, so they must never reach a resource's
@@ -41,7 +41,7 @@ export interface Resource<T extends Named = Named> extends Actions<T> {
    * unknown.
    */
   refuseLosses?(present: Named, config: Values, is_replaced: boolean): void;
-  /** Why the provider must leave the object alone for now; null if it need not. */
+  /** Returns why the provider must not change the object for now, or null if it may. */
   whyInactive?(found: Named): string | null;
   /** Resolves with the readable attributes, and with anything else that `update` needs. */
   read(session: Session, key: Key, with_status?: boolean, state?: Named): Promise<Named | null>;
@@ -57,7 +57,8 @@ export interface Opcodes<T> {
 async function check(context: Context, ops: readonly OpInput[]): Promise<void> {
   const { failure, warnings } = await dryRun(context, ops);
   for (const warning of warnings) context.warn(warning);
-  // A later opcode may depend on an earlier one. The caller has dealt with a name that is taken.
+  // Only the first opcode's failure counts, because later ones may depend on its effects. The caller has
+  // already checked for a name that is taken.
   if (failure?.op === 0 && failure.code !== 'already_exists') throw failure;
 }
 

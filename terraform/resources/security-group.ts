@@ -1,4 +1,4 @@
-/** `skein_security_group`. */
+/** The Terraform resource `skein_security_group`. */
 
 import { storedRules } from '../../src/config/firewall/group-rules.ts';
 import { parseRule } from '../../src/config/firewall/rule.ts';
@@ -17,7 +17,10 @@ const type = 'skein_security_group';
 const isNew = ({ pending, managed }: Session, name: string): boolean =>
   pending.has(`${type}/${name}`) && !managed.has(`${type}/${name}`);
 
-/** Returns a NIC or a network as a dry run can check it. */
+/**
+ * Returns a NIC or a network without the security groups that do not exist yet, so that a dry run can check
+ * it.
+ */
 export function withoutNewGroups<T extends { readonly firewall?: readonly string[] }>(
   session: Session,
   user: T,

@@ -1,4 +1,4 @@
-/** `skein_token`. */
+/** The Terraform resource `skein_token`. */
 
 import { checkRights, expandPresets } from '../../src/config/access/api-token.ts';
 import { missingRight } from '../../src/config/access/grants.ts';

@@ -19,7 +19,7 @@ export interface Workspace {
   readonly dir: string;
   readonly env: Record<string, string>;
   write(config: string): void;
-  /** Resolves with the output. Rejects with it unless the exit status is 0. */
+  /** Runs OpenTofu and resolves to its output. Rejects with the output unless the exit status is 0. */
   tofu(...args: string[]): Promise<string>;
 }
 
@@ -45,7 +45,7 @@ function runOnClient(
   });
 }
 
-/** The directory is inside the lab's, and is removed with it. */
+/** Creates a workspace inside the lab's directory, so it is removed with the lab. */
 export async function createWorkspace(lab: Lab): Promise<Workspace> {
   const dir = mkdtempSync(join(lab.dir, 'tofu-'));
   const env = {
@@ -66,7 +66,8 @@ export async function createWorkspace(lab: Lab): Promise<Workspace> {
   cpSync(join(packageRoot(), 'dist/terraform'), mirror, { recursive: true });
   const write = (config: string): void => writeFileSync(join(dir, 'main.tf'), header + config);
   write('');
-  // Where the client has no route out of the lab, it is safe to let OpenTofu search its usual places.
+  // The lab's client namespace has no route to the outside, so there OpenTofu can safely search its default
+  // locations.
   await run(tofu_program, 'init', ...(lab.client ? [] : [`-plugin-dir=${mirror}`]));
   return { dir, env, write, tofu: (...args) => run(tofu_program, ...args) };
 }

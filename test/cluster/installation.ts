@@ -1,6 +1,6 @@
 /**
- * Tests run the files of the Debian package, from a place without the sources and libraries that a checkout
- * would lend them.
+ * Installs the files of the Debian package into a temporary directory for tests. Unlike a checkout, it has no
+ * sources or libraries that could hide a missing file.
  */
 import {
   chmodSync,
@@ -17,12 +17,15 @@ import { dirname, join } from 'node:path';
 import { packageRoot } from '../../cli/lab/host.ts';
 import { hostFiles, node_package } from '../../scripts/package/host-files.ts';
 
-/** A hard link keeps its contents, because a build replaces files and never writes into them. */
+/**
+ * Hard-links a file, or copies it if that fails. A link is safe, because a build replaces files and never
+ * writes into them.
+ */
 function linkOrCopy(from: string, to: string): void {
   try {
     linkSync(realpathSync(from), to);
   } catch (error) {
-    // The temporary file of another build is gone.
+    // ENOENT means that this was the temporary file of a concurrent build, which can be skipped.
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') copyFileSync(from, to);
   }
 }
@@ -37,7 +40,7 @@ export function install(dir: string): void {
     mkdirSync(dirname(join(dir, path)), { recursive: true });
     linkOrCopy(join(root, path), join(dir, path));
   }
-  // Node is too large for a copy on another file system.
+  // Node is linked symbolically, because it is too large to copy to another file system.
   mkdirSync(join(dir, node_package, 'bin'), { recursive: true });
   symlinkSync(join(root, node_package, 'bin/node'), join(dir, node_package, 'bin/node'));
   // With this empty directory, bin/skein keeps its compiled code here, and not in the user's home.
@@ -54,7 +57,7 @@ export function installed(program: 'skein' | 'skeind'): string {
   if (installation === null) {
     const dir = mkdtempSync(join(realpathSync(tmpdir()), 'skein-installed-'));
     process.once('exit', () => rmSync(dir, { recursive: true, force: true }));
-    // The users of sandboxed guests run programs from it.
+    // Sandboxed guests run as other users, who must be able to run programs from this directory.
     chmodSync(dir, 0o755);
     install(dir);
     installation = dir;

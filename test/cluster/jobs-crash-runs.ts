@@ -1,6 +1,6 @@
 /**
- * Runs a job again and again with the leader's agent dying at another entry of it each time, and compares
- * what is left with an undisturbed run of the same job.
+ * Runs a job repeatedly, and crashes the leader's agent at a different Raft entry of the job each time. It
+ * compares each outcome with an undisturbed run of the same job.
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
@@ -14,16 +14,16 @@ const moments: readonly CrashMoment[] = ['before', 'during', 'after'];
 
 interface Stage extends Cast {
   readonly leader: string;
-  /** A node that does not lead, to ask. */
+  /** A follower through which the test sends its requests. */
   readonly via: string;
 }
 
 export interface CrashPlan {
-  /** Chooses the entries, the moment of each, and on whose side the guest is. */
+  /** Selects the entries, the crash moment for each, and whether the guest is on the leader's host. */
   readonly seed: number;
-  /** Of so many entries one is taken. */
+  /** Only one out of this many entries is tested. */
   readonly every: number;
-  /** All three moments of all entries. */
+  /** If true, all three crash moments of all entries are tested. */
   readonly thorough: boolean;
 }
 
@@ -41,7 +41,10 @@ export function createCrashRuns(lab: Lab): CrashRuns {
       : { leader, via: second, home: first, target: leader };
   }
 
-  /** What a lab looks like, with this stage's names for its nodes. */
+  /**
+   * Replaces the node names in a lab's description with their roles in this run, so that runs can be
+   * compared.
+   */
   const named = (lines: readonly string[], cast: Cast): readonly string[] =>
     lines
       .map((line) => line.replaceAll(`@${cast.home}`, '@home').replaceAll(`@${cast.target}`, '@target'))
@@ -50,7 +53,8 @@ export function createCrashRuns(lab: Lab): CrashRuns {
       .sort();
 
   /**
-   * The step journal is cleared after a job has ended, and the leader may have submitted a job of its own.
+   * Describes the lab once it has no locks or journal entries. The step journal is cleared only after a job
+   * has ended, and the leader may have submitted a job of its own.
    */
   const atRest = (via: string): Promise<readonly string[]> =>
     waitUntil(async () => {
@@ -86,7 +90,10 @@ export function createCrashRuns(lab: Lab): CrashRuns {
     readonly seen: readonly string[];
   }
 
-  /** One job with the leader armed; null when the leader that was armed did not lead any more. */
+  /**
+   * Runs the job once, with the leader set to crash at `entry`. Returns null if that node was no longer the
+   * leader.
+   */
   async function run(
     scenario: Scenario,
     entry: number | null,
@@ -110,7 +117,7 @@ export function createCrashRuns(lab: Lab): CrashRuns {
         .call('test.crash', { job: 1_000_000, entry: null, moment: 'before' });
       return seen.length === 0 ? null : { job, cast, seen };
     }
-    // The agent's death is the point: it is seen as another process, sooner or later.
+    // The run counts only if the agent died, which shows as a new PID, possibly after a delay.
     if (!died) {
       const late = await waitUntil(
         () => agentOf(lab, cast.leader) !== pid,
@@ -133,7 +140,7 @@ export function createCrashRuns(lab: Lab): CrashRuns {
 
   return {
     async everyEntry(t, scenario, plan) {
-      // A scenario that failed must not fail the next ones.
+      // Clean up first, so that a failed scenario does not make the following ones fail.
       await restore();
       const whole = await retried(() => run(scenario, null, 'before', false));
       assert.equal(whole.job.status, 'success', JSON.stringify(whole.job.ops.map((op) => op.result)));

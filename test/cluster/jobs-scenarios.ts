@@ -1,11 +1,11 @@
 /**
- * One representative job of every opcode, for tests that disturb it. Names: the instance is `web`, its node
- * `home`.
+ * One representative job for every opcode, for tests that inject faults. The instance is always named `web`,
+ * and it is on the node `home`.
  */
 import type { OpInput } from '../../src/config/model.ts';
 
 export interface Cast {
-  /** Where `web` is, and where it goes. */
+  /** `home` is the node that `web` is on, and `target` is the node that it moves to. */
   readonly home: string;
   readonly target: string;
 }
@@ -14,7 +14,7 @@ export interface Scenario {
   readonly name: string;
   readonly prepare?: (cast: Cast) => readonly OpInput[];
   readonly ops: (cast: Cast) => readonly OpInput[];
-  /** Its result names what differs from run to run. */
+  /** The job's result contains values that differ between runs, so it is not compared. */
   readonly varying_result?: true;
 }
 
@@ -116,7 +116,7 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-/** With QEMU: a guest that boots, its disk on shared storage. */
+/** Returns the opcode that creates a real QEMU guest, with its disk on shared storage. */
 const guest = (cast: Cast): OpInput =>
   create(cast, {
     disks: [{ size: 64 }],

@@ -1,6 +1,6 @@
 /**
- * What the tests of jobs share: agents with test hooks, what a lab looks like from outside, and what must
- * never be left behind when a job has ended.
+ * Shared helpers for the tests of jobs. They start agents with test hooks, describe a lab from outside, and
+ * check that a finished job has left nothing behind.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -21,8 +21,9 @@ import {
 } from './support.ts';
 
 /**
- * A lab whose agents have test hooks and are restarted by their keepers without the back-off of a real host.
- * `env`: for the lab's daemons only.
+ * Starts a lab whose agents have test hooks, and whose keepers restart them without the back-off of a real
+ * host.
+ * @param env Environment variables that are set only for the lab's daemons.
  */
 export async function withHookedLab(
   t: CleanUp,
@@ -49,7 +50,7 @@ function filesBelow(directory: string): readonly string[] {
     .map((entry) => join(entry.parentPath, entry.name));
 }
 
-/** Steps that a host's agent remembers on disk. */
+/** Returns the files of the step journal that a host's agent keeps on disk. */
 export function journalKeys(lab: Lab, name: string): readonly string[] {
   return filesBelow(join(lab.node(name).data_dir, 'journal'));
 }
@@ -60,21 +61,21 @@ interface FakeGuest {
   readonly guest: { readonly name: string; readonly epoch: number; readonly memory_mib: number };
 }
 
-/** Fake guests of a host, as its disk has them. */
+/** Returns the fake guests of a host, read from its state files. */
 export function fakeGuests(lab: Lab, name: string): readonly FakeGuest[] {
   return filesBelow(join(lab.node(name).run_dir, 'fake'))
     .filter((path) => path.endsWith('.json'))
     .map((path) => JSON.parse(readFileSync(path, 'utf8')) as FakeGuest);
 }
 
-/** `web epoch 1 running` and more. */
+/** Describes a fake guest in a line that begins like `web epoch 1 running`. */
 function fakeGuestLine({ guest, state, resets }: FakeGuest): string {
   return `${guest.name} epoch ${guest.epoch} ${state}, ${guest.memory_mib} MiB, resets ${resets}`;
 }
 
 /**
- * Names of the guests that QEMU processes of a host run. One without a name is an agent asking QEMU's
- * version.
+ * Returns the names of the guests that a host's QEMU processes run. A process without a name is only an
+ * agent's query for QEMU's version.
  */
 function realGuests(node: NodeLayout): readonly string[] {
   return hostProcesses(node)
@@ -83,7 +84,7 @@ function realGuests(node: NodeLayout): readonly string[] {
     .map((words) => words[words.indexOf('-name') + 1] ?? '');
 }
 
-/** What the taps of a host are for, as their aliases say. */
+/** Returns the aliases of Skein's tap devices on a host, which say what each is for. */
 async function taps({ namespace }: NodeLayout): Promise<readonly string[]> {
   if (namespace === null) return [];
   const links = JSON.parse(await runTool(['ip', '-n', namespace, '-j', 'link', 'show'])) as {
@@ -95,9 +96,9 @@ async function taps({ namespace }: NodeLayout): Promise<readonly string[]> {
 const uuid_pattern = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 
 /**
- * Everything that jobs change, one fact a line, without what differs from run to run (uuids). Nodes are
- * written as `@name`. From outside where possible: guests and disks are what the hosts' disks hold, not what
- * agents say.
+ * Describes everything that jobs change, with one fact per line. UUIDs are masked, because they differ
+ * between runs, and nodes are written as `@name`. Guests and disks are read from the hosts' files, and not
+ * from what the agents report.
  */
 export async function observe(lab: Lab, via: string): Promise<readonly string[]> {
   const lines: string[] = [];
@@ -138,7 +139,8 @@ export async function observe(lab: Lab, via: string): Promise<readonly string[]>
 }
 
 /**
- * Waits until the lab looks like this: some traces go only after the job's end has been applied everywhere.
+ * Waits until the lab's description matches. Some traces disappear only after every node has applied the end
+ * of the job.
  */
 export async function assertLooksLike(
   lab: Lab,
@@ -167,7 +169,7 @@ export async function assertLooksLike(
   }
 }
 
-/** Ops as one job; anything but success fails the test. */
+/** Runs the opcodes as one job, and throws unless it succeeds. */
 export async function mustSucceed(lab: Lab, via: string, ops: readonly OpInput[]): Promise<void> {
   if (ops.length === 0) return;
   const job = await submitAndWait(lab, via, ops);
@@ -183,14 +185,14 @@ export async function nextJob(lab: Lab, via: string): Promise<number> {
   return Math.max(0, ...jobs.map((job) => Number(job.id))) + 1;
 }
 
-/** Process id of a host's agent; 0: it has none now. */
+/** Returns the PID of a host's agent, or 0 if no agent is running. */
 export function agentOf(lab: Lab, name: string): number {
   return findAgent(lab, name)?.pid ?? 0;
 }
 
 /**
- * A suite's clean-up for what its `before` makes; to be called in the suite's body, because an `after` that
- * is registered inside of `before` runs when that has ended.
+ * Returns a `CleanUp` for the resources that a suite's `before` hook creates. Call it in the suite's body,
+ * because an `after` hook that is registered inside `before` runs as soon as `before` ends.
  */
 export function cleanUpOf(
   after: (clean: () => Promise<void>, options?: { timeout?: number }) => void,

@@ -1,4 +1,7 @@
-/** What the tests of hosts that leave share: how a host comes in, and what must be true when it is out. */
+/**
+ * Shared helpers for the tests of hosts that leave a cluster. They join a host, and check its state after it
+ * has left.
+ */
 import assert from 'node:assert/strict';
 import { initParams } from '../../cli/lab/lab.ts';
 import { createJoinToken, parseJoinToken } from '../../src/node/cluster/membership/join-token.ts';
@@ -13,7 +16,7 @@ export async function foundOn(lab: Lab, name: string): Promise<void> {
   }, `${name} to found a cluster`);
 }
 
-/** Lets a host in, and waits until `voters` vote. */
+/** Joins the host `name` through the node `via`, and waits until the cluster has `voters` voters. */
 export async function joinVia(lab: Lab, via: string, name: string, voters: number): Promise<void> {
   const { token } = await waitUntil(
     () => lab.node(via).call('token.create', { expires_s: 36_000, master_capable: true, vm_capable: true }),
@@ -27,7 +30,9 @@ export async function joinVia(lab: Lab, via: string, name: string, voters: numbe
   await waitForVoters(lab, voters, via);
 }
 
-/** Waits until a host's agent, started anew, is in no cluster, and checks that it kept nothing of it. */
+/**
+ * Waits until a host's restarted agent is in no cluster, and checks that it has kept nothing of the cluster.
+ */
 export async function assertOutside(lab: Lab, name: string, context: string): Promise<void> {
   const status = await waitUntil(
     async () => {
@@ -49,7 +54,10 @@ export async function assertOutside(lab: Lab, name: string, context: string): Pr
   }
 }
 
-/** Members of the Raft group as each of `names` has it, once they agree with the configuration. */
+/**
+ * Waits until each node in `names` reports the same Raft members as the configuration, and asserts that no
+ * lock is left.
+ */
 export async function assertGroup(lab: Lab, names: readonly string[], context: string): Promise<void> {
   let seen = '';
   const agreed = waitUntil(
@@ -69,7 +77,7 @@ export async function assertGroup(lab: Lab, names: readonly string[], context: s
   assert.deepEqual(await rows(lab, names[0] ?? '', 'lock'), [], `${context}: a lock is left`);
 }
 
-/** The same token with another end: what a host with a wrong clock would show. */
+/** Returns the same token with another expiry time, to imitate a host with a wrong clock. */
 export function tokenUntil(token: string, expires: number): string {
   const { id, secret, cluster_name, peers } = parseJoinToken(token, 0);
   return createJoinToken({ id, secret: Buffer.from(secret, 'base64url'), cluster_name, peers, expires }).text;

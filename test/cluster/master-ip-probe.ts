@@ -1,7 +1,7 @@
 /**
- * Program: asks who answers on an address, again and again, one line of JSON an answer:
- * `{at_ms, name, master}`, name '' when nobody does. Runs in the namespace of a lab's client until its
- * standard input ends.
+ * A program that repeatedly asks which node answers at an address. It prints each answer as a line of JSON,
+ * `{at_ms, name, master}`, where `name` is '' if nobody answered. It runs in the client namespace of a lab
+ * until its standard input ends.
  */
 import { request } from 'node:http';
 

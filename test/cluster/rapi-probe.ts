@@ -1,6 +1,6 @@
 /**
- * One request to the remote API, from wherever this is run. Its argument: options of `https.request`, as
- * JSON.
+ * A program that sends one request to the remote API and prints the response as JSON. Its argument is the
+ * options for `https.request`, as JSON.
  */
 import { X509Certificate } from 'node:crypto';
 import { request } from 'node:https';

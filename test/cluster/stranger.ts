@@ -1,7 +1,7 @@
 /**
- * Program: a peer that is no member, with a key of its own, tries to speak to a member as one: argument 1 is
- * the member's peer id, 2 its multiaddr, 3 a directory for the key. Prints a line of JSON: what became of
- * each attempt.
+ * A program that tries to talk to a cluster member as if it were a member itself, although its key is unknown
+ * to the cluster. The arguments are the member's peer ID, its multiaddr, and a directory for the key. It
+ * prints the outcome of each attempt in one line of JSON.
  */
 
 import { createMesh } from '../../src/mesh/libp2p-mesh.ts';
@@ -26,7 +26,7 @@ const mesh = await createMesh({
   },
   generation: Date.now(),
 });
-// It believes to be member 77 of this cluster; the member knows better.
+// Pretend to be member 77, which the real member does not know.
 mesh.setPeers([
   { member: 1, peer_id, addresses: [address] },
   { member: 77, peer_id: identity.peer_id, addresses: ['/ip4/192.0.2.7/tcp/1820'] },

@@ -1,7 +1,7 @@
 /**
- * Looking at guests from outside: their processes and control groups on each host of a lab, polled, so that a
- * test can say when and where a copy of an instance could run (oracle O1 on real processes), and what its
- * console says.
+ * Observes guests from outside. It polls their processes and cgroups on each host of a lab, so that a test
+ * can tell when and where an instance was able to run (oracle O1 on real processes). It also reads their
+ * consoles.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -12,7 +12,10 @@ import type { OpInput } from '../../src/config/model.ts';
 import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { cliOk, commandLine, type Lab, patience_ms, waitUntil } from './support.ts';
 
-/** The smallest real guest: counts on its console once a second, and on its disk before it says so. */
+/**
+ * Creates the smallest real guest. It counts once a second, and writes each number to its disk before it
+ * prints it on its console.
+ */
 export function addGuest(
   lab: Lab,
   via: string,
@@ -44,7 +47,7 @@ export function addGuest(
   );
 }
 
-/** A guest of the fake hypervisor: an operation, for labs that have no real ones. */
+/** Returns the opcode that creates a guest of the fake hypervisor, for labs without real guests. */
 export function fakeGuestOp(name: string, node: string): OpInput {
   return {
     OP_ID: 'OP_INSTANCE_CREATE',
@@ -65,7 +68,7 @@ export interface GuestProcess {
   readonly pid: number;
   readonly start_ticks: number;
   readonly node: string;
-  /** Nothing of it executes: frozen by its control group, stopped by a signal, or dead. */
+  /** True if the process cannot execute, because it is frozen by its cgroup, stopped by a signal, or dead. */
   readonly held: boolean;
 }
 
@@ -88,7 +91,10 @@ export function guestProcesses(lab: Lab, instance: string): readonly GuestProces
   return found;
 }
 
-/** CPU time of its virtual CPUs' threads in clock ticks; null: it is gone or has none yet. */
+/**
+ * Returns the CPU time of the process's vCPU threads in clock ticks, or null if the process has ended or has
+ * no such threads yet.
+ */
 function virtualCpuTicks(pid: number): number | null {
   const read = (path: string): string | null => {
     try {
@@ -118,7 +124,7 @@ function isFrozen(lab: Lab, node: string, instance: string): boolean {
       try {
         return existsSync(path) ? readFileSync(path, 'latin1') : '';
       } catch (error) {
-        // Removed between the two looks.
+        // The cgroup was removed between the check and the read.
         if (['ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '')) return '';
         throw error;
       }
@@ -127,24 +133,27 @@ function isFrozen(lab: Lab, node: string, instance: string): boolean {
   });
 }
 
-/** One process of the instance as it was seen over time; times in milliseconds of this machine's clock. */
+/** The history of one QEMU process of the instance. Times are in milliseconds of this machine's clock. */
 export interface GuestRun {
   readonly pid: number;
   readonly node: string;
-  /** The last look that did not see it, and the first that did. */
+  /** The times of the last poll that did not see the process, and of the first poll that did. */
   readonly not_before_ms: number;
   readonly first_ms: number;
-  /** The last look at which its virtual CPUs could run. */
+  /** The time of the last poll at which its virtual CPUs were able to run. */
   last_running_ms: number;
-  /** Of its virtual CPUs when it was last seen held; null: not seen held. */
+  /**
+   * The CPU time of its virtual CPUs when the process was last seen frozen or stopped. Null if it was not
+   * seen in that state, or has run since.
+   */
   held_ticks: number | null;
   last_ms: number;
 }
 
-/** Looks at an instance's processes every 40 ms or so. */
+/** Polls an instance's processes about every 40 ms. */
 export class GuestWatch {
   readonly runs: GuestRun[] = [];
-  /** Looks that saw more than one process that could execute. */
+  /** The polls that found more than one process that was able to execute. */
   readonly doubles: string[] = [];
   looks = 0;
   readonly #lab: Lab;
@@ -155,10 +164,10 @@ export class GuestWatch {
   constructor(lab: Lab, instance: string) {
     this.#lab = lab;
     this.#instance = instance;
-    this.#look();
+    this.#poll();
   }
 
-  #look(): void {
+  #poll(): void {
     const before_ms = Date.now();
     const now = guestProcesses(this.#lab, this.#instance);
     const at_ms = Date.now();
@@ -180,8 +189,9 @@ export class GuestWatch {
       run.last_ms = at_ms;
       const ticks = virtualCpuTicks(seen.pid);
       if (seen.held) run.held_ticks = ticks;
-      // A keeper whose lease is back thaws what is still stopped by its monitor, so that its agent can end
-      // it: until its virtual CPUs have used time again, it is held as before.
+      // A keeper that regains its lease thaws a guest that QEMU's monitor still has paused, so that the agent
+      // can terminate it. The guest therefore counts as not executing until its virtual CPUs have used time
+      // again.
       else if (run.held_ticks === null || (ticks !== null && ticks > run.held_ticks)) {
         run.held_ticks = null;
         run.last_running_ms = at_ms;
@@ -192,7 +202,7 @@ export class GuestWatch {
       this.doubles.push(`${at_ms}: ${executing.map(({ pid, node }) => `${pid} on ${node}`).join(', ')}`);
     this.looks += 1;
     this.#last_ms = before_ms;
-    this.#timer = setTimeout(() => this.#look(), 40);
+    this.#timer = setTimeout(() => this.#poll(), 40);
   }
 
   /** The run that began last. */
@@ -203,8 +213,8 @@ export class GuestWatch {
   }
 
   /**
-   * The run that began after that of process `pid`: the configuration may tell of it before this watch has
-   * looked.
+   * Waits for the run that began after that of process `pid`. The configuration may report the new run before
+   * this watch has polled it.
    */
   async successorOf(pid: number): Promise<GuestRun> {
     await waitUntil(
@@ -221,24 +231,24 @@ export class GuestWatch {
   }
 }
 
-/** What a guest says on its serial console from now on, seen through an agent. */
+/** The output of a guest's serial console since attaching, read through an agent. */
 export interface ConsoleTail {
-  /** Numbers that it has counted, in the order told. */
+  /** The numbers that the guest has printed, in order. */
   readonly counts: readonly number[];
-  /** How often it said that it came up. */
+  /** How many boot messages the guest has printed. */
   readonly boots: number;
   readonly closed: boolean;
   stop(): void;
 }
 
-/** What its host has kept of a real guest's console since its process began there. */
+/** Returns the console log that a host has kept since the guest's QEMU process started there. */
 export function consoleLog(lab: Lab, node: string, instance: string): string {
   return readFileSync(join(lab.node(node).run_dir, 'kvm', instance, 'console.log'), 'latin1');
 }
 
 /**
- * Of a guest that came there while it ran: the first number it counted there; throws if it booted, or left
- * out any.
+ * Returns the first number that a migrated guest printed on `node`. Throws if the guest booted there or
+ * skipped a number.
  */
 export function countedOn(lab: Lab, node: string, instance: string): number {
   const text = consoleLog(lab, node, instance);
@@ -249,7 +259,7 @@ export function countedOn(lab: Lab, node: string, instance: string): number {
   return first;
 }
 
-/** Attaches to a console; waits until there is one. */
+/** Attaches to a guest's console, and retries until it is available. */
 export async function tailConsole(lab: Lab, via: string, instance: string): Promise<ConsoleTail> {
   const { client, stream } = await waitUntil(
     async () => {
@@ -298,7 +308,7 @@ export async function tailConsole(lab: Lab, via: string, instance: string): Prom
   };
 }
 
-/** What a command prints in the shell that the guest gives on its console. */
+/** Runs a command in the shell on a guest's console, and returns its output. */
 export async function runInGuest(lab: Lab, via: string, instance: string, command: string): Promise<string> {
   const client = await connectApi(lab.node(via).socket);
   try {
@@ -318,8 +328,8 @@ export async function runInGuest(lab: Lab, via: string, instance: string, comman
       patience_ms,
       500,
     );
-    // As it is typed it is echoed, and must not be taken for what it prints.
-    // stty waits until all output is sent, which the end of the shell would otherwise discard.
+    // The quotes split the markers, so that the echo of the typed line is not mistaken for output. stty waits
+    // until all output is sent, which the shell's exit would otherwise discard.
     say(`echo "BE""GIN"; ${command}; echo "E""ND"; stty sane; exit`);
     const found = await waitUntil(
       () => /BEGIN\r?\n([\s\S]*?)END/.exec(text),
@@ -333,7 +343,7 @@ export async function runInGuest(lab: Lab, via: string, instance: string, comman
   }
 }
 
-/** Waits until an instance has counted so many numbers on its console, and answers them. */
+/** Waits until an instance has printed `numbers` numbers on its console, and returns them. */
 export async function countOnConsole(
   lab: Lab,
   via: string,
@@ -345,7 +355,7 @@ export async function countOnConsole(
   for (;;) {
     const tail = await tailConsole(lab, via, instance);
     try {
-      // A console that ended (its guest moved) is opened again.
+      // If the console closes because the guest has moved, the loop attaches again.
       await waitUntil(
         () => tail.closed || tail.counts.length >= numbers,
         `${instance} to count ${numbers} numbers on its console (seen: ${tail.counts.join(' ')})`,
@@ -359,7 +369,8 @@ export async function countOnConsole(
 }
 
 /**
- * Waits until the cluster says that the instance runs, and exactly one process of it exists; on which host.
+ * Waits until the cluster reports the instance as running and exactly one process of it exists, on its
+ * primary node. Returns that process.
  */
 export async function runsOnce(
   lab: Lab,

@@ -1,19 +1,19 @@
-/** Who answers on the master IP, as a client in a namespace of its own sees it, over time. */
+/** Records over time which node answers at the master IP, as seen by a client in a separate namespace. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { namespaceFile } from '../../cli/lab/layout.ts';
 import { type Lab, waitUntil } from './support.ts';
 
 export interface Answer {
-  /** When it was asked. */
+  /** When the request was sent. */
   readonly at_ms: number;
-  /** '' when nobody answered. */
+  /** The name of the node that answered, or '' if nobody did. */
   readonly name: string;
-  /** Whether the one who answered says that it leads. */
+  /** Whether the node that answered claims to be the leader. */
   readonly master: boolean;
 }
 
-/** Asks every 50 ms, from the start until {@link stop}, which must be called. */
+/** Probes the address every 50 ms from its construction until {@link stop}, which must be called. */
 export class MasterIpWatch {
   readonly answers: Answer[] = [];
   readonly #child: ChildProcess;
@@ -36,7 +36,10 @@ export class MasterIpWatch {
     });
   }
 
-  /** Waits until `name` (or, left out, anybody) answers as master to a question asked from `since_ms` on. */
+  /**
+   * Waits until the node `name` answers as the leader to a request sent at `since_ms` or later. If `name` is
+   * null, any node will do.
+   */
   answeredBy(name: string | null = null, since_ms = 0): Promise<Answer> {
     const match = (answer: Answer): boolean =>
       answer.at_ms >= since_ms &&
@@ -49,7 +52,10 @@ export class MasterIpWatch {
     );
   }
 
-  /** Names in the order in which they answered from `since_ms` on, without repetitions and silence. */
+  /**
+   * Returns the nodes that have answered since `since_ms`, in order, without consecutive repeats and failed
+   * requests.
+   */
   names(since_ms = 0): readonly string[] {
     const names = this.answers
       .filter(({ at_ms, name }) => at_ms >= since_ms && name !== '')

@@ -1,4 +1,4 @@
-/** What the tests of mirrored disks share: one guest, on two hosts' copies. */
+/** Shared helpers for the tests of mirrored disks, which use one guest with replicas on two hosts. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ProcessId, statOf } from '../../cli/lab/proc.ts';
@@ -8,7 +8,10 @@ import { addGuest } from './support-guest.ts';
 
 export const instance = 'web1';
 
-/** On a busy machine a host may have been silent for a moment: it takes new work once it has been calm. */
+/**
+ * Creates the mirrored guest. It first waits until both nodes are healthy, because on a busy machine a host
+ * may have been unreachable briefly, and then gets no new instances for a while.
+ */
 export async function addMirrored(lab: Lab, via: string, home: string, second: string): Promise<void> {
   for (const node of [home, second])
     await waitUntil(
@@ -25,7 +28,7 @@ export function inSync(lab: Lab, via: string): Promise<unknown> {
   );
 }
 
-/** A process of a host whose command line has all of these. */
+/** Returns a process of the host whose command line contains all of `words`. */
 export function processOf(lab: Lab, node: string, ...words: readonly string[]): ProcessId {
   const { run_dir } = lab.node(node);
   for (const entry of readdirSync('/proc')) {

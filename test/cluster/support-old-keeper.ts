@@ -12,7 +12,7 @@ export const release = '38cd619';
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const timeout = 60_000;
 
-/** A reason to skip; false if the history is there. */
+/** Returns a reason to skip the test, or false if the commit is in the git history. */
 export function whyNoRelease(commit: string): string | false {
   const { status } = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: checkout, timeout });
   return status !== 0 && `needs git and the commit ${commit}: git fetch --unshallow`;

@@ -1,6 +1,6 @@
 /**
- * A cluster of a release is upgraded, and the backups and the snapshot that the release made are used
- * afterwards.
+ * Upgrades a cluster of an earlier release, and checks that the backups and the snapshot from that release
+ * still work.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';

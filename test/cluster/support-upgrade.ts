@@ -1,6 +1,6 @@
 /**
- * A cluster of a release, built from git history, is upgraded host by host, under a running guest and with a
- * job in flight.
+ * Builds an earlier release from the git history, and upgrades its cluster host by host while a guest and a
+ * job are running.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -56,10 +56,10 @@ export interface ReleasedLab {
 
 /** Returns the directory of the cache that has the built release. The first call builds it. */
 function cachedRelease(commit: string): string {
-  // A build bundles the dependencies of this checkout.
+  // The cache key includes the lock file, because a build bundles the dependencies of this checkout.
   const dependencies = hash('sha256', readFileSync(join(checkout, 'package-lock.json'))).slice(0, 12);
   const cache = process.env.SKEIN_TEST_CACHE || join(tmpdir(), 'skein-test-cache');
-  // A name such as `main` stands for other commits later.
+  // Resolve the name to a hash, because a name such as `main` later refers to other commits.
   const id = execFileSync('git', ['rev-parse', '--verify', `${commit}^{commit}`], {
     cwd: checkout,
     encoding: 'utf8',
@@ -97,7 +97,10 @@ function copyCheckout(installation: string): void {
   symlinkSync(join(checkout, 'node_modules'), join(installation, 'node_modules'));
 }
 
-/** @param commit null for a copy of this checkout */
+/**
+ * Starts a lab that runs a release.
+ * @param commit The release's commit, or null for a copy of this checkout.
+ */
 export async function withReleasedLab(t: CleanUp, commit: string | null): Promise<ReleasedLab> {
   const installation = mkdtempSync(join(tmpdir(), 'skt-'));
   try {
@@ -111,7 +114,9 @@ export async function withReleasedLab(t: CleanUp, commit: string | null): Promis
   }
 }
 
-/** An agent goes on running the release until it is restarted. */
+/**
+ * Installs this checkout's build over the release. An agent keeps running the release until it is restarted.
+ */
 export function installCheckout(installation: string): void {
   cpSync(join(checkout, 'dist'), join(installation, 'dist'), { recursive: true });
 }

@@ -1,7 +1,8 @@
 /**
- * What the cluster tests share: a lab of real agents that is always taken down again, and ways to wait, to
- * ask and to look into its hosts. Waits are for conditions, with generous bounds, so that a slow machine
- * fails no test; a lab that leaves a process, namespace or file behind fails the test that made it.
+ * Shared helpers for the cluster tests. They start a lab of real agents and always take it down again, and
+ * they wait for, query and inspect its hosts. All waits are for conditions and have generous timeouts, so
+ * that a slow machine fails no test. A lab that leaves a process, namespace or file behind fails the test
+ * that created it.
  */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -33,15 +34,19 @@ import type { ApiMethods, QueryKind } from '../../src/node/services/api/api-type
 import { useChosenQemu } from '../hosts/qemu10.ts';
 import { installed } from './installation.ts';
 
-// The programs of test/long, and files that Node runs directly, do not pass through scripts/test.ts.
+// Choose QEMU here, because the programs of test/long, and files that Node runs directly, do not pass through
+// scripts/test.ts.
 useChosenQemu();
 
-/** Enough for anything that should take seconds, on a machine ten times slower. */
+/**
+ * The default timeout. It is enough for anything that should take seconds, even on a machine ten times
+ * slower.
+ */
 export const patience_ms = 60_000;
 
 export type { Lab } from '../../cli/lab/lab.ts';
 
-/** What a test registers its clean-up with: its context. */
+/** The part of a test's context with which clean-up functions are registered. */
 export interface CleanUp {
   after(clean: () => Promise<void>, options?: { readonly timeout?: number }): void;
 }
@@ -49,8 +54,9 @@ export interface CleanUp {
 const down_timeout_ms = 90_000;
 
 /**
- * A lab in a directory of its own: three nodes, scaled leases and guests that are none unless said otherwise.
- * Taken down when the test has ended, however it ended. For several tests of a suite: {@link suiteLab}.
+ * Starts a lab in its own directory. By default it has three nodes, shortened leases and fake guests. It is
+ * taken down when the test ends, even after a failure. To share a lab between the tests of a suite, use
+ * {@link suiteLab}.
  */
 export async function withLab(t: CleanUp, options: Omit<LabOptions, 'dir'> = {}): Promise<Lab> {
   const scratch = newScratch();
@@ -59,8 +65,8 @@ export async function withLab(t: CleanUp, options: Omit<LabOptions, 'dir'> = {})
 }
 
 /**
- * The same for all tests of a suite; to be called in the suite's body, before its other hooks. Answers where
- * the lab will be once the tests run.
+ * Like {@link withLab}, but with one lab for all tests of a suite. Call it in the suite's body, before the
+ * other hooks. The returned function gives the lab once the tests run.
  */
 export function suiteLab(options: Omit<LabOptions, 'dir'> = {}): () => Lab {
   let scratch: string | null = null;
@@ -85,7 +91,8 @@ export function suiteLab(options: Omit<LabOptions, 'dir'> = {}): () => Lab {
 }
 
 /**
- * A lab's loopback addresses follow from its directory, and must differ from those of the other tests' labs.
+ * Creates a scratch directory for a lab. A lab's loopback addresses are derived from its directory, and must
+ * differ from those of other tests' labs.
  */
 function newScratch(): string {
   const parent = realpathSync(tmpdir());
@@ -108,8 +115,8 @@ async function bringUp(scratch: string, options: Omit<LabOptions, 'dir'>): Promi
 }
 
 /**
- * Waits until so many nodes vote, asked of the first: until then the founder alone decides, and is missed by
- * all.
+ * Waits until the cluster has `voters` voters, as reported by the node `name`. Until others vote, the founder
+ * is the only voter, and the cluster stops without it.
  */
 export async function waitForVoters(
   lab: Lab,
@@ -162,8 +169,9 @@ export function sleep(ms: number): Promise<void> {
 }
 
 /**
- * Asks again and again until the answer is something: its value. Errors of the agents' API count as `not yet`
- * and are part of the message when the time is over; other errors end it at once.
+ * Polls `condition` until it returns something other than false, null or undefined, and returns that value.
+ * An error of the agents' API counts as "not yet", and is included in the message after a timeout. Any other
+ * error is thrown at once.
  */
 export async function waitUntil<T>(
   condition: () => T | Promise<T>,
@@ -193,7 +201,9 @@ export interface CliResult {
   readonly stderr: string;
 }
 
-/** The `skein` command as installed, asking the agent of `name`. Never rejects for a failed command. */
+/**
+ * Runs the installed `skein` command against the agent of node `name`. A nonzero exit status does not reject.
+ */
 export function cli(
   lab: Lab,
   name: string,
@@ -229,7 +239,7 @@ export function cli(
   });
 }
 
-/** Like {@link cli}, but a failed command fails the test. Its standard output. */
+/** Like {@link cli}, but throws if the command fails. Returns its standard output. */
 export async function cliOk(
   lab: Lab,
   name: string,
@@ -241,7 +251,7 @@ export async function cliOk(
   return stdout;
 }
 
-/** null: no agent answers. */
+/** Returns the status of a node's agent, or null if it does not answer. */
 export async function statusOf(lab: Lab, name: string, timeout_ms = 3_000): Promise<AgentStatus | null> {
   try {
     return await lab.node(name).call('status', {}, { timeout_ms });
@@ -251,7 +261,10 @@ export async function statusOf(lab: Lab, name: string, timeout_ms = 3_000): Prom
   }
 }
 
-/** Waits for an agent that leads and may act as master; its name. Of several, the one of the highest term. */
+/**
+ * Waits for an established leader and returns its name. If several nodes claim to lead, it picks the one with
+ * the highest term.
+ */
 export async function leaderOf(
   lab: Lab,
   options: { readonly among?: readonly string[]; readonly timeout_ms?: number } = {},
@@ -270,12 +283,14 @@ export async function leaderOf(
   );
 }
 
-/** The others, in order. */
+/** Returns the names of all other nodes, in the lab's order. */
 export function othersThan(lab: Lab, ...names: readonly string[]): readonly string[] {
   return lab.nodes.map((node) => node.name).filter((name) => !names.includes(name));
 }
 
-/** Submits jobs, once, however often it has to ask; their numbers. */
+/**
+ * Submits jobs and returns their IDs. Retries use the same request ID, so the jobs are submitted only once.
+ */
 export async function submit(
   lab: Lab,
   name: string,
@@ -294,7 +309,8 @@ export async function submit(
 }
 
 /**
- * Waits until a job has ended, seen from `name`; survives changes of leader and restarts of the agent asked.
+ * Waits through the node `name` until a job has ended. It survives changes of the leader and restarts of that
+ * node's agent.
  */
 export async function waitForJob(
   lab: Lab,
@@ -321,7 +337,7 @@ export async function waitForJob(
   );
 }
 
-/** One job of one or more opcodes, to its end. */
+/** Submits one job with one or more opcodes, and waits until it has ended. */
 export async function submitAndWait(
   lab: Lab,
   name: string,
@@ -334,7 +350,7 @@ export async function submitAndWait(
   return waitForJob(lab, name, job, timeout_ms);
 }
 
-/** A job that does nothing, through `name`, succeeds: the cluster commits and works. */
+/** Asserts that the cluster works, by running a no-op job through the node `name`. */
 export async function assertCommits(lab: Lab, name: string, timeout_ms = 2 * patience_ms): Promise<number> {
   const job = await submitAndWait(lab, name, { OP_ID: 'OP_TEST_DELAY', duration: 0 }, timeout_ms);
   if (job.status !== 'success') throw new Error(`job ${job.id} ended ${job.status}`);
@@ -361,7 +377,9 @@ export async function rowOf(
   return row;
 }
 
-/** Waits until all of `names` stand at the same index with the same state; `index:hash`. */
+/**
+ * Waits until all nodes in `names` have the same state at the same Raft index. Returns it as `index:hash`.
+ */
 export async function sameState(
   lab: Lab,
   names: readonly string[] = lab.nodes.map((node) => node.name),
@@ -400,7 +418,10 @@ export function keeperPid(lab: Lab, name: string): number {
   return keeperProcess(lab, name).pid;
 }
 
-/** The host's agent as the process table has it, also when it does not answer; null: there is none now. */
+/**
+ * Finds the host's agent in the process table, so it also works if the agent hangs. Returns null if no agent
+ * is running.
+ */
 export function findAgent(lab: Lab, name: string): ProcessId | null {
   const keeper = keeperPid(lab, name);
   return (
@@ -417,7 +438,7 @@ export function agentPid(lab: Lab, name: string): number {
   return agent.pid;
 }
 
-/** kill -9; resolves when the process is gone. */
+/** Sends SIGKILL, and resolves when the process is gone. */
 export async function killHard(id: ProcessId): Promise<void> {
   if (!isAlive(id)) throw new Error(`process ${id.pid} is dead already`);
   process.kill(id.pid, 'SIGKILL');
@@ -430,7 +451,7 @@ export async function killAgent(lab: Lab, name: string): Promise<void> {
   await killHard(agent);
 }
 
-/** Addresses without prefix lengths, as the kernel of the host has them now. */
+/** Returns the IP addresses that the host's interfaces currently have, without prefix lengths. */
 export async function addressesOf(lab: Lab, name: string): Promise<readonly string[]> {
   const { namespace } = lab.node(name);
   if (namespace === null) throw new Error('this lab has no namespaces');
@@ -443,14 +464,15 @@ export async function holdsMasterIp(lab: Lab, name: string): Promise<boolean> {
   return (await addressesOf(lab, name)).includes(lab.master_ip);
 }
 
-/** Runs a program in the namespace of the lab's client. Its standard output. */
+/** Runs a program in the namespace of the lab's client, and returns its standard output. */
 export function onClient(lab: Lab, argv: readonly string[], timeout_ms = 15_000): Promise<string> {
   if (!lab.client) throw new Error('this lab has no client');
   return runTool(['nsenter', `--net=${namespaceFile(lab.client.namespace)}`, '--', ...argv], { timeout_ms });
 }
 
 /**
- * On a machine that is busy a host may have been lost for a moment: it takes nothing new before it is back.
+ * Waits until all nodes are healthy. On a busy machine a host may have been lost briefly, and it gets no new
+ * instances until it has recovered.
  */
 export function allMembers(lab: Lab, via: string): Promise<unknown> {
   return waitUntil(

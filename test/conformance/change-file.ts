@@ -1,8 +1,8 @@
 /**
- * A file of the data on configuration changes, run from top to bottom: each case changes the configuration
- * that the ones before it left. Configurations and refusals are those of `src/consensus`; which members the
- * leader keeps progress for, and since when, is followed here as its leader follows it (progress for exactly
- * the members, never begun anew).
+ * Runs a test data file about Raft configuration changes from top to bottom. Each case changes the
+ * configuration that the previous cases left. The configurations and refusals come from `src/consensus`. The
+ * leader's replication progress is modeled here as the real leader keeps it: there is an entry for exactly
+ * each member, and it is never reset.
  */
 import {
   type ChangeResult,
@@ -24,15 +24,24 @@ export class ChangeFile {
   readonly #least_next: number;
   readonly #progress = new Map<MemberId, Progress>();
   #configuration: Configuration = empty_configuration;
-  /** Cases so far, refused ones too: the data shows in which of them a member came. */
+  /**
+   * The number of cases so far, including refused ones. The expected output shows in which case each member
+   * was added.
+   */
   #round = 0;
 
-  /** @param least_next where a member's log is first looked at: 1, in older releases of the library 0 */
+  /**
+   * @param least_next The lowest `next` index of a new member. It is 1, or 0 for data from older releases of
+   * the reference library.
+   */
   constructor(least_next: number) {
     this.#least_next = least_next;
   }
 
-  /** Output of the next case. @throws RangeError when it is not one of this kind */
+  /**
+   * Runs the next case and returns its output.
+   * @throws RangeError if the case is not a configuration change
+   */
   run(of: Case): string {
     const result = this.#change(of);
     const round = this.#round++;
@@ -77,7 +86,10 @@ export class ChangeFile {
   }
 }
 
-/** `v1 l2 r3 u4`: voter, learner, removed; an update changes no configuration. */
+/**
+ * Parses changes such as `v1 l2 r3 u4`: add a voter, add a learner, remove, and update. An update does not
+ * change the configuration.
+ */
 function changesOf(of: Case): readonly MemberChange[] {
   const types = { v: 'add-voter', l: 'add-learner', r: 'remove' } as const;
   const tokens = of.input.flatMap((line) => line.split(' ')).filter((token) => token !== '');

@@ -1,17 +1,17 @@
 /**
- * Reads test files of the data-driven kind: a directive line, input lines, `----`, the expected output up to
- * a blank line (up to a second pair of `----` lines if it begins with one). Text in, cases out: it runs
- * nothing and must never pass over a line that it does not understand.
+ * Parses data-driven test files into cases. A case has a directive line, input lines, `----`, and the
+ * expected output up to a blank line. If the output begins with a second `----`, it extends to the next pair
+ * of `----` lines. The parser runs nothing, and must never skip a line that it does not understand.
  */
 
 export interface Case {
-  /** Of the directive, counted from 1. */
+  /** The line number of the directive, counted from 1. */
   readonly line: number;
   readonly command: string;
-  /** In order of appearance; an argument without a value has none. */
+  /** The arguments in order. An argument without a value has an empty list. */
   readonly args: readonly (readonly [key: string, values: readonly string[]])[];
   readonly input: readonly string[];
-  /** Ends with a line feed unless it is empty. */
+  /** The expected output. It ends with a line feed unless it is empty. */
   readonly expected: string;
 }
 
@@ -62,7 +62,7 @@ function argumentsOf(head: string): Case['args'] {
   });
 }
 
-/** The values of one argument; undefined when it is not there. */
+/** Returns the values of one argument, or undefined if the case lacks that argument. */
 export function valuesOf(of: Case, key: string): readonly string[] | undefined {
   return of.args.find(([name]) => name === key)?.[1];
 }

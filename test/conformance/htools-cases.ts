@@ -1,13 +1,16 @@
 /**
- * Ganeti's programs take minutes for all cases. While placement is as it was released, a third of them is
- * enough.
+ * Selects the cases for the comparison with Ganeti's htools, which take minutes for all of them. If the
+ * placement code is unchanged since the last release, a third of the cases is enough.
  */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { latest_release } from '../cluster/support-upgrade.ts';
 import { subjects } from '../plan.ts';
 
-/** Also true if git cannot tell. The help texts in `golden` change with every version. */
+/**
+ * Returns whether the placement code differs from the last release, or true if git cannot tell. `golden` is
+ * ignored, because its help texts change with every version.
+ */
 function placementHasChanged(): boolean {
   const paths = [...subjects.placement, 'bench/placement', 'src/text', ':!cli/htools/golden', ':!*.test.ts'];
   const options = { cwd: join(import.meta.dirname, '../..'), timeout: 60_000 };
@@ -17,7 +20,10 @@ function placementHasChanged(): boolean {
 const takes_all = process.env.SKEIN_HTOOLS_CASES === 'all' || placementHasChanged();
 const seed = Number(process.env.SKEIN_TEST_SEED ?? 1);
 
-/** One of every three neighbours, in turning positions. Three successive seeds together take every case. */
+/**
+ * Returns all cases, or one out of every three consecutive ones at rotating positions. Three successive seeds
+ * together cover every case.
+ */
 export function chosen<T>(cases: readonly T[]): readonly T[] {
   return cases.filter((_, index) => takes_all || (index + Math.floor(index / 3) + seed) % 3 === 0);
 }

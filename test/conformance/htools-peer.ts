@@ -1,7 +1,7 @@
 /**
- * Ganeti's own htools, to compare with, and the samples and shell tests that come with them. They belong to
- * their authors: they are run and read where a package or a person put them, and never become part of this
- * project.
+ * Finds and runs Ganeti's own htools for comparison, with the samples and shell tests that come with them.
+ * They belong to their authors, so they are used where a package or a person installed them, and are never
+ * copied into this project.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import type { Said } from '../../cli/htools/testing/world.ts';
 
-/** Debian's ganeti-testsuite. */
+/** The location in Debian's package ganeti-testsuite. */
 const packaged = '/usr/share/ganeti/testsuite/test';
 const variable = 'SKEIN_HTOOLS_TESTDATA';
 
@@ -19,8 +19,8 @@ export const samples_missing =
   'test, which holds data/htools and hs/shelltests';
 
 /**
- * Why tests that need a program of Ganeti's are skipped; false: it is there, or this is CI, where they fail
- * without it.
+ * Returns why tests that need this program of Ganeti are skipped, or false if it is installed. In CI it
+ * always returns false, so that the tests fail without the program.
  */
 export function peerMissing(program: string): string | false {
   const { error } = spawnSync(program, ['--version'], { encoding: 'utf8' });
@@ -29,7 +29,10 @@ export function peerMissing(program: string): string | false {
     : `no ${program} of Ganeti's: expected Debian's ganeti-htools, installed`;
 }
 
-/** @throws Error when the variable names a folder without the samples: that is a mistake, not an absence */
+/**
+ * Returns the folder of Ganeti's test suite, or null if there is none.
+ * @throws Error if the environment variable names a folder without the samples, because that is a mistake
+ */
 function suiteFolder(): string | null {
   const given = process.env[variable];
   const holds = (folder: string): boolean => existsSync(join(folder, 'data', 'htools', 'hroller-full.data'));
@@ -49,7 +52,7 @@ export function shellTestFolder(): string | null {
   return suite === null ? null : join(suite, 'hs', 'shelltests');
 }
 
-/** Paths of the samples in Ganeti's text format, by name. */
+/** Returns the paths of the samples in Ganeti's text format, sorted by name. */
 export function samples(folder: string): readonly string[] {
   return readdirSync(folder)
     .filter((name) => name.endsWith('.data'))
@@ -71,7 +74,7 @@ export function runPeer(program: string, argv: readonly string[]): Said {
   return { out: stdout, err: stderr, status: status ?? -1 };
 }
 
-/** A folder that is gone when the test is over. */
+/** Creates a temporary folder that is removed when the test ends. */
 export function scratchFolder(t: { after(done: () => void): void }): string {
   const folder = mkdtempSync(join(tmpdir(), 'skein-htools-'));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
@@ -79,7 +82,8 @@ export function scratchFolder(t: { after(done: () => void): void }): string {
 }
 
 /**
- * Of a help text what both have: without the version, and without what `-L` reads, which here is no Ganeti.
+ * Removes the parts of a help text that must differ between Ganeti and Skein: the version, and the
+ * description of `-L`, which reads from Skein's agent here.
  */
 export function commonHelp(text: string): string {
   return text

@@ -1,7 +1,7 @@
 /**
- * One case of the quorum data: the arithmetic of `src/consensus` asked, and its answer written as the data
- * writes it. Beside the answer itself each case must keep what holds for every quorum; what breaks it is told
- * in the output, which then differs from what is expected.
+ * Runs one case of etcd's quorum test data against the quorum arithmetic of `src/consensus`, and formats the
+ * result as the data does. Each case also checks invariants that hold for every quorum. A violation is added
+ * to the output, which then differs from the expected one.
  */
 import {
   majorityReached,
@@ -13,7 +13,7 @@ import {
 import type { MemberId } from '../../src/consensus/types.ts';
 import { type Case, valuesOf } from './datadriven.ts';
 
-/** Voters of both halves; `joint` null: the path of a single majority. */
+/** The voters of both halves of a joint configuration. `joint` is null for a single majority. */
 interface Halves {
   readonly voters: readonly MemberId[];
   readonly joint: readonly MemberId[] | null;
@@ -27,7 +27,7 @@ const vote_names: Readonly<Record<VoteResult, string>> = {
   lost: 'VoteLost',
 };
 
-/** What the case's output is with our arithmetic. @throws RangeError when the case is not one of this kind */
+/** Returns the case's output with Skein's arithmetic. @throws RangeError if it is not a quorum case */
 export function runQuorumCase(of: Case): string {
   const halves = halvesOf(of);
   switch (of.command) {
@@ -51,7 +51,10 @@ function halvesOf(of: Case): Halves {
   };
 }
 
-/** One value for each distinct voter, in order of appearance. */
+/**
+ * Maps each distinct voter, in order of appearance, to its value in the argument `key`. A voter with `_` has
+ * no value.
+ */
 function givenTo<T>(
   { voters, joint }: Halves,
   of: Case,
@@ -103,7 +106,7 @@ function committed({ voters, joint }: Halves, given: ReadonlyMap<MemberId, numbe
   return `${table}${breaches.join('')}${shown(index)}\n`;
 }
 
-/** Whoever is behind what is committed may fall back further: nothing changes. */
+/** Checks that the commit index stays the same if a voter that is below it falls back further. */
 function overlaid(
   voters: readonly MemberId[],
   given: ReadonlyMap<MemberId, number>,
@@ -119,7 +122,9 @@ function overlaid(
   });
 }
 
-/** From the definition: the highest index that more than half of the voters have. */
+/**
+ * Computes the commit index from its definition: the highest index that more than half of the voters have.
+ */
 function reachedByCounting(voters: readonly MemberId[], reached: Reached): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY;
   const candidates = [0, ...voters.map((id) => reached(id) ?? 0)];
@@ -136,8 +141,9 @@ function shown(index: number): string {
 }
 
 /**
- * The table above the result. A row for each voter by id: a bar as long as the number of voters that are
- * behind it, or `?` when nothing is known of it. Of several with the same index only the first has a bar.
+ * Formats the table that precedes the result, with a row for each voter in the order of their IDs. A row's
+ * bar is as long as the number of voters with a lower index, and is `?` if the voter's index is unknown. If
+ * several voters have the same index, only the first has a bar.
  */
 function describe(voters: readonly MemberId[], reached: Reached): string {
   if (voters.length === 0) return '<empty majority quorum>';

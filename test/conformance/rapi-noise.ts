@@ -1,6 +1,6 @@
 /**
- * Requests to the remote API that mean little: the paths and parameters that there are, filled with what no
- * client sends.
+ * Generates random requests for fuzzing the remote API. They use the real paths and parameter names, with
+ * values that no client would send.
  */
 import { resources } from '../../src/node/services/rapi/resources.ts';
 
@@ -85,7 +85,7 @@ const fields = [
   '__proto__',
 ];
 
-/** What it draws depends on `random` alone. */
+/** Returns a generator of requests. They depend only on `random`, so they are reproducible. */
 export function noiseFrom(random: () => number): () => Noise {
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)]!;
   const chance = (part: number) => random() < part;
@@ -114,7 +114,7 @@ export function noiseFrom(random: () => number): () => Noise {
     if (path.startsWith('/2/query'))
       Object.assign(known, { fields: some(4, () => pick(fields)), qfilter: filter() });
     if (path === '/2/instances') Object.assign(known, { __version__: 1, name: pick(names), mode: 'create' });
-    // A rule without parameters is one.
+    // Always add an unknown key, because even an empty body would create a filter rule.
     if (path.startsWith('/2/filters')) Object.assign(known, { predicates: [['jobid', filter()]], noise: 1 });
     const text = JSON.stringify(
       path.startsWith('/2/filters') || chance(0.7) ? { ...object, ...known } : made,
@@ -124,7 +124,7 @@ export function noiseFrom(random: () => number): () => Noise {
     return text.slice(0, at) + pick(['', '"', '\\', '}', '\u0001']) + text.slice(at + 1);
   }
 
-  // Streams of events end with their reader.
+  // Leave out the event streams, which end only when their reader disconnects.
   const table = resources.filter(({ events }) => events === undefined);
   return () => {
     const { method, path, query } = pick(table);
@@ -134,7 +134,8 @@ export function noiseFrom(random: () => number): () => Noise {
       .map((name) => `${name}=${encodeURIComponent(wellFormed(pick(texts)))}`);
     const target = `${filled}${args.length > 0 ? `?${args.join('&')}` : ''}`;
     return {
-      // Without a body, too, a POST makes a rule of the queue.
+      // Never change the method for filters, because even a POST without a body creates a rule for the job
+      // queue.
       method:
         chance(0.05) && !path.startsWith('/2/filters')
           ? pick(['GET', 'PUT', 'POST', 'DELETE', 'PATCH'])

@@ -1,14 +1,14 @@
-/** The shape of a JSON value: names and types, without what it says. */
+/** Describes and checks the shape of a JSON value, meaning its field names and types but not its contents. */
 
 /**
- * `null`: nothing is known; `object`, `list`: whatever is in it; a list: what each of its items is like; []
- * of nothing.
+ * The name of a type, or a structure of shapes. `'null'` means that the type is unknown. `'object'` and
+ * `'list'` allow any contents. An array holds the shape of every item, and an empty array allows any items.
  */
 export type Shape = string | readonly Shape[] | { readonly [key: string]: Shape };
 
 /**
- * Where a value is not of that shape; null: it is. More keys than expected are fine, and null is for
- * everything.
+ * Describes where a value does not have the shape, or returns null if it fits. Additional keys are allowed,
+ * and null fits every shape.
  */
 export function misfit(shape: Shape, value: unknown, at = 'the answer'): string | null {
   if (value === null || shape === 'null' || shape === 'any') return null;

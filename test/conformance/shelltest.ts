@@ -1,7 +1,7 @@
 /**
- * The format of the shell tests that come with Ganeti's htools: a command, then what it is to print (`>>>`,
- * on standard error `>>>2`; a pattern between slashes, or the text itself; `!` before a pattern: must not
- * match) and its exit code (`>>>= 0`, `>>>= !0`).
+ * Parses the shell tests that come with Ganeti's htools. A test has a command, followed by its expected
+ * standard output (`>>>`), standard error (`>>>2`) and exit code (`>>>= 0` or `>>>= !0`). An expected output
+ * is literal text or a pattern between slashes. A pattern with `!` before it must not match.
  */
 export interface ShellTest {
   readonly line: number;
@@ -37,7 +37,10 @@ export function parseShellTests(text: string): readonly ShellTest[] {
   return tests;
 }
 
-/** After an exit code, or at an empty line that no further section follows. */
+/**
+ * Returns whether a test ends at this line. It ends after an exit code, or at an empty line that no further
+ * section follows.
+ */
 function endsTest(lines: readonly string[], at: number, begun: boolean): boolean {
   if (begun && lines[at - 1]!.startsWith('>>>=')) return true;
   if (lines[at] !== '') return false;

@@ -1,13 +1,16 @@
 /**
- * Where the test data of the Raft library of etcd is on this machine. It belongs to its authors: it is read
- * where a package or a person put it, and never becomes part of this project.
+ * Finds and reads the test data of etcd's Raft library on this machine. The data belongs to its authors, so
+ * it is read where a package or a person installed it, and is never copied into this project.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { type Case, parseCases } from './datadriven.ts';
 
-/** The library's folder in Debian packages: golang-etcd-server-dev of Debian 12, and its later paths. */
+/**
+ * The library's folder in Debian packages: first in golang-etcd-server-dev of Debian 12, then in later
+ * versions.
+ */
 const packaged = [
   '/usr/share/gocode/src/go.etcd.io/etcd/raft',
   '/usr/share/gocode/src/go.etcd.io/etcd/raft/v3',
@@ -29,8 +32,8 @@ export interface DataFile {
 }
 
 /**
- * The library's folder; null when there is none.
- * @throws Error when {@link variable} names a folder without the data: that is a mistake, not an absence
+ * Returns the library's folder, or null if there is none.
+ * @throws Error if {@link variable} names a folder without the data, because that is a mistake
  */
 export function libraryFolder(): string | null {
   const given = process.env[variable];
@@ -40,7 +43,7 @@ export function libraryFolder(): string | null {
 }
 
 /**
- * Every test file of one part of the library, e.g. `quorum`, by name.
+ * Parses every test file of one part of the library, such as `quorum`, sorted by name.
  * @throws SyntaxError naming file and line
  */
 export function dataFiles(library: string, part: string): readonly DataFile[] {

@@ -1,4 +1,7 @@
-/** Drives the web interface in Debian's Chromium, and watches for what no page may ever do. */
+/**
+ * Drives the web interface in Debian's Chromium. It also records script errors, CSP violations and requests
+ * to other origins.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -87,7 +90,7 @@ export async function settled(page: Page): Promise<void> {
 export async function confirm(page: Page, verb: string): Promise<void> {
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name: verb, exact: true }).click();
-  // The list of what an action loses is an alert too.
+  // Alerts with a list are excluded, because the dialog's list of what an action would lose is an alert too.
   await page
     .locator('body:not(:has(dialog)), dialog [role=alert]:not(:has(ul)), dialog .field .invalid')
     .first()

@@ -1,6 +1,6 @@
 /**
- * A boot-sector guest on mirrored disks gets in sync, migrates and fails over, and loses no record that it
- * acknowledged. qemu-versions.test.ts runs this file with each choice of QEMU versions.
+ * Tests that a boot-sector guest on mirrored disks gets in sync, migrates and fails over, and loses no record
+ * that it acknowledged. qemu-versions.test.ts runs this file with each choice of QEMU versions.
  */
 import assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { record_disk_mib, recordGuest } from '../long/record-guest.ts';
 test('a mirrored guest migrates without a restart, and fails over with all of its records', async (t) => {
   const lab = await withLab(t, { hypervisor: 'kvm', lease: 'default' });
   const run = (...argv: string[]) => cliOk(lab, 'n1', ['instance', ...argv, instance]);
-  /** The numbers that it has reported on a node after this letter. */
+  /** Returns the record numbers that the guest has printed on `node` after this letter. */
   const said = (node: string, letter: string): readonly number[] =>
     [...consoleLog(lab, node, instance).matchAll(new RegExp(`${letter} ([0-9a-f]{8})\n`, 'g'))].map(
       ([, hex = '']) => Number.parseInt(hex, 16),

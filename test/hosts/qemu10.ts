@@ -101,10 +101,13 @@ export function useQemu10(): string | false {
 
 const usesQemu10 = (): boolean => (process.env.PATH ?? '').split(delimiter).includes(join(target, 'bin'));
 
-/** What a host with a kernel of its own puts before its PATH, to get the same QEMU as this process. */
+/**
+ * Returns the prefix for the PATH of a host with its own kernel, so that it uses the same QEMU as this
+ * process.
+ */
 export const qemuPathPrefix = (): string => (usesQemu10() ? `${target}/bin:` : '');
 
-/** Applies the setting SKEIN_TEST_QEMU. A run that cannot have the chosen QEMU fails. */
+/** Applies the environment variable SKEIN_TEST_QEMU. Throws if the chosen QEMU is not available. */
 export function useChosenQemu(): void {
   const chosen = process.env.SKEIN_TEST_QEMU ?? '';
   if (chosen === '' || usesQemu10()) return;

@@ -1,6 +1,5 @@
 /**
- * Makes instances of record guests (record-guest.ts), and finds what they leave: their disks, their serial
- * logs.
+ * Creates instances that run the record guest (record-guest.ts), and finds their disk images and serial logs.
  */
 import { randomBytes } from 'node:crypto';
 import { open } from 'node:fs/promises';
@@ -10,10 +9,16 @@ import { type Lab, rowOf, submitAndWait } from '../cluster/support.ts';
 import { record_disk_mib, recordGuest } from './record-guest.ts';
 import { type OnSaid, Recorder } from './recorder.ts';
 
-/** At the end of its disk. Copying all of an empty one would cost as little as copying what changed. */
+/**
+ * The amount of random data at the end of the guest's disk. Without it, copying the whole disk would cost as
+ * little as copying only the changes.
+ */
 export const old_data_mib = 8;
 
-/** @param nodes its node, or `NODE:SECOND` with mirrored disks */
+/**
+ * Creates and starts a record guest.
+ * @param nodes The primary node, or `PRIMARY:SECONDARY` for mirrored disks.
+ */
 export async function addRecordGuest(
   lab: Lab,
   via: string,
@@ -35,7 +40,7 @@ export async function addRecordGuest(
     pnode,
     ...(snode ? { snode } : {}),
     beparams: { memory: memory_mib, vcpus: 1 },
-    // Its writes are those of O_DSYNC.
+    // With this cache mode, each write of the guest is durable, as with O_DSYNC.
     hvparams: { disk_cache: 'writethrough' },
   });
   if (created.status !== 'success') throw new Error(`${name}: ${JSON.stringify(created.ops[0]?.result)}`);
@@ -51,7 +56,10 @@ export async function addRecordGuest(
   if (started.status !== 'success') throw new Error(`${name}: ${JSON.stringify(started.ops[0]?.result)}`);
 }
 
-/** Where the copies of its disk are, as this machine sees them; the home's first. */
+/**
+ * Returns the paths of the replicas of the instance's disk, as this machine sees them. The primary's comes
+ * first.
+ */
 export async function imagesOf(lab: Lab, via: string, name: string): Promise<readonly string[]> {
   const row = await rowOf(lab, via, 'instance', name);
   const [path = ''] = row['disk.paths'] as string[];
@@ -61,7 +69,7 @@ export async function imagesOf(lab: Lab, via: string, name: string): Promise<rea
   );
 }
 
-/** To be stopped when it is not needed any more. */
+/** Starts following the guest's serial logs on all nodes. The caller must stop the recorder. */
 export function recorderOf(lab: Lab, name: string, onSaid?: OnSaid): Recorder {
   const log = join('kvm', name, 'console.log');
   return new Recorder(new Map(lab.nodes.map((node) => [node.name, join(node.run_dir, log)])), onSaid);

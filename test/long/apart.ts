@@ -1,6 +1,6 @@
 /**
- * The two hosts of a record guest's mirrored disk are apart for ten seconds: what their gate sends to make up
- * for it.
+ * Disconnects the two hosts of a record guest's mirrored disk for ten seconds, and measures how much their
+ * disk gate sends to resync.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -14,12 +14,14 @@ import type { Recorder } from './recorder.ts';
 
 const apart_ms = 10_000;
 /**
- * QEMU remembers pieces of 64 KiB, and sends one again that is written meanwhile. An eighth of the disk's old
- * data.
+ * How much more than the guest wrote may be sent. QEMU tracks changes in pieces of 64 KiB, and resends a
+ * piece that is written again meanwhile. The limit is an eighth of the disk's random data.
  */
 export const most_excess_bytes = 1 << 20;
 
-/** From the cut until both copies count again. */
+/**
+ * The bytes that the guest wrote and that the gate sent, from the cut until both replicas are in sync again.
+ */
 export interface Resynchronised {
   readonly written_bytes: number;
   readonly sent_bytes: number;
@@ -31,7 +33,7 @@ async function sentBytes(lab: Lab, home: string): Promise<number> {
   return Number((disks as readonly Fields[]).find(({ role }) => role === 'primary')?.bytes_sent);
 }
 
-/** Of the guest {@link mirrored}. */
+/** Runs the measurement with the guest {@link mirrored}. */
 export async function apart(lab: Lab, { judge }: Recorder): Promise<Resynchronised> {
   const { home, second } = await placeOf(lab, mirrored);
   const [third = ''] = othersThan(lab, home, second);

@@ -8,9 +8,9 @@ import { DrbdCluster, guest, whyNoDrbd } from '../hosts/support/drbd-cluster.ts'
 import { ok, type UmlHost } from '../hosts/support/uml-hosts.ts';
 
 type Place = Awaited<ReturnType<DrbdCluster['place']>>;
-/** Harms a host, and resolves to the function that repairs it. */
+/** Injects a fault into a host, and resolves to the function that repairs it. */
 type Fault = (cluster: DrbdCluster, host: UmlHost) => Promise<() => unknown>;
-/** Resolves to a remark for the report. */
+/** Runs one round, and resolves to a remark for the report. */
 type Round = (cluster: DrbdCluster, place: Place) => Promise<string>;
 
 const powerLoss: Fault = async (cluster, host) => {
@@ -28,7 +28,7 @@ const freeze: Fault = async (_cluster, host) => {
   return () => host.setFrozen(false);
 };
 
-/** Resolves to the seconds from the fault to the end of `outcome`. */
+/** Injects the fault, waits for `outcome`, and repairs the fault. Resolves to the elapsed seconds as text. */
 async function during(
   cluster: DrbdCluster,
   fault: Fault,
@@ -71,8 +71,8 @@ async function continuesWithout(cluster: DrbdCluster, lost: UmlHost): Promise<vo
     return !/running|waiting|queued/.test(jobs) && primary !== lost && primary;
   };
   const primary = await cluster.until(settled, 'the jobs to end').catch(async (error: unknown) => {
-    // Only a blocked target may take longer, because the failover waits until its start and its kill have
-    // timed out.
+    // The wait may time out only if the target's QEMU was blocked. The failover then waits until both its
+    // start and its kill have timed out.
     const late = await cluster.until(settled, 'the jobs to end, after the first wait timed out');
     if (!(await wasTargetBlocked(cluster))) throw error;
     return late;
@@ -80,7 +80,10 @@ async function continuesWithout(cluster: DrbdCluster, lost: UmlHost): Promise<vo
   await cluster.writesOn(primary);
 }
 
-/** The fault comes while both sides are primary. The migration is slow enough for that. */
+/**
+ * Returns a round that injects the fault during a migration, while both DRBD sides are primary. The migration
+ * is slow enough for that.
+ */
 const inMigration =
   (fault: Fault, victim: keyof Place | 'leader'): Round =>
   async (cluster, place) => {

@@ -1,8 +1,11 @@
 /**
- * Real guests under real faults, for as long as wanted: `node test/long/guests.ts [--rounds N] [--seed S]
- * [--first N] [--lease scaled|default] [--only STRIKE,…]`. Needs root and QEMU. A round that ends badly ends
- * the run, with the line that replays it; told to end, it ends after the round of the moment. The hosts' logs
- * are kept where SKEIN_TEST_LOGS says.
+ * Runs real guests under real faults for any number of rounds. It needs root and QEMU.
+ *
+ *     node test/long/guests.ts [--rounds N] [--seed S] [--first N] [--lease scaled|default]
+ *                              [--only STRIKE,…]
+ *
+ * A failed round ends the run and prints the command that replays it. After SIGINT or SIGTERM, the run ends
+ * when the current round has finished. The hosts' logs are kept in the directory SKEIN_TEST_LOGS.
  */
 import { parseArgs } from 'node:util';
 import { formatSeed, parseSeed } from '../../sim/kit/seed.ts';
@@ -37,7 +40,7 @@ if (unknown !== undefined)
 const seed = parseSeed(values.seed);
 const [rounds, first] = [whole('rounds'), whole('first')];
 
-// For agents that die at an entry of a job (migration-entries.ts).
+// Enable the test hooks that crash an agent at a chosen Raft entry of a job (migration-entries.ts).
 process.env.SKEIN_TEST = '1';
 
 const end = new AbortController();

@@ -1,7 +1,9 @@
-/** Has a certain host of a lab lead. */
+/** Transfers the leadership of a lab to a chosen host. */
 import { cli, type Lab, leaderOf, waitUntil } from '../cluster/support.ts';
 
-/** Asks until it does: a host that has just come back may be refused. */
+/**
+ * Retries until the host is the leader, because a transfer to a host that has just returned may be refused.
+ */
 export async function giveLead(lab: Lab, name: string): Promise<void> {
   let refusal = '';
   await waitUntil(async () => {

@@ -1,6 +1,6 @@
 /**
- * Part of `npm run test:long`. The plan has the same burn-in on DRBD, and the same operations on LVM in the
- * walk.
+ * Runs a burn-in on LVM, as part of `npm run test:long`. CI's test plan already has the same burn-in on DRBD,
+ * and the same operations on LVM in the random walk.
  */
 import { test } from 'node:test';
 import { passOnUmlHosts } from '../hosts/burnin/support/uml.ts';

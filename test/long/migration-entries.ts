@@ -1,7 +1,7 @@
 /**
- * A migration is interrupted at each entry of its job, one after the other. Only a leader can die at an exact
- * entry (src/node/base/host/crash-point.ts), so the host that is to be struck is given the lead first. Needs
- * agents with SKEIN_TEST=1.
+ * Interrupts a migration at each Raft entry of its job in turn. Only a leader can crash at an exact entry
+ * (src/node/base/host/crash-point.ts), so the host that should fail is made the leader first. The agents must
+ * run with SKEIN_TEST=1.
  */
 import assert from 'node:assert/strict';
 import { labPowerOff } from '../../cli/lab/faults.ts';
@@ -19,12 +19,18 @@ const blows = (['before', 'after'] as const).flatMap((moment) =>
 );
 type Blow = (typeof blows)[number];
 
-/** Shares no factor with the number of blows: neighbouring entries get different kinds. */
+/**
+ * The step through `blows` from one entry to the next. It is coprime to their number, so consecutive entries
+ * get different kinds of fault.
+ */
 const stride = 3;
 const death_timeout_ms = 60_000;
-const death_look_ms = 2;
+const death_poll_ms = 2;
 
-/** Submits the job with its leader armed. @param entry null: it only counts */
+/**
+ * Submits the migration, with the leader set to crash at `entry`.
+ * @param entry If null, the leader does not crash, and only records the entries.
+ */
 async function begin({ lab }: World, guest: GuestName, entry: number | null, { side, moment }: Blow) {
   const { home, second } = await placeOf(lab, guest);
   const target = second || othersThan(lab, home)[0]!;
@@ -39,7 +45,7 @@ async function begin({ lab }: World, guest: GuestName, entry: number | null, { s
   return { job, via, leader, agent };
 }
 
-/** Answers its entries. */
+/** Runs a migration without a fault, and returns the labels of its Raft entries. */
 async function undisturbed(world: World, guest: GuestName): Promise<readonly string[]> {
   const { job, via, leader } = await begin(world, guest, null, blows[0]!);
   const { status, ops } = await waitForJob(world.lab, via, job);
@@ -50,27 +56,31 @@ async function undisturbed(world: World, guest: GuestName): Promise<readonly str
   return seen;
 }
 
-/** Answers what came of it. */
+/** Runs a migration with a fault at `entry`, and returns a description of the outcome. */
 async function interrupted(world: World, guest: GuestName, entry: number, blow: Blow): Promise<string> {
   const { lab } = world;
   const { judge } = world.recorders[guest];
   const { starts } = judge;
   const { job, via, leader, agent } = await begin(world, guest, entry, blow);
-  await waitUntil(() => !isAlive(agent), `the agent of ${leader} to die`, death_timeout_ms, death_look_ms);
+  await waitUntil(() => !isAlive(agent), `the agent of ${leader} to die`, death_timeout_ms, death_poll_ms);
   if (blow.loses === 'power') await labPowerOff(lab, leader);
-  // The job has to come to an end without that host.
+  // The job must end while that host is still down.
   const { status, ops } = await waitForJob(lab, via, job);
   await healAll(lab);
   await allWell(world);
   assert.deepEqual(await breachesOf(world), []);
-  const anew = judge.starts > starts;
-  const outcome = `${status === 'success' ? status : JSON.stringify(ops[0]?.result)}${anew ? ', begun anew' : ''}`;
-  // A scaled lease may be over before the next agent is up.
+  const restarted = judge.starts > starts;
+  const outcome = `${status === 'success' ? status : JSON.stringify(ops[0]?.result)}${restarted ? ', begun anew' : ''}`;
+  // Require success only with the default lease, because a shortened lease may expire before the next agent
+  // has started.
   if (blow.loses === 'agent' && lab.record.lease === 'default') assert.equal(outcome, 'success');
   return outcome;
 }
 
-/** One of the blows for each entry; which one is drawn. @param only no others */
+/**
+ * Interrupts one migration at each entry, each time with one kind of fault, starting with a random kind.
+ * @param only If given, the host loses only its agent, or only its power.
+ */
 export async function interruptEachEntry(
   { world, random, say }: Round,
   guest: GuestName,
@@ -83,6 +93,6 @@ export async function interruptEachEntry(
     say(`\n  the ${blow.side} loses its ${blow.loses} ${blow.moment} entry ${entry} (${label})`);
     say(await interrupted(world, guest, entry, blow));
   }
-  // Nothing is left that stands in the way of the next one.
+  // A final migration without a fault shows that nothing is left that would block it.
   await undisturbed(world, guest);
 }

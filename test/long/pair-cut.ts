@@ -1,4 +1,4 @@
-/** Links between two hosts of a lab only: everybody else reaches both. */
+/** Cuts and restores the link between two hosts of a lab. All other hosts can still reach both. */
 import { namespaceFile } from '../../cli/lab/layout.ts';
 import { switchNamespace } from '../../cli/lab/network.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
@@ -11,7 +11,7 @@ async function nft(lab: Lab, lines: readonly string[]): Promise<void> {
   await runTool(['nsenter', `--net=${sw}`, '--', 'nft', '-f', '-'], { input: `${lines.join('\n')}\n` });
 }
 
-/** Nothing passes between the two any more, in either direction. */
+/** Drops all traffic between the two hosts, in both directions. */
 export async function cutPair(lab: Lab, one: string, other: string): Promise<void> {
   const [a, b] = [lab.node(one).port, lab.node(other).port];
   await nft(lab, [

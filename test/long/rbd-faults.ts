@@ -13,12 +13,15 @@ export const guest = 'rec';
 
 export interface RbdRound extends CephLab {
   readonly judge: Judge;
-  /** The node of the guest. */
+  /** The node that runs the guest. */
   readonly home: string;
   readonly random: () => number;
 }
 
-/** `failover_ms`: from the fault until the guest ran elsewhere. */
+/**
+ * Injects a fault. In the result, `failover_ms` is the time from the fault until the guest ran on another
+ * node.
+ */
 type Fault = (round: RbdRound) => Promise<{ readonly failover_ms?: number; readonly detail?: string }>;
 
 async function loseHome({ lab, ceph, judge, home }: RbdRound, fault: () => unknown): Promise<number> {
@@ -35,13 +38,16 @@ async function loseHome({ lab, ceph, judge, home }: RbdRound, fault: () => unkno
   return failover_ms;
 }
 
-/** The old guest continues before its keeper does, so only Ceph keeps it from writing. */
+/**
+ * Freezes the host, and after the failover resumes the old guest without its keeper. Only Ceph then keeps
+ * that guest from writing.
+ */
 const frozenHost: Fault = async (round) => {
   const { lab, judge, home } = round;
   const failover_ms = await loseHome(round, () => labFreeze(lab, home));
   await waitUntil(() => judge.by !== home, 'a record from the new guest');
   const [late, errors] = [judge.late, judge.errors];
-  // It may still announce the one record that it had written when it froze.
+  // The old guest may still report the one record that it had written when it froze.
   judge.excused.add(home);
   for (const process of guestProcesses(lab, guest))
     if (process.node === home) signalProcess(process, 'SIGCONT');

@@ -41,7 +41,10 @@ if (!Number.isInteger(rounds) || rounds < 1)
 const seed = parseSeed(values.seed);
 const say = (text: string): void => console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
 
-/** Waits until all nodes are members and one protected guest writes, and resolves to its node. */
+/**
+ * Waits until all nodes are healthy voters and exactly one copy of the guest runs and writes. Resolves to its
+ * node.
+ */
 function settled({ lab }: CephLab, judge: Judge): Promise<string> {
   const before = judge.acknowledged;
   const home = async (): Promise<string | null> => {

@@ -1,26 +1,32 @@
 /**
- * A guest of 512 bytes that writes records and says so: it starts in a fifth of a second, and whatever it has
- * said was on stable storage before. Record `n` is a sector whose 128 numbers all follow from `n`; it is
- * written to sector 2 + n mod 2^18, which for hours is one that nobody has written yet, and then to sector 1,
- * from which a guest that starts anew goes on. Eighteen a second, on its serial port: `F n` it begins after
- * n, `A n` record n is written, `E n` the one after n could not be.
+ * The record guest: a boot sector that writes numbered records to its disk and reports each on its serial
+ * port. It boots in a fifth of a second, and reports a record only after it is on stable storage.
+ *
+ * Record `n` is a sector whose 128 numbers are all derived from `n`. It is written first to sector 2 + n mod
+ * 2^18, which for hours is a sector that was never written before. It is then written to sector 1, from which
+ * the guest continues after a restart. The guest writes 18 records per second, and prints these lines:
+ * - `F n`: the guest has booted and continues after record n.
+ * - `A n`: record n is written.
+ * - `E n`: writing the record after n has failed.
  */
 
 const record_sectors = 1 << 18;
-/** What a disk is asked for: the last ones. */
+/** How many of the latest records are checked on a disk. */
 const checked_records = 1_024;
-/** A record is written to two of them. */
+/** The size of a sector. Each record is written to two sectors. */
 export const sector_bytes = 512;
 const first_sector = 2;
-/** Of the disk that it needs. */
+/** The size of the disk that the guest needs. */
 export const record_disk_mib = 129;
 
-/** Where record `n` is. */
+/** Returns the byte offset of record `n` on the disk. */
 export function recordOffset(n: number): number {
   return (first_sector + (n % record_sectors)) * sector_bytes;
 }
 
-/** 16-bit code for address 0x7c00. n is at 0x7e00, the sector in memory (buf) at 0x8000. */
+/**
+ * 16-bit code for address 0x7c00. The record number n is at 0x7e00, and the sector buffer (buf) is at 0x8000.
+ */
 const code = [
   'fa31c08ed88ec08ed0bc007c', // cli; xor ax,ax; mov ds,ax; mov es,ax; mov ss,ax; mov sp,0x7c00
   'fbfc8816d47cb442e86d0072fe', // sti; cld; mov [drv],dl; mov ah,0x42; call head; jc $$
@@ -50,10 +56,15 @@ const code = [
   '01', // lba: dq 1
 ];
 
-/** Of its memory, in each page of which a busy guest counts between two records. */
+/**
+ * How much memory a busy guest dirties. Between two records, it increments a counter in each page of that
+ * memory.
+ */
 export const busy_mib = 32;
 
-/** For address 0x7d00; called in the place of the instruction at `next`. */
+/**
+ * The additional code of a busy guest, for address 0x7d00. A call to it replaces the instruction at `next`.
+ */
 const busy_code = [
   'fa0f0116377d0f20c0400f22c0', // cli; lgdt [gdt]; mov eax,cr0; inc ax; mov cr0,eax
   'bb08008ee3480f22c0', // mov bx,8; mov fs,bx; dec ax; mov cr0,eax (fs reaches 4 GiB now)
@@ -62,13 +73,16 @@ const busy_code = [
   '6681fb0000100272eb', // cmp ebx,33 MiB; jb .p
   'fb66a16c04c3', // sti; mov eax,[0x46c]; ret
   '0f00377d00000000', // gdt: dw 15; dd gdt; dw 0
-  'ffff00000093cf00', // data, from 0, 4 GiB
+  'ffff00000093cf00', // the data segment: base 0, limit 4 GiB
 ];
 const busy_offset = 0x100;
 const next_offset = 0x26;
 const call_busy = 'e8d70090'; // call 0x7d00; nop
 
-/** Its boot sector. @param busy it writes {@link busy_mib} of memory too */
+/**
+ * Returns the guest's boot sector.
+ * @param busy If true, the guest also keeps writing to {@link busy_mib} of memory.
+ */
 export function recordGuest(busy = false): Buffer {
   const sector = Buffer.alloc(sector_bytes);
   Buffer.from(code.join(''), 'hex').copy(sector);
@@ -80,7 +94,7 @@ export function recordGuest(busy = false): Buffer {
   return sector;
 }
 
-/** Sector of record `n`. */
+/** Returns the contents of the sector of record `n`. */
 export function record(n: number): Buffer {
   const sector = Buffer.alloc(sector_bytes);
   let value = n >>> 0;
@@ -92,8 +106,8 @@ export function record(n: number): Buffer {
 }
 
 /**
- * Of the records up to `acknowledged` that a disk should still have: those that it has not, nor a later one
- * in their place.
+ * Checks the latest records up to `acknowledged`, and returns those that the disk lacks. A record that a
+ * later one has overwritten does not count as missing.
  */
 export function missingRecords(disk: Buffer, acknowledged: number): readonly number[] {
   const missing: number[] = [];

@@ -1,6 +1,6 @@
 /**
- * What a round of faults is played on: a lab with two record guests, one on mirrored disks and one on a
- * shared disk, each with its recorder; and what must be true again once nothing hurts any more.
+ * The setting for the rounds of faults: a lab with two record guests, one on mirrored disks and one on a
+ * shared disk, each with a recorder. This module also checks that everything has recovered after a fault.
  */
 import { readFileSync } from 'node:fs';
 import { labHeal, labPowerOn, labRoom, labThaw } from '../../cli/lab/faults.ts';
@@ -19,12 +19,15 @@ export const shared = 'shared';
 const guests = [mirrored, shared] as const;
 export type GuestName = (typeof guests)[number];
 
-/** For all to be well again: leases, elections, starts, resynchronisation, on a busy machine. */
-const well_timeout_ms = 180_000;
-/** A guest says eighteen a second. */
+/** The timeout for a full recovery on a busy machine, including leases, elections, starts and resyncs. */
+const recovery_timeout_ms = 180_000;
+/** This many new records show that a guest is alive. It writes 18 per second. */
 const records_of_a_sign_of_life = 5;
 
-/** Of the lab: hosts' disks can be full, and have room for both guests many times over. */
+/**
+ * The options of the lab. The hosts' disks are limited so that they can be filled, but hold both guests many
+ * times over.
+ */
 export const world_options = { hypervisor: 'kvm', disk_mib: 1_024 } as const;
 
 export interface World {
@@ -34,12 +37,12 @@ export interface World {
 
 export interface Place {
   readonly home: string;
-  /** Of the mirrored guest; '' for the other. */
+  /** The secondary node of the mirrored guest, or '' for the guest on the shared disk. */
   readonly second: string;
   readonly leader: string;
 }
 
-/** The lab's leases. */
+/** Returns the lab's HA parameters, such as its lease time. */
 export const haOf = (lab: Lab): HaParams => (lab.record.lease === 'scaled' ? scaled_ha : default_ha);
 
 export async function placeOf(lab: Lab, guest: GuestName): Promise<Place> {
@@ -52,7 +55,7 @@ export async function makeWorld(lab: Lab): Promise<World> {
   await waitUntil(
     async () => (await wrongWithNodes(lab)) === '',
     'nodes in good standing',
-    well_timeout_ms,
+    recovery_timeout_ms,
     200,
   );
   const leader = await leaderOf(lab);
@@ -75,7 +78,7 @@ export function endWorld({ recorders }: World): void {
   for (const recorder of Object.values(recorders)) recorder.stop();
 }
 
-/** Ends every fault: power, links, full disks, frozen hosts, keepers that are dead. */
+/** Repairs every fault: power cuts, cut links, full disks, frozen hosts and dead keepers. */
 export async function healAll(lab: Lab): Promise<void> {
   await healPairs(lab);
   for (const node of lab.nodes) {
@@ -87,11 +90,11 @@ export async function healAll(lab: Lab): Promise<void> {
   await Promise.all(lab.nodes.map(({ name }) => labPowerOn(lab, name)));
 }
 
-/** '' when every node answers, votes and is in good standing. */
+/** Describes a problem with the nodes, or returns '' if every node answers, votes and is healthy. */
 async function wrongWithNodes(lab: Lab): Promise<string> {
   const status = await Promise.all(lab.nodes.map(({ name }) => statusOf(lab, name)));
-  const silent = lab.nodes.filter((_, at) => status[at] === null).map(({ name }) => name);
-  if (silent.length > 0) return `no agent on ${silent.join(' ')}`;
+  const unreachable = lab.nodes.filter((_, at) => status[at] === null).map(({ name }) => name);
+  if (unreachable.length > 0) return `no agent on ${unreachable.join(' ')}`;
   for (const row of await rows(lab, await leaderOf(lab), 'node')) {
     if (row.health !== 'member') return `${row.name} is ${row.health}`;
     if (row.voter !== true) return `${row.name} does not vote`;
@@ -99,7 +102,10 @@ async function wrongWithNodes(lab: Lab): Promise<string> {
   return '';
 }
 
-/** Waits until nothing is missing: nodes, guests, copies, signs of life. Throws with what it is that is. */
+/**
+ * Waits until the nodes are healthy, the guests run and write, and the replicas are in sync. After a timeout,
+ * it throws an error that says what is still wrong.
+ */
 export async function allWell({ lab, recorders }: World): Promise<void> {
   let wrong = '';
   const begun = { [mirrored]: 0, [shared]: 0 };
@@ -127,12 +133,15 @@ export async function allWell({ lab, recorders }: World): Promise<void> {
       return wrong === '';
     },
     'all to be well',
-    well_timeout_ms,
+    recovery_timeout_ms,
     200,
   ).catch((error: Error) => Promise.reject(new Error(`${error.message}: ${wrong}`)));
 }
 
-/** What the recorders and the disks say once all is well. Nothing: as it should be. */
+/**
+ * Returns the violations that the recorders and the disks show after a recovery. The list is empty if there
+ * are none.
+ */
 export async function breachesOf({ lab, recorders }: World): Promise<readonly string[]> {
   const leader = await leaderOf(lab);
   const found: string[] = [];
@@ -143,7 +152,7 @@ export async function breachesOf({ lab, recorders }: World): Promise<readonly st
     const { acknowledged } = judge;
     for (const image of await imagesOf(lab, leader, guest)) {
       const missing = missingRecords(readFileSync(image), acknowledged);
-      // A sector that is being written while we read it is whole a moment later.
+      // Read again, because the first read may have caught a sector while it was being written.
       const still = missing.length === 0 ? [] : missingRecords(readFileSync(image), acknowledged);
       if (still.length > 0)
         found.push(`${guest}: ${image} lacks ${still.length} acknowledged records, the first ${still[0]}`);

@@ -1,23 +1,22 @@
 /**
- * The outside recorder: reads what record guests (record-guest.ts) say on their serial lines, on every host
- * at once, also from logs whose host has removed them meanwhile, and judges it. No record that was
- * acknowledged may be lost and none acknowledged twice, wherever the guest goes on: either would show as a
- * number that is said again.
+ * Reads the serial logs of record guests (record-guest.ts) on all hosts at once, and checks their output. It
+ * keeps reading a log even after its host has deleted it. No acknowledged record may be lost or acknowledged
+ * twice, wherever the guest continues. Either would show as a repeated record number.
  */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { imageNames } from '../cluster/image-names.ts';
 
-const look_ms = 25;
+const poll_ms = 25;
 const chunk_bytes = 65_536;
 
-/** One serial log: a guest's on one host, until that removes it. */
+/** The serial log of a guest on one host, from its creation until that host deletes it. */
 interface Line {
   readonly source: string;
   readonly inode: number;
   readonly file: number;
   offset: number;
   rest: string;
-  /** The last record that this copy has said. */
+  /** The last record number in this log, or null if there is none yet. */
   last: number | null;
 }
 
@@ -27,21 +26,21 @@ interface Said {
   readonly n: number;
 }
 
-/** Judges what is said of one guest. */
+/** Checks the output of one guest across all hosts, and collects violations in `breaches`. */
 export class Judge {
   readonly breaches: string[] = [];
-  /** The highest record that was acknowledged, and by whom. */
+  /** The highest acknowledged record, and the host that acknowledged it. */
   acknowledged = 0;
   by = 'nobody';
   /**
-   * What a copy said that stood still as a whole while another was started: of shared disks only, see
-   * docs/internals/fencing.md.
+   * The number of stale acknowledgements from a copy of the guest whose whole host was frozen while another
+   * copy was started. This is tolerated only on shared disks (see docs/internals/fencing.md).
    */
   late = 0;
   errors = 0;
-  /** How often it has booted. */
+  /** How often the guest has booted. */
   starts = 0;
-  /** Copies that may be late. */
+  /** The hosts whose stale acknowledgements count as `late` instead of as violations. */
   readonly excused = new Set<string>();
 
   hear(source: string, word: string, n: number, last: number | null): void {
@@ -55,7 +54,8 @@ export class Judge {
       if (this.excused.has(source)) this.late += 1;
       else this.#breach(`${source} acknowledges record ${n} again`);
     } else {
-      // A copy that was sent here may go on in the log of one that was here before.
+      // A gap in this log is allowed if the record follows the highest acknowledged one. A migrated guest may
+      // continue in the log of an earlier run on this host.
       if (last !== null && n !== last + 1 && n !== this.acknowledged + 1)
         this.#breach(`${source} acknowledges record ${n} after ${last}`);
       this.acknowledged = n;
@@ -68,7 +68,9 @@ export class Judge {
   }
 }
 
-/** What a guest said on a host, as soon as it was read. */
+/**
+ * Is called for each line of a guest as soon as it is read, with the host, the letter and the record number.
+ */
 export type OnSaid = (source: string, word: string, n: number) => void;
 
 /** Follows the serial logs of one guest. */
@@ -81,17 +83,18 @@ export class Recorder {
   readonly #timer: NodeJS.Timeout;
   readonly #onSaid: OnSaid;
 
-  /** @param paths by host: where its log is while the guest is there */
+  /** @param paths For each host, the path that the guest's log has while the guest runs there. */
   constructor(paths: ReadonlyMap<string, string>, onSaid: OnSaid = () => undefined) {
     this.#paths = paths;
     this.#onSaid = onSaid;
-    this.#timer = setInterval(() => this.look(), look_ms);
+    this.#timer = setInterval(() => this.look(), poll_ms);
   }
 
   look(): void {
     for (const [source, path] of this.#paths) this.#find(source, path);
     const said = this.#lines.map((line) => ({ line, lines: read(line) }));
-    // Read at the same moment, said one after the other: whoever has the lower numbers spoke first.
+    // The logs were read at the same moment, so order them by record number. The log with the lower numbers
+    // was written first.
     said.sort((a, b) => (a.lines[0]?.n ?? 0) - (b.lines[0]?.n ?? 0));
     for (const { line, word, n } of said.flatMap(({ lines }) => lines)) {
       this.judge.hear(line.source, word, n, line.last);
@@ -108,7 +111,7 @@ export class Recorder {
     try {
       this.#lines.push({ source, inode, file: openSync(path, 'r'), offset: 0, rest: '', last: null });
     } catch (error) {
-      // Removed between the two looks.
+      // The log was removed between the stat and the open.
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
   }
@@ -138,7 +141,7 @@ function read(line: Line): readonly Said[] {
   }));
 }
 
-/** Names in a directory that may not be there. */
+/** Returns the names of the image files in a directory, or none if the directory does not exist. */
 export function namesIn(dir: string): readonly string[] {
   try {
     return imageNames(dir);

@@ -1,4 +1,4 @@
-/** What a strike is given for one round. */
+/** The context that a fault (see strikes.ts) gets for one round of the long test. */
 import type { Lab } from '../cluster/support.ts';
 import type { GuestName, Place, World } from './record-world.ts';
 

@@ -1,4 +1,7 @@
-/** Rounds of {@link strikes} on a record world. All chance of a round comes from the seed and its number. */
+/**
+ * Runs rounds of random faults ({@link strikes}) on a lab with record guests. All random choices of a round
+ * follow from the seed and the round's number.
+ */
 
 import { formatSeed, nthSeed } from '../../sim/kit/seed.ts';
 import { randomFrom } from '../../src/placement/model/random.ts';
@@ -18,14 +21,14 @@ export interface RoundsOptions {
   readonly seed: number;
   readonly first: number;
   readonly rounds: number;
-  /** Only these strikes. */
+  /** If given, only the faults with these names are used. */
   readonly only?: readonly string[];
   readonly say: (text: string) => void;
-  /** Ends the run after the round of the moment. */
+  /** When it is aborted, the run ends after the current round. */
   readonly signal?: AbortSignal;
 }
 
-/** @throws Error with the line that replays it, when a round ends badly */
+/** @throws Error if a round fails, with the command line that replays it */
 export async function runRounds(world: World, options: RoundsOptions): Promise<void> {
   const { seed, first, rounds, say } = options;
   const kinds = Object.keys(strikes).filter(

@@ -1,6 +1,7 @@
 /**
- * What happens to the hosts of a record world (record-world.ts) in one round. Each strike draws its moments
- * from the round's own random numbers and may leave hosts hurt: they are healed afterwards.
+ * The faults ("strikes") that a round injects into the hosts of a lab with record guests (record-world.ts).
+ * Each takes its timing from the round's own random numbers. A strike may leave hosts broken, because they
+ * are repaired afterwards.
  */
 
 import {
@@ -38,18 +39,24 @@ import type { Round } from './round.ts';
 import { switchOff } from './switch-off.ts';
 
 /**
- * Until a guest comes to a block that its disk has not got yet, and somebody has seen what became of that.
+ * The timeout for a full disk to take effect. The guest must first write to an unallocated block, and the
+ * cluster must notice the result.
  */
 const full_timeout_ms = 120_000;
 
-/** T of the lab's leases: after so long a silent host's guests may be started elsewhere. */
-function horizonOf(lab: Lab): number {
+/**
+ * Returns the lab's failover timeout, after which the guests of an unreachable host may be started elsewhere.
+ */
+function failoverTimeoutMs(lab: Lab): number {
   const ha = haOf(lab);
   return horizonMs(ha, ha);
 }
 
-/** Shorter and longer than a lease, than T, than the time for a start elsewhere. */
-const aWhile = ({ lab, random }: Round): Promise<void> => sleep(random() * 2 * horizonOf(lab));
+/**
+ * Sleeps for a random time, which may be shorter or longer than a lease, the failover timeout, and a restart
+ * on another host.
+ */
+const aWhile = ({ lab, random }: Round): Promise<void> => sleep(random() * 2 * failoverTimeoutMs(lab));
 const aMoment = ({ random }: Round): Promise<void> => sleep(random() * 1_500);
 
 async function killGuest({ lab, guest }: Round): Promise<void> {
@@ -76,7 +83,7 @@ async function cutFrom(round: Round, other: string): Promise<void> {
   await aWhile(round);
 }
 
-/** Goes on only once the guest was started elsewhere. */
+/** Freezes the guest's host, and thaws it only after the guest has been assigned to another host. */
 async function freeze(round: Round): Promise<void> {
   const { lab, place, guest, world } = round;
   labFreeze(lab, place.home);
@@ -87,7 +94,7 @@ async function freeze(round: Round): Promise<void> {
     120_000,
   );
   await aMoment(round);
-  // Without a watchdog a shared disk takes what a copy writes that stood still with its whole host
+  // Without a watchdog, a guest whose whole host was frozen can still write to a shared disk when it resumes
   // (docs/internals/fencing.md, "Watchdog").
   if ((await placeOf(lab, shared)).home !== place.home) world.recorders[shared].judge.excused.add(place.home);
   labThaw(lab, place.home);
@@ -108,7 +115,7 @@ async function powerCut(round: Round, names: readonly string[]): Promise<void> {
   }
 }
 
-/** The copy is being brought up to date when its host is lost once more. */
+/** Cuts the power of the secondary node, and cuts it again while its replica is being resynced. */
 async function loseResync(round: Round): Promise<void> {
   const { lab } = round;
   const { second, home } = await placeOf(lab, mirrored);
@@ -124,7 +131,10 @@ async function loseResync(round: Round): Promise<void> {
   await labPowerOn(lab, second);
 }
 
-/** The second copy is behind when its host is the only one left of the two: it must wait for the other. */
+/**
+ * Cuts the power of the primary node while the secondary replica is out of sync. The secondary node must not
+ * take over, but wait for the primary.
+ */
 async function loseHomeWhileBehind(round: Round): Promise<void> {
   const { lab } = round;
   const { second, home } = await placeOf(lab, mirrored);
@@ -140,8 +150,8 @@ async function loseHomeWhileBehind(round: Round): Promise<void> {
   await labPowerOn(lab, home);
 }
 
-/** For how long the guest acknowledged nothing at most, in milliseconds, until `act` has ended. */
-async function longestPause({ world }: Round, act: () => Promise<unknown>): Promise<number> {
+/** Returns the longest time in milliseconds without an acknowledged record while `action` runs. */
+async function longestPause({ world }: Round, action: () => Promise<unknown>): Promise<number> {
   const { judge } = world.recorders[mirrored];
   let [last, since_ms, longest_ms] = [judge.acknowledged, Date.now(), 0];
   const look = (): void => {
@@ -149,17 +159,19 @@ async function longestPause({ world }: Round, act: () => Promise<unknown>): Prom
     if (judge.acknowledged !== last) [last, since_ms] = [judge.acknowledged, Date.now()];
   };
   const timer = setInterval(look, 20);
-  await act().finally(() => clearInterval(timer));
+  await action().finally(() => clearInterval(timer));
   return longest_ms;
 }
 
-/** `cluster verify` must name what is wrong while it is. */
-async function isTold({ lab }: Round, what: RegExp): Promise<void> {
+/** Asserts that `cluster verify` reports the current problem. */
+async function assertReported({ lab }: Round, what: RegExp): Promise<void> {
   const { stdout, stderr } = await cli(lab, await leaderOf(lab), ['cluster', 'verify']);
   if (!what.test(stdout)) throw new Error(`cluster verify does not say ${what}: ${stdout}${stderr}`);
 }
 
-/** The second copy finds no room: the guest goes on without it, for as long as that lasts. */
+/**
+ * Fills the disk of the secondary node. The guest must continue without that replica while the disk is full.
+ */
 async function fillSecond(round: Round): Promise<void> {
   const { lab, world, say } = round;
   const { home, second } = await placeOf(lab, mirrored);
@@ -177,18 +189,18 @@ async function fillSecond(round: Round): Promise<void> {
     await waitUntil(() => judge.acknowledged > before + 5, 'the guest to go on without it', full_timeout_ms);
   });
   say(`${second} was full, the guest stood still for ${(pause_ms / 1000).toFixed(1)} s`);
-  await isTold(round, new RegExp(`node ${second} could not write it \\(no space left on device\\)`));
+  await assertReported(round, new RegExp(`node ${second} could not write it \\(no space left on device\\)`));
   await aWhile(round);
 }
 
 /**
- * Its own copy finds no room: the guest stands still, and must go on by itself once there is, here or
- * elsewhere.
+ * Fills the disk of the primary node. The guest is paused, and must continue by itself once there is space,
+ * on this host or another.
  */
 async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
   const { lab, say } = round;
   const { home, second } = await placeOf(lab, mirrored);
-  // Repair would migrate the guest at once.
+  // Suspend automatic repair, which would migrate the guest at once.
   const suspend = 'ganeti:watcher:autorepair:suspend';
   await cliOk(lab, second, ['tag', 'add', 'instance', mirrored, suspend]);
   await labFull(lab, home);
@@ -198,7 +210,10 @@ async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
     full_timeout_ms,
   );
   say(`${home} was full`);
-  await isTold(round, new RegExp(`is paused because there is no free space for disk/0 on node ${home}`));
+  await assertReported(
+    round,
+    new RegExp(`is paused because there is no free space for disk/0 on node ${home}`),
+  );
   // The migration then races with the return of the space, or with the power cut.
   await cliOk(lab, second, ['tag', 'remove', 'instance', mirrored, suspend]);
   if (then === 'lost') {
@@ -267,7 +282,7 @@ export const strikes: Readonly<Record<string, (round: Round) => Promise<void>>> 
   'switch-off-10min': (round) => switchOff(round, 600_000),
 };
 
-/** Played only where they are asked for. */
+/** These strikes run only if they are requested by name. */
 export const long_strikes: readonly string[] = [
   'migration-entries-mirrored',
   'migration-entries-shared',

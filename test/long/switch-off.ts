@@ -1,6 +1,6 @@
 /**
- * No cable carries anything for a while. Nobody can take over: guests stand still as
- * docs/internals/fencing.md, "Rules for the node", says, and go on.
+ * Simulates a failed switch by cutting all links for a while. No host can take over, so the guests must pause
+ * as described in docs/internals/fencing.md, "Rules for the node", and then continue.
  */
 import assert from 'node:assert/strict';
 import { labCut, labHeal } from '../../cli/lab/faults.ts';
@@ -10,17 +10,16 @@ import { guestProcesses } from '../cluster/support-guest.ts';
 import { type GuestName, haOf, mirrored, placeOf, shared } from './record-world.ts';
 import type { Round } from './round.ts';
 
-/** Between two records of a guest that runs, on a busy machine. */
-const most_between_records_ms = 1_000;
+/** The longest expected time between two records of a running guest, on a busy machine. */
+const max_between_records_ms = 1_000;
 /**
- * Links are dialled again, a leader is elected, a lease is granted; for a mirror also its patience, or a new
- * connection.
+ * The time allowed for reconnecting, electing a leader and granting a lease. A mirrored guest also waits for
+ * the mirror's timeout or for a new connection.
  */
-const most_until_resumed_ms = 20_000;
+const max_until_resumed_ms = 20_000;
 
 /**
- * @throws Error when a guest stands still too early, too late or for too long, or is another process
- * afterwards
+ * @throws Error if a guest pauses too early, too late or for too long, or runs in another process afterwards
  */
 export async function switchOff({ lab, world, say }: Round, off_ms: number): Promise<void> {
   const guests = [mirrored, shared] as const;
@@ -40,10 +39,11 @@ export async function switchOff({ lab, world, say }: Round, off_ms: number): Pro
 
   const ranMs = (guest: GuestName): number => lastRecordMs(guest) - cut_ms;
   const ran = (guest: GuestName): string => `${guest} wrote for ${ranMs(guest)} ms after the cut`;
-  // The mirrored one stalls with its next write, whatever its lease says.
+  // Only the guest on the shared disk must keep running until then. The mirrored guest stalls at its next
+  // write, regardless of its lease.
   const due_ms = Math.min(off_ms, lease_left_ms - (1 - pause_at) * lease_ms);
   assert.ok(
-    due_ms <= 0 || ranMs(shared) >= due_ms - most_between_records_ms,
+    due_ms <= 0 || ranMs(shared) >= due_ms - max_between_records_ms,
     `${ran(shared)}: expected ${due_ms} ms`,
   );
   for (const guest of guests)
@@ -55,7 +55,7 @@ export async function switchOff({ lab, world, say }: Round, off_ms: number): Pro
   await waitUntil(
     () => guests.every((guest) => lastRecordMs(guest) > healed_ms),
     'guests to go on',
-    most_until_resumed_ms,
+    max_until_resumed_ms,
   );
   say(`both again ${Date.now() - healed_ms} ms after its end`);
   assert.deepEqual(processes(), before);

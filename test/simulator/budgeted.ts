@@ -1,12 +1,14 @@
 /**
- * Runs a simulator's command line for a while, in a process of its own, and hands on what it printed at the
- * end.
+ * Runs a simulator's command line in a separate process with a time limit, and returns the end of its output.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
-/** Of the swarm in all, for each of its two halves. `SKEIN_SWARM_S` makes it shorter or longer. */
+/**
+ * Returns how many seconds each of the two halves of the swarm test runs. `SKEIN_SWARM_S` overrides the
+ * default.
+ */
 export function swarmSeconds(): number {
   const text = process.env['SKEIN_SWARM_S'] ?? '480';
   const seconds = Number(text);
@@ -22,13 +24,16 @@ export function swarmBase(): string {
 export interface Ended {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
-  /** The last lines of both streams: a failing seed ends with its replay and its trace. */
+  /**
+   * The last lines of standard output and standard error. After a failure, they contain the command that
+   * replays the seed, and its trace.
+   */
   readonly tail: readonly string[];
 }
 
 const kept_lines = 200;
 
-/** @param limit_s after that the process is ended: it hangs */
+/** @param limit_s After this time the process is assumed to hang, and is killed. */
 export function runSimulator(args: readonly string[], limit_s: number): Promise<Ended> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });

@@ -1,4 +1,4 @@
-/** What the tests of the provider share. */
+/** Shared helpers for the tests of the Terraform provider. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

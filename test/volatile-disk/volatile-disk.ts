@@ -12,13 +12,13 @@ import { runTool } from '../../cli/lab/run-tool.ts';
 
 export interface VolatileDisk {
   /**
-   * Has the same files with only their synced data, which is the least that a power cut leaves. Do not write
-   * there.
+   * A directory with the same files, but only their synced data. That is the minimum that survives a power
+   * cut. Do not write to it.
    */
   readonly stable_dir: string;
   /**
-   * Each unsynced page of 4 KiB keeps its last write, the one before, or neither. Open descriptors can no
-   * longer write. Returns the number of pages that lost their last write.
+   * Simulates a power cut. Each unsynced page of 4 KiB keeps its last write, the one before, or neither. Open
+   * descriptors can no longer write. Returns the number of pages that lost their last write.
    */
   cutPower(seed: number): Promise<number>;
   /**
@@ -27,7 +27,7 @@ export interface VolatileDisk {
    */
   failNextSync(): Promise<void>;
   failedSyncs(): Promise<number>;
-  /** No sync ends within this time from now. A power cut makes those that wait fail. */
+  /** Blocks all syncs for the next `ms` milliseconds. A power cut makes the blocked syncs fail. */
   stallSyncs(ms: number): Promise<void>;
   /** Also deletes the data. */
   unmount(): Promise<void>;
@@ -72,7 +72,7 @@ export async function mountVolatileDisk(
     const server = spawn(program, [resolve(mountpoint), String(options.sync_delay_ms ?? 0)], {
       cwd: stable_dir,
       stdio: ['pipe', 'pipe', 'inherit'],
-      // An interrupt from the terminal must not end it before it has unmounted.
+      // Detach the server, so that Ctrl-C in the terminal does not kill it before it has unmounted.
       detached: true,
     });
     const answers = createInterface(server.stdout);

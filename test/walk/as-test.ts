@@ -6,7 +6,8 @@ import { runWalk } from './steps.ts';
 export const seed = Number(process.env.SKEIN_TEST_SEED ?? 1);
 
 /**
- * Declares the test of one site. It takes as many steps as fit into the time, which SKEIN_WALK_S replaces.
+ * Declares the random walk test for one site. It runs as many steps as fit into `usual_s` seconds, which
+ * SKEIN_WALK_S overrides.
  */
 export async function testWalk(on: SiteName, usual_s: number, only?: string): Promise<void> {
   const seconds = Number(process.env.SKEIN_WALK_S || usual_s);

@@ -1,4 +1,4 @@
-/** Talks to the cluster through whichever agent answers. */
+/** The random walk's client for the cluster. It sends each call to whichever agent answers. */
 import { randomUUID } from 'node:crypto';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { ApiCallError, connectApi } from '../../src/node/services/api/api-client.ts';
@@ -47,7 +47,7 @@ const fields: { readonly [K in keyof Rows]: readonly (keyof Rows[K] & string)[] 
   firewall: ['allow'],
 };
 
-/** What the cluster says that it has. */
+/** The cluster's objects, as its queries report them. */
 export type View = { readonly [K in keyof Rows]: readonly Rows[K][] };
 
 const passing_errors = ['no-quorum', 'no-cluster', 'unavailable', 'unknown-outcome', 'timeout'];

@@ -1,12 +1,15 @@
-/** Decides whether a disk, or a copy of one, holds what it must. Pure. */
+/** Checks whether a disk, or a copy of one, has the contents that it must have. This module does no I/O. */
 import { type Head, headOf, headSector, sector_bytes, writeRecord } from './guest.ts';
 
 /** What is known about one disk at one time. */
 export interface Content {
-  /** The disk before the guest's first record. It has the disk's size. */
+  /** The disk's contents before the guest's first record, in the disk's full size. */
   readonly base: Buffer;
   readonly head: Head;
-  /** All of the disk. Null if a guest may have written to it since, in which case `head` is a lower bound. */
+  /**
+   * The complete contents. Null if a guest may have written to the disk since, in which case `head` is a
+   * lower bound.
+   */
   readonly bytes: Buffer | null;
   /**
    * What the other replica holds, if a write was under way when the guest was killed and reached only one of
@@ -26,7 +29,7 @@ export const blank = (size_mib: number): Content => fresh(Buffer.alloc(0), size_
 
 export const sizeOf = ({ base }: Content): number => base.length / mib;
 
-/** The new part is zeroed. */
+/** Returns the contents after growing the disk. The new part is zeroed. */
 export function grown({ base, head, bytes }: Content, size_mib: number): Content {
   const pad = (data: Buffer): Buffer => Buffer.concat([data], size_mib * mib);
   return { base: pad(base), head, bytes: bytes && pad(bytes) };
@@ -59,7 +62,7 @@ function assertEqual(found: Buffer, expected: Buffer, what: string): void {
   );
 }
 
-/** The disk with this head and the records up to `last`. */
+/** Returns the expected disk with this head and the records up to `last`. */
 export function replayed(base: Buffer, head: Head, last: number): Buffer {
   const disk = Buffer.from(base);
   headSector(head).copy(disk, sector_bytes);
@@ -68,7 +71,8 @@ export function replayed(base: Buffer, head: Head, last: number): Buffer {
 }
 
 /**
- * `later` continues the history of `earlier`. The write that was under way at that time may have been lost.
+ * Asserts that `later` continues the history of `earlier`. Only the write that was in flight at `earlier` may
+ * have been lost.
  */
 function assertFollows(earlier: Head, later: Head, what: string): void {
   const certain = earlier.n - 1;
@@ -79,7 +83,7 @@ function assertFollows(earlier: Head, later: Head, what: string): void {
     throw new Error(`${what}: this is another history: ${history(later)} in place of ${history(earlier)}`);
 }
 
-/** Judges a disk that nothing writes to. */
+/** Checks a disk that nothing is writing to, and returns its contents. */
 export function judgeStill(known: Content, bytes: Buffer, what: string): Content {
   if (known.bytes !== null) {
     assertEqual(bytes, known.bytes, what);
@@ -96,8 +100,9 @@ export function judgeStill(known: Content, bytes: Buffer, what: string): Content
 }
 
 /**
- * Judges the replicas of a stopped disk, the primary first. Replicas in sync have every acknowledged write,
- * so the one write that was under way when the guest was killed may be on one of them only, until a resync.
+ * Checks the replicas of a stopped instance's disk. The primary comes first. Replicas in sync have every
+ * acknowledged write. The one write that was in flight when the guest was killed may be on only one of them,
+ * until a resync.
  */
 export function judgeReplicas(known: Content, replicas: readonly { bytes: Buffer; what: string }[]): Content {
   const [primary, secondary] = replicas.map(({ bytes, what }) =>
@@ -113,8 +118,8 @@ export function judgeReplicas(known: Content, replicas: readonly { bytes: Buffer
 }
 
 /**
- * Judges a disk that was read while its guest went from `before` to `after`. The next check covers the
- * sectors written meanwhile.
+ * Checks a disk that was read while its head advanced from `before` to `after`. The sectors that were written
+ * meanwhile are left to the next check.
  */
 export function judgeLive(known: Content, before: Head, bytes: Buffer, after: Head, what: string): Content {
   assertFollows(known.head, before, what);
@@ -128,14 +133,17 @@ export function judgeLive(known: Content, before: Head, bytes: Buffer, after: He
   return { base: known.base, head: after, bytes: null };
 }
 
-/** Judges a copy that was made after its source held `before`, and before it held `after`. */
+/** Checks a copy that was made after its source held `before`, and before it held `after`. */
 export function judgeCopy(before: Content, bytes: Buffer, after: Content, what: string): Content {
   const copy = judgeStill(before, bytes, what);
   assertFollows(copy.head, after.head, `the source of ${what}`);
   return copy;
 }
 
-/** @param disks those that one guest was writing */
+/**
+ * Asserts that the copies of several disks are from the same instant.
+ * @param disks The disks that one guest was writing to.
+ */
 export function assertOneInstant(disks: readonly Content[], what: string): void {
   const rounds = disks.map(({ head }) => head.round);
   if (Math.max(...rounds) - Math.min(...rounds) > 1)

@@ -2,7 +2,9 @@
 import { createHash } from 'node:crypto';
 import { randomFrom } from '../../src/placement/model/random.ts';
 
-/** The model has nothing that the operation could act on, so another one is chosen. */
+/**
+ * Is thrown if the model has nothing that an operation could act on. The walk then chooses another operation.
+ */
 export class NothingToPick extends Error {}
 
 export class Dice {
@@ -16,7 +18,10 @@ export class Dice {
     return this.fraction() < probability;
   }
 
-  /** An operation makes all choices that can fail before its first job. */
+  /**
+   * Picks one of the choices, or throws if there is none. An operation must therefore make such choices
+   * before its first job.
+   */
   pick<T>(choices: readonly T[]): T {
     if (choices.length === 0) throw new NothingToPick();
     return choices[Math.floor(this.fraction() * choices.length)]!;

@@ -1,4 +1,7 @@
-/** Power cuts and killed agents. One host is harmed at a time, and it is back when the fault ends. */
+/**
+ * The faults of the random walk: power cuts and killed agents. They hit one host at a time, and that host is
+ * back when the fault ends.
+ */
 import assert from 'node:assert/strict';
 import { type Cluster, eventually } from './cluster.ts';
 import type { Dice } from './dice.ts';
@@ -12,9 +15,12 @@ export interface Fault {
   readonly kind: 'kill' | 'power cut' | 'outage';
   /** `primary` is the node of the instance that the job is about. */
   readonly victim: 'leader' | 'primary' | { readonly node: string };
-  /** The share of the job's usual duration after which the fault comes. */
+  /** When the fault occurs, as a fraction of the job's usual duration. */
   readonly moment: number;
-  /** Replaces the wait of an outage. It gets the time of the power cut, by `Date.now`. */
+  /**
+   * Runs while the host is off in an outage, instead of the wait for the failover. It gets the time of the
+   * power cut, by `Date.now`.
+   */
   readonly whileOff?: (died_at: number) => Promise<void>;
 }
 
@@ -56,8 +62,8 @@ async function awaitFailover(cluster: Cluster, node: string): Promise<void> {
     const health = (await cluster.rows('node')).find(({ name }) => name === node)?.health;
     assert.match(String(health), /lost|fenced/, `${node} is off, but is listed as ${health}`);
   });
-  // Some guests must wait for their host, for example those with local disks. So the end of this wait is no
-  // failure.
+  // A timeout here is not a failure, because some guests must wait for their host, for example those with
+  // local disks.
   await eventually(async () => {
     const { running, waiting } = await cluster.call('queue.info', {});
     const left = (await cluster.rows('instance')).filter((row) => row.pnode === node && row.admin_up);

@@ -1,6 +1,6 @@
 /**
- * What instances are installed from. Each medium has the guest's boot sector and its own data, so that none
- * passes for another.
+ * The images and the OS definition from which the walk installs instances. Each has the guest's boot sector
+ * and its own data, so that they cannot be confused.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -12,7 +12,10 @@ export const os_name = 'walk';
 export const image_names = ['raw', 'qcow2', 'iso'] as const;
 export type ImageName = (typeof image_names)[number];
 
-/** Every third cluster is empty, because zeros take other paths than data. */
+/**
+ * Generates the data of one medium. Every third cluster is empty, because zeros take other code paths than
+ * data.
+ */
 function medium(name: string, clusters: number, boot: Buffer): Buffer {
   const cluster_bytes = 64 << 10;
   const data = createHash('shake128', { outputLength: clusters * cluster_bytes })
@@ -23,7 +26,7 @@ function medium(name: string, clusters: number, boot: Buffer): Buffer {
   return data;
 }
 
-/** What each of them writes to the start of the first disk. */
+/** The data that each medium writes to the start of the first disk. */
 export type Installs = Readonly<Record<ImageName | 'os', Buffer>>;
 
 export function installsWith(boot: Buffer): Installs {

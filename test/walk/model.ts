@@ -1,10 +1,15 @@
-/** What the cluster must contain. Only the placement of instances is taken from the cluster. */
+/**
+ * The random walk's model of what the cluster must contain. Only the placement of instances is taken from the
+ * cluster.
+ */
 import type { Content } from './content.ts';
 import type { ImageName } from './media.ts';
 
 export interface Disk {
   content: Content;
-  /** It was added while the guest ran. The guest finds it when it boots again. */
+  /**
+   * True if the disk was added while the guest ran. The guest starts writing to it only after its next boot.
+   */
   is_idle: boolean;
 }
 
@@ -16,7 +21,10 @@ export interface Snapshot {
 export interface Instance {
   name: string;
   former_names: string[];
-  /** Whose backups are its own. It survives a rename, and a re-creation from a backup under the same name. */
+  /**
+   * The identity that ties backups to this instance. It survives a rename, and a re-creation from a backup
+   * under the same name.
+   */
   readonly owner: symbol;
   is_running: boolean;
   /** Its guest was started on local disks and converted since, so it is not HA-managed. */
@@ -32,7 +40,10 @@ export interface Backup {
   readonly id: string;
   readonly owner: symbol;
   readonly contents: readonly Content[];
-  /** The UUIDs of disks that were waiting for the next start. A restore in place leaves them alone. */
+  /**
+   * The UUIDs of new disks that were deferred to the next start, and so are not in the backup. A restore in
+   * place does not touch them.
+   */
   readonly spared: readonly string[];
 }
 
@@ -54,7 +65,7 @@ export class Model {
   /** Oldest first. */
   backups: Backup[] = [];
   exports: Export[] = [];
-  /** By UUID. */
+  /** The contents of the detached disks, by UUID. */
   readonly detached = new Map<string, Content>();
   readonly images = new Set<ImageName>();
   /** The only rule of the only security group; null if there is no group. */
@@ -77,7 +88,7 @@ export class Model {
     return names.filter((name) => this.named(name) === undefined);
   }
 
-  /** None if there are enough instances. */
+  /** The names that a new instance may get. The list is empty if the instance limit is reached. */
   get new_names(): readonly string[] {
     return this.instances.length < this.#most_instances ? this.unused_names : [];
   }
@@ -86,7 +97,7 @@ export class Model {
     return this.instances.find((instance) => instance.name === name);
   }
 
-  /** The instance that reaches a backup as its own, under its present name or a former one. */
+  /** Returns the instance that owns a backup, under its present name or a former one. */
   holderOf({ name, owner }: Backup): Instance | undefined {
     return this.instances.find(
       (each) => each.owner === owner && [each.name, ...each.former_names].includes(name),

@@ -1,6 +1,6 @@
 /**
- * What the walk needs from a lab. A site reads storage directly, so that no check depends on the code that it
- * tests.
+ * The interface between the random walk and the lab that it runs on, which is called a site. A site reads
+ * storage directly, so that no check depends on the code that it tests.
  */
 import type { CleanUp } from '../cluster/support.ts';
 import type { Stall } from './stall.ts';
@@ -17,17 +17,20 @@ export interface Volume {
 
 export interface Target {
   readonly name: string;
-  /** The parameters with which it is added. */
+  /** The opcode parameters with which the backup target is added. */
   readonly params: Readonly<Record<string, string>>;
   /** Where this machine sees its files. */
   readonly dir: string;
 }
 
-/** Each function harms the file system with a node's disks, and returns the function that repairs it. */
+/**
+ * Each function injects a fault into the file system that holds a node's disks, and returns the function that
+ * repairs it.
+ */
 export interface BreakableStorage {
   fill(node: string): () => void;
   hang(node: string): () => void;
-  /** It must be repaired while the node is off. */
+  /** Makes the file system fail with I/O errors. It must be repaired while the node is off. */
   fail(node: string): () => void;
 }
 
@@ -46,9 +49,12 @@ export interface Site {
   readonly fault_rate: number;
   /** Whether the agents have a program that reboots their host. */
   readonly can_reboot: boolean;
-  /** Undefined if the site cannot make copies last. */
+  /** Holds copy operations open for as long as the walk wants. Undefined if the site cannot do that. */
   readonly stall?: Stall;
-  /** A site that has it also keeps its volumes in files that this machine can change. */
+  /**
+   * Injects storage faults. A site that supports this also keeps its volumes in files that this machine can
+   * change.
+   */
   readonly storage?: BreakableStorage;
   /**
    * Makes a guest power itself off, and resolves when its process is gone. Undefined if the site cannot do
@@ -59,7 +65,7 @@ export interface Site {
   readonly second?: Site;
   socket(node: string): string;
   volumes(): Promise<readonly Volume[]>;
-  /** With `bytes`, it may leave out what follows them. */
+  /** Reads the volumes. If `bytes` is given, only that many leading bytes of each are needed. */
   read(volumes: readonly Volume[], bytes?: number): Promise<readonly Buffer[]>;
   /** Deletes a volume behind the cluster's back. */
   destroy(volume: Volume): Promise<void>;
@@ -74,5 +80,5 @@ export interface Site {
   log(node: string): string;
 }
 
-/** @param dir an empty directory that outlives the site */
+/** @param dir An empty directory that outlives the site. */
 export type OpenSite = (t: CleanUp, dir: string) => Promise<Site>;

@@ -1,6 +1,7 @@
 /**
- * stall.ts loads this into a transfer process. That process hashes all that it moves, so at its second update
- * of a hash, the file is begun and the disk's data is still to be copied.
+ * stall.ts preloads this module into a backup's transfer process to make it stall. That process hashes all
+ * data that it moves. At its second update of a hash, it has started the file but has not yet copied the
+ * disk's data.
  */
 import { Hash } from 'node:crypto';
 import { existsSync, mkdtempSync } from 'node:fs';

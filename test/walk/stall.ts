@@ -1,7 +1,7 @@
 /**
- * Makes copies last as long as the walk wants, although its disks are tiny. A backup or a restore stalls in
- * its transfer process, and a clone in the `rename` script of the OS definition. Each leaves a mark, and
- * waits until that is removed.
+ * Makes copy operations last as long as the walk wants, although its disks are tiny. A backup or a restore
+ * stalls in its transfer process, and a clone in the `rename` script of the OS definition. Each creates a
+ * marker file, and waits until that is removed.
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -10,7 +10,7 @@ import { os_name } from './media.ts';
 
 export interface Stall {
   begin(): void;
-  /** How many programs have stalled since the beginning. */
+  /** How many programs have stalled since `begin`. */
   count(): number;
   end(): void;
 }

@@ -1,4 +1,4 @@
-/** The walk itself: it chooses an operation, runs it, checks everything, and does so again. */
+/** The main loop of the random walk: it chooses an operation, runs it, checks everything, and repeats. */
 import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ export interface WalkOptions {
   readonly seconds?: number | undefined;
   /** A regular expression for the names of the operations to choose from. */
   readonly only?: string | undefined;
-  /** The share of steps in which a fault interrupts the job, in place of the site's. */
+  /** The fraction of steps in which a fault interrupts the job. It overrides the site's `fault_rate`. */
   readonly faults?: number | undefined;
   readonly print?: (line: string) => void;
 }

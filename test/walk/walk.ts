@@ -1,5 +1,6 @@
 /**
- * Runs the jobs of a step, with or without a fault, and decides whether each was allowed to end as it did.
+ * Runs the jobs of one step of the random walk, with or without a fault, and checks that each job's outcome
+ * is permitted.
  */
 import assert from 'node:assert/strict';
 import type { Job, OpInput } from '../../src/config/model.ts';
@@ -15,9 +16,12 @@ import type { Site } from './site.ts';
 export interface Operation {
   readonly name: string;
   readonly weight: number;
-  /** The opcodes that it is there for. */
+  /** The opcodes that this operation is meant to cover. */
   readonly opcodes: readonly string[];
-  /** On other sites it is left out before the dice are thrown, so it does not change their walks. */
+  /**
+   * Whether the operation applies to this site. On other sites it is removed before the random choice, so it
+   * does not change their walks.
+   */
   isFor?(site: Site): boolean;
   run(walk: Walk): Promise<void>;
 }
@@ -25,21 +29,24 @@ export interface Operation {
 export interface Expectation {
   /** The job must be refused with this message. */
   readonly refusal?: RegExp | false;
-  /** The job may be refused with this message, for a reason that the model does not follow. */
+  /** The job may be refused with this message, for a reason that the model does not track. */
   readonly excuse?: RegExp;
-  /** Whether the cluster shows the job's effect. A job that a fault ends may have had it. */
+  /**
+   * Returns whether the cluster shows the job's effect. A job that a fault has interrupted may still have had
+   * its effect.
+   */
   readonly happened?: () => boolean | Promise<boolean>;
-  /** The job destroys data as it goes, so after a fault it is repeated until it succeeds. */
+  /** If true, the job destroys data as it runs, so after a fault it is repeated until it succeeds. */
   readonly repeat?: boolean;
   /** Runs as soon as the job has succeeded without a fault, before the cluster is at rest. */
   readonly at_once?: () => Promise<void>;
 }
 
-const most_repeats = 8;
+const max_repeats = 8;
 /** After a fault, agents need this long to connect to each other and to report their resources. */
 const recovery_ms = 5_000;
 
-/** Replicas get in sync by themselves. */
+/** Returns the view without the mirror states, which change without a job as replicas get in sync. */
 const lasting = (view: View): View => ({
   ...view,
   instance: view.instance.map((row) => ({ ...row, mirror: null })),
@@ -53,12 +60,12 @@ export class Walk {
   /** Runs jobs at the second site, if there is one. */
   readonly second: Walk | undefined;
   readonly note: (line: string) => void;
-  /** How the jobs have ended, and which faults there were. */
+  /** Counts the outcomes of the jobs and the kinds of faults. */
   readonly counts = new Map<string, number>();
   dice = new Dice(0, 0);
-  /** As of the end of the last job. */
+  /** The cluster's state at the end of the last job. */
   view: View = { instance: [], node: [], snapshot: [], disk: [], image: [], firewall: [], project: [] };
-  /** It interrupts the next job. */
+  /** The fault that will interrupt the next job, or null. */
   fault: Fault | null = null;
   #recovered_at = 0;
   readonly #durations_ms = new Map<string, number>();
@@ -82,7 +89,7 @@ export class Walk {
 
   /** Resolves to true if the job has had its effect. The cluster is at rest afterwards. */
   async job(op: OpInput, expectation: Expectation = {}): Promise<boolean> {
-    for (let round = 0; round < most_repeats; round += 1) {
+    for (let round = 0; round < max_repeats; round += 1) {
       const end = await this.#attempt(op, expectation);
       const happened = (await expectation.happened?.()) ?? end === 'succeeded';
       if (end === 'succeeded') assert.ok(happened, `${op.OP_ID} succeeded without its effect`);
@@ -90,10 +97,13 @@ export class Walk {
       if (happened || !expectation.repeat) return happened;
       await this.allHealthy();
     }
-    assert.fail(`${op.OP_ID} failed ${most_repeats} times`);
+    assert.fail(`${op.OP_ID} failed ${max_repeats} times`);
   }
 
-  /** Runs jobs that prepare an operation, and saves the fault for the job that it is about. */
+  /**
+   * Runs the jobs that prepare an operation without a fault, and keeps the fault for the operation's main
+   * job.
+   */
   async calmly(prepare: () => Promise<void>): Promise<void> {
     const { fault } = this;
     this.fault = null;
@@ -101,7 +111,10 @@ export class Walk {
     this.fault = fault;
   }
 
-  /** A node that was lost takes no new work for some time after its return. */
+  /**
+   * Waits until all nodes are healthy. A node that was lost accepts no new work for some time after its
+   * return.
+   */
   async allHealthy(): Promise<void> {
     this.view = await settle(this.cluster, { all_healthy: true });
   }
@@ -118,8 +131,8 @@ export class Walk {
   }
 
   /**
-   * It changes when a node is lost or the leader changes, which also happens without a fault on a busy
-   * machine.
+   * Returns a value that changes whenever a node is lost or the leader changes. On a busy machine, that also
+   * happens without a fault.
    */
   async era(): Promise<string> {
     const { term } = await this.cluster.call('raft.status', {});

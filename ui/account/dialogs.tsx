@@ -20,7 +20,7 @@ interface FormProps {
   readonly children: ComponentChildren;
 }
 
-/** Every change needs the current password. */
+/** The common form of these dialogs. It asks for the current password, which every change needs. */
 function AccountForm({ title, verb, command, incomplete, save, children }: FormProps) {
   const password = useSignal('');
   const error = useSignal<string | null>(null);

@@ -30,13 +30,13 @@ export interface Action {
   readonly confirm?: string;
   /** The arguments of each equivalent `skein` command. */
   readonly commands: readonly (readonly string[])[];
-  /** The opcodes of each job. */
+  /** The jobs to submit, each as a list of opcodes. */
   readonly jobs: readonly (readonly Op[])[];
   /**
    * Requests that take effect without a job. They are sent in order, before the jobs, and are never repeated.
    */
   readonly requests?: readonly ApiRequest[];
-  /** Like a request, for a method without a route of its own. */
+  /** An API call that is sent like `requests`, for a method that has no route of its own. */
   readonly call?: ApiCall;
   /** Why the action cannot succeed now, and what to do first. The dialog then does not submit it. */
   readonly obstacle?: string | false | null;
@@ -47,7 +47,10 @@ const quote = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word
 /** The command as it is typed into a POSIX shell. */
 export const commandLine = (args: readonly string[]): string => ['skein', ...args].map(quote).join(' ');
 
-/** Arguments that a user typed. `--` keeps one that begins with a hyphen from being read as an option. */
+/**
+ * Returns positional arguments that a user typed. If one begins with a hyphen, `--` is added so that it is
+ * not read as an option.
+ */
 export const positional = (...words: readonly string[]): readonly string[] =>
   words.some((word) => word.startsWith('-')) ? ['--', ...words] : words;
 
@@ -60,7 +63,10 @@ export const keyValues = (values: Readonly<Record<string, string | number>>): st
 export const sizeArgument = (size_mib: number): string =>
   size_mib % 1024 ? `${size_mib}m` : `${size_mib / 1024}g`;
 
-/** An edit sends only these, so that it does not undo what somebody else has changed meanwhile. */
+/**
+ * Returns the fields that differ. An edit sends only these, so that it does not undo what somebody else has
+ * changed meanwhile.
+ */
 export const changesOf = <T extends object>(before: T, wanted: T): Partial<T> =>
   Object.fromEntries(
     Object.entries(wanted).filter(

@@ -15,7 +15,10 @@ import { refusalOf } from './refusal-text.ts';
 
 export type Run = ReturnType<typeof createRun>;
 
-/** A change whose answer was lost may have been made. */
+/**
+ * Rethrows the error. If the request got no answer, it adds a warning that the change may still have been
+ * made.
+ */
 function warnIfUnanswered(error: Error): never {
   if (!(error instanceof ApiError) || ![0, 504].includes(error.status)) throw error;
   const text = `${error.message} (Check whether the change was made before you try again.)`;

@@ -1,4 +1,4 @@
-/** The text of a size field is a number, a space and a unit, such as `128 MiB`. Pure. */
+/** Parses and formats the text of size fields, which is a number, a space and a unit, such as `128 MiB`. */
 
 export const size_units: Readonly<Record<string, number>> = { MiB: 1, GiB: 1024, TiB: 1024 ** 2 };
 

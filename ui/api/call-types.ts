@@ -1,6 +1,6 @@
 /**
- * What the page uses of each method that it calls. Importing the agent's own table would make the type check
- * read the whole agent again.
+ * The types of the API methods that the web interface calls, reduced to the parts that it uses. Importing the
+ * agent's own table would make the type check read the whole agent again.
  */
 import type { FileEntry } from '../../src/drivers/backup-files/types.ts';
 import type { SiteRow } from '../../src/node/local/sites/site-row.ts';

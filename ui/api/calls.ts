@@ -21,7 +21,10 @@ interface Line {
   readonly error?: { readonly message: string };
 }
 
-/** It waits for as long as the node sends heartbeats, and never repeats the call. @throws ApiError */
+/**
+ * Calls a method. It waits for as long as the node sends heartbeats, and never repeats the call.
+ * @throws ApiError
+ */
 export async function call<M extends keyof ApiMethods>(
   method: M,
   params: ApiMethods[M]['params'],

@@ -1,4 +1,4 @@
-/** The one event stream of the page. */
+/** Follows the cluster's event stream. The whole page shares one connection. */
 import { signal } from '@preact/signals';
 import type { ClusterEvent } from '../../src/node/base/api/api-data.ts';
 import { ApiError, sleep } from './client.ts';
@@ -17,7 +17,10 @@ export const jobHasOpcode = ({ job }: ClusterEvent, op_ids: RegExp): boolean =>
 export const jobSucceeded = (event: ClusterEvent, op_ids: RegExp): boolean =>
   event.job?.status === 'success' && jobHasOpcode(event, op_ids);
 
-/** `polling`: the user may not read the event stream, so pages reload periodically instead. */
+/**
+ * The state of the event stream. `polling` means that the user may not read it, so pages reload periodically
+ * instead.
+ */
 export const connection = signal<'connecting' | 'live' | 'lost' | 'polling'>('connecting');
 
 const retry_ms = 1_000;
@@ -68,7 +71,7 @@ export function followEvents(): () => void {
     connection.value = 'connecting';
     if (document.hidden) return;
     void follow(current.signal);
-    // The old stream may be dead without having been closed.
+    // Reconnect when the node answers again, because the old stream may be dead without having been closed.
     void watchNode(current.signal, restart);
   };
   restart();

@@ -1,4 +1,4 @@
-/** Finds the warnings that the command line prints for a job. Pure. */
+/** Extracts the warnings from a job's log, the same ones that the command line prints. */
 
 export type LogLine = readonly [serial: number, time: readonly [number, number], type: string, text: unknown];
 

@@ -12,7 +12,7 @@ import { readStream } from './stream.ts';
 export interface Job {
   readonly id: number;
   readonly status: string;
-  /** The UUID of the project whose member submitted it. */
+  /** The UUID of the project whose member submitted the job. */
   readonly project?: string;
   /** Why a rolling reboot is paused. */
   readonly hold?: string;
@@ -68,7 +68,7 @@ async function submitJob(ops: readonly Op[]): Promise<number> {
   const deadline = Date.now() + submit_limit_ms;
   for (;;) {
     try {
-      // The route of jobs does not accept this opcode.
+      // `POST /skein/v1/jobs` does not accept this opcode, so use the `submit` method.
       if (ops[0]?.OP_ID === 'OP_BACKUP_CONFIG')
         return (await call('submit', { request_id, jobs: [{ ops: [...ops] }] })).jobs[0]!;
       return await send<number>('POST', '/skein/v1/jobs', { ops }, { 'idempotency-key': request_id });
@@ -133,7 +133,7 @@ interface LiveJob {
   readonly error?: Error | null;
 }
 
-/** The job, live until it finishes. */
+/** A hook that returns the job and keeps it up to date until it finishes. */
 export function useJob(id: number): LiveJob {
   const [state, setState] = useState<LiveJob>({});
   useEffect(() => {
@@ -166,7 +166,8 @@ export async function jobRefusal(id: number): Promise<Error | null> {
   type Row = { opresult: unknown[]; operror: (ErrorInfo | null)[]; summary: string[] };
   const [job] = await query<Row>('job', ['opresult', 'operror', 'summary'], ['=', 'id', id]).catch(() => []);
   const first = job?.opresult[0];
-  // The nodes try a backup target's settings before they are stored.
+  // These jobs count as refused after any error, because the nodes test a backup target's settings before
+  // they are stored.
   const only_tried = /^BACKUP_TARGET_(ADD|SET_PARAMS)/.test(job?.summary[0] ?? '');
   return Array.isArray(first) && (first[0] === 'OpPrereqError' || only_tried)
     ? withInfo(new Error(failureText(String(first[1]?.[0]))), job?.operror[0] ?? undefined)

@@ -1,6 +1,6 @@
 /**
- * Notices that the node which served the page has stopped answering. A host that loses power closes no
- * connection, so only silence shows it. The page asks for a static file, which needs neither a login nor a
+ * Detects that the node which served the page has stopped answering. A host that loses power closes no
+ * connection, so only a timeout reveals that. The page polls a static file, which needs neither a login nor a
  * leader.
  */
 import { signal } from '@preact/signals';
@@ -11,7 +11,10 @@ const silence_limit_ms = 4_000;
 
 export const node_silent = signal(false);
 
-/** Watches the node until `stopped` aborts. `onBack` is called when the node answers after a silence. */
+/**
+ * Watches the node until `stopped` aborts. `onBack` is called when the node answers again after being
+ * unreachable.
+ */
 export async function watchNode(stopped: AbortSignal, onBack: () => void): Promise<void> {
   const arm = () => setTimeout(() => (node_silent.value = true), silence_limit_ms);
   let timer = arm();

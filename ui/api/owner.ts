@@ -2,8 +2,8 @@ import { missingRight } from '../../src/config/access/grants.ts';
 import { mayCall, session } from './session.ts';
 
 /**
- * Pairing a site and restoring a configuration grant lasting access, so they need a local user with every
- * right.
+ * Returns whether the user is a local user with every right. Pairing a site and restoring a configuration
+ * require that, because they grant lasting access.
  */
 export function ownsCluster(): boolean {
   const { rights = [], realm } = session.value ?? {};

@@ -20,7 +20,10 @@ export interface Refresh {
   /** The kinds of events that cause a reload, or a function that decides. */
   readonly on?: readonly string[] | ((event: ClusterEvent) => boolean);
   readonly every_ms?: number;
-  /** Only time changes the data, so it is not reloaded after an action, which may have removed its object. */
+  /**
+   * If true, the data is reloaded only by the timer. It is not reloaded after an action, which may have
+   * removed its object.
+   */
   readonly timer_only?: true;
 }
 

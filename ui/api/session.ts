@@ -17,14 +17,14 @@ import { forgetResources } from './resource.ts';
 
 export interface Session {
   readonly name: string;
-  /** `file` is a user of the users file. */
+  /** The kind of login. `file` means a user from the users file. */
   readonly kind: 'user' | 'file' | 'token';
   readonly rights: readonly string[];
-  /** A node of an older release does not send it. */
+  /** The user's roles in projects. A node of an older release does not send them. */
   readonly projects?: readonly { readonly name: string; readonly role: Role }[];
   readonly csrf_token: string | null;
   readonly cluster_name: string;
-  /** Only a user of a realm has it. */
+  /** The user's realm. Undefined for a local user. */
   readonly realm?: string;
   readonly totp: boolean;
   readonly expires: number | null;
@@ -39,7 +39,7 @@ const retry_ms = 2_000;
 
 /** Undefined until the node has answered, and null if nobody is logged in. */
 export const session = signal<Session | null | undefined>(undefined);
-/** Why the node cannot tell whether somebody is logged in. */
+/** The error if the session could not be loaded, or null. */
 export const session_error = signal<Error | null>(null);
 
 let retry: ReturnType<typeof setTimeout> | undefined;
@@ -56,7 +56,8 @@ export function setSession(next: Session | null): void {
   if (next?.overview_only) retry = setTimeout(loadSession, retry_ms);
 }
 
-// The login may have been renewed in another tab, which changes the cookie and the CSRF token.
+// After a rejected request, reload the session. The login may have been renewed in another tab, which changes
+// the cookie and the CSRF token.
 credentials.onRejected = (url) => {
   if (session.value && url !== session_url) void loadSession();
 };
@@ -134,7 +135,7 @@ export function mayInstance(verb: Exclude<RightVerb, 'read'>, instance?: Owned):
   return verb !== 'move' && (instance ? hasRole(instance.project, 'operator') : isMember('operator'));
 }
 
-/** Whether the user may create an instance beside this one, under some name. */
+/** Whether the user may create another instance in this one's project, under at least one name. */
 export const mayCreateBeside = ({ project }: Owned): boolean =>
   may('instance', 'create') || hasRole(project, 'operator');
 
@@ -145,7 +146,9 @@ export const mayCreateBeside = ({ project }: Owned): boolean =>
 export const operates = (project: Owned['project']): boolean =>
   may('cluster', 'modify') || hasRole(project, 'operator');
 
-/** The route of calls refuses the users of the users file. */
+/**
+ * Whether the user has these rights and may use `/skein/v1/calls`, which refuses the users of the users file.
+ */
 export const mayCall = (...rights: readonly Right[]): boolean =>
   session.value?.kind !== 'file' && hasRights(rights);
 

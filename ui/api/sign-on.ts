@@ -1,4 +1,4 @@
-/** Logins through the provider of a realm. */
+/** Single sign-on: logs the user in through the identity provider of a realm. */
 import { signal } from '@preact/signals';
 import { type ApiError, get, send } from './client.ts';
 

@@ -1,4 +1,4 @@
-/** The actions on backups of the cluster's configuration. Pure. */
+/** Builds the actions for backups of the cluster's configuration. */
 import type { Action } from '../actions/action.ts';
 
 export const saveConfig = (target: string): Action => ({

@@ -41,7 +41,7 @@ function Outcome({ report, is_done }: { readonly report: Report; readonly is_don
 }
 
 export function ConfigRestoreDialog({ target, id }: { readonly target: string; readonly id: string }) {
-  // The key is new each time, because the plan of an earlier dialog may be out of date.
+  // Use a new cache key each time, because the plan of an earlier dialog may be out of date.
   const key = useMemo(() => crypto.randomUUID(), []);
   const plan = useResource(key, () => call('config-backup.restore', { target, id, dry_run: true }), {
     timer_only: true,

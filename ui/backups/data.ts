@@ -49,7 +49,10 @@ const on = (event: ClusterEvent): boolean =>
   jobHasEnded(event) && jobHasOpcode(event, /BACKUP_|INSTANCE_REMOVE|INSTANCE_RENAME/);
 const useUrl = <T>(url: string): Resource<T> => useResource(url, () => get<T>(url), { on });
 
-/** The list of all backups has each under the name that its instance had then. */
+/**
+ * Shows a backup under its instance's present name. The API lists it under the name that the instance had at
+ * the time.
+ */
 function underPresentName(backup: Backup): Backup {
   const { instance, renamed_to, other_instance } = backup;
   return renamed_to && !other_instance ? { ...backup, instance: renamed_to, former_name: instance } : backup;
@@ -63,7 +66,10 @@ async function loadBackups(instance: string): Promise<Backups> {
 export const useBackups = (instance = ''): Resource<Backups> =>
   useResource(`backups of ${instance}`, () => loadBackups(instance), { on });
 export const useTargets = (): Resource<readonly Target[]> => useUrl('/skein/v1/backup-targets');
-/** A member cannot list the targets, and knows them from the project. */
+/**
+ * Returns the names of the backup targets. The list is empty for a project member, who cannot list targets
+ * and gets them from the project.
+ */
 export const useTargetNames = (): readonly string[] =>
   useResource(
     'target names',
@@ -74,7 +80,10 @@ export const useSchedules = (): Resource<readonly Schedule[]> => useUrl('/skein/
 
 export const maySeeSchedules = (): boolean => hasRights(read_all) || isMember('viewer');
 
-/** A member must name the project of a backup whose instance no longer exists. */
+/**
+ * Adds the project to an action's opcodes if the backup's instance no longer exists, because a member must
+ * then name it.
+ */
 export function byRole(action: Action, { removed, project }: Backup): Action {
   return removed
     ? { ...action, jobs: action.jobs.map((ops) => ops.map((op) => ({ ...op, project }))) }

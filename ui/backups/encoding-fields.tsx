@@ -7,7 +7,7 @@ export function useEncodingFields(old?: Target) {
   const was_compressed = old?.compress ?? false;
   const [compress, encrypt] = [useSignal(was_compressed), useSignal(false)];
   const [pasted, saved] = [useSignal(''), useSignal(false)];
-  // A whole key file loses its line breaks in this field, so the key is its last part.
+  // A pasted key file loses its line breaks in this field, so strip its comments up to the key.
   const key = pasted.value.replace(/^#.*?(?=AGE-SECRET-KEY-)/, '').trim();
   const changes: TargetEncoding = {
     ...(compress.value !== was_compressed && { compress: compress.value }),

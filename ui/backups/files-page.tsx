@@ -13,7 +13,7 @@ import { href, type PageProps, search_params } from '../shell/router.ts';
 type Entry = Result<'backup.browse'>[number];
 type Place = Readonly<Record<'instance' | 'target' | 'id' | 'path', string>>;
 
-/** A guest can store times that no date can show. */
+/** The largest time that is shown as a date. A guest can store file times that are too large for that. */
 const max_time_s = 2e11;
 
 const pageUrl = (path: string): string => `${location.pathname}?${new URLSearchParams({ path })}`;

@@ -1,4 +1,4 @@
-/** The actions on backup schedules. Pure. */
+/** Builds the actions for backup schedules. */
 import { type Action, positional } from '../actions/action.ts';
 import { optionsOf } from './command-options.ts';
 

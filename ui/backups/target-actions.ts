@@ -1,4 +1,4 @@
-/** The actions on backup targets. A secret key never appears in a command. Pure. */
+/** Builds the actions for backup targets. A secret key never appears in a displayed command. */
 import { type Action, positional } from '../actions/action.ts';
 
 export interface Target {
@@ -25,7 +25,7 @@ function placeOf({ kind, node, region, access_key, s3_key_secret }: NewTarget): 
   return [[...keyOptions(access_key), '--region', region], { region, access_key, s3_key_secret }];
 }
 
-/** Only what is to change. */
+/** Changes to a target's encryption and compression. Undefined fields stay as they are. */
 export interface TargetEncoding {
   readonly encryption_key_secret?: string;
   readonly key_saved?: boolean;

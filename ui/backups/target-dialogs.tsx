@@ -170,7 +170,7 @@ function CheckResult({ error, other_owner, backups, damaged }: Check) {
 }
 
 export function CheckTargetDialog({ name }: { readonly name: string }) {
-  // A new key keeps the result of an earlier check from being shown.
+  // Use a new cache key, so that the result of an earlier check is not shown.
   const key = useMemo(() => crypto.randomUUID(), []);
   const check = useResource(key, () => get<Check>(path`/skein/v1/backup-targets/${name}/check`));
   const footer = (

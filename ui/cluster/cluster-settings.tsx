@@ -37,7 +37,10 @@ interface SectionProps {
   readonly cluster: ClusterRow;
 }
 
-/** The cluster accepts such defaults, because scripts may set them one after the other. */
+/**
+ * Reports a default minimum memory above the maximum. The cluster itself accepts that, because scripts may
+ * set the two values one after the other.
+ */
 function memoryProblem(entries: readonly Entry[]): string | null {
   const [least, most] = ['minmem', 'maxmem'].map((key) =>
     parseSize(entries.find(({ setting }) => setting.key === key)?.typed.value ?? ''),

@@ -24,7 +24,7 @@ function parameter(name: ClusterParameterName, label: string, more: Partial<Sett
   return { name, label, flag, help: `${row.help}.`, type: row.type, fallback: row.default as Value, ...more };
 }
 
-/** The cluster stores only the values that were set. */
+/** The default values. They are needed here, because the cluster stores only the values that were set. */
 const defaults: Readonly<Record<string, Value>> = { ...default_beparams, ...default_nicparams };
 
 const inSet = (name: ClusterParameterName, key: string, label: string, more: Partial<Setting>): Setting =>

@@ -1,4 +1,4 @@
-/** One setting of the cluster: how its value is shown and typed, and the action that changes it. Pure. */
+/** One setting of the cluster: how its value is shown and entered, and the action that changes it. */
 import type { ValueType } from '../../src/config/value-types.ts';
 import { type Action, keyValues } from '../actions/action.ts';
 import type { ParamMatch } from '../actions/refusal.ts';
@@ -14,13 +14,13 @@ export interface Setting {
   readonly key?: string;
   /** Its option of `skein cluster modify`. */
   readonly flag: string;
-  /** A structured value is a list of words. */
+  /** The type of the value. A structured value is edited as a list of words. */
   readonly type: ValueType;
   readonly unit?: 'ms' | 'mib' | undefined;
   readonly fallback: Value;
-  /** Recognizes an error about it that does not begin with its name. */
+  /** Matches errors about this setting that do not begin with its name. */
   readonly refusal?: ParamMatch;
-  /** What a user reads in place of each choice. */
+  /** The label that is shown for each choice. */
   readonly words?: Readonly<Record<string, string>>;
 }
 

@@ -56,7 +56,8 @@ export function TextField(props: TextProps) {
   return wrap(
     <input
       {...attributes}
-      // A number field would change its value when the user scrolls over it.
+      // Numbers use a text field too, because a number field would change its value when the user scrolls
+      // over it.
       {...(type === 'password' ? { type } : type === 'date' ? { type } : { type: 'text' })}
       inputMode={type === 'number' ? 'decimal' : undefined}
       placeholder={placeholder}

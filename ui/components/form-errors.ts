@@ -36,7 +36,7 @@ export function useRefusal(id: string, params: readonly ParamMatch[], value: unk
     fields.value += 1;
     const control = document.getElementById(id);
     control?.closest('details')?.setAttribute('open', '');
-    // A dialog that is closing would take the focus back.
+    // Focus in the next frame, because a dialog that is closing would take the focus back.
     requestAnimationFrame(() => control?.focus());
     return () => {
       fields.value -= 1;

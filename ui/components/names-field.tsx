@@ -11,7 +11,10 @@ interface Props {
   readonly hint: string;
 }
 
-/** Chooses several objects. Those that it begins with are offered even if the list cannot be loaded. */
+/**
+ * A field for choosing several objects. The initially chosen names are offered even if the list cannot be
+ * loaded.
+ */
 export function NamesField({ label, value, offered: { data, error }, hint }: Props) {
   const initial = useRef(value.value).current;
   const names = [...new Set([...initial, ...value.value, ...(data ?? []).map(({ name }) => name)])].sort();

@@ -1,6 +1,6 @@
 /**
- * Links from problems and errors to their runbooks. The first load leaves this file out, because of the
- * table's size.
+ * Links from problems and errors to their runbooks. This module is loaded on demand, because the table of
+ * runbooks is large.
  */
 import { opErrorInfo } from '../../src/errors/received.ts';
 import { failedOp, runbookOf, runbooks, type Trouble } from '../../src/text/runbooks.ts';

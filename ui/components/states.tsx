@@ -47,7 +47,7 @@ export function Notice({
   );
 }
 
-/** It opens another tab, so that a form or a dialog keeps its state. */
+/** A link to the manual. It opens in another tab, so that a form or a dialog keeps its state. */
 export function ManualLink({
   page = '',
   children,
@@ -62,7 +62,10 @@ export function ManualLink({
   );
 }
 
-/** The error of a read or a login. Only the runbook for the quorum can apply, so this needs no table. */
+/**
+ * Shows the error of a read or a login. Only the runbook for a lost quorum can apply, so the table of
+ * runbooks is not needed.
+ */
 export function RequestError({ error }: { readonly error: Error }) {
   return (
     <>

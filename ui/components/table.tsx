@@ -1,6 +1,4 @@
-/**
- * A sortable table. Of a long table, only the rows near the visible part of the window are in the document.
- */
+/** A sortable table. A long table renders only the rows near the visible part of the window. */
 import { type Signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
@@ -98,7 +96,7 @@ export function Table<Row>({
   const gap = (count: number) =>
     count > 0 && <tr class="gap" inert style={{ height: `${count * row_px}px` }} />;
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: a table that scrolls sideways must be reachable by keyboard
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable table must be reachable by keyboard
     <div class="table-frame" tabIndex={0}>
       <table class={virtual ? 'virtual' : ''} aria-label={label} aria-rowcount={rows.length + 1}>
         <thead>

@@ -21,7 +21,10 @@ export interface Display {
   dispose(): void;
 }
 
-/** The user is logged out or lacks the right, or the instance or its console does not exist. */
+/**
+ * The WebSocket close codes after which the console does not reconnect: the user is logged out or lacks the
+ * right, or the instance or its console does not exist.
+ */
 const final_codes = [4401, 4403, 4404, 4409];
 const not_running = 4001;
 

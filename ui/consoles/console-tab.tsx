@@ -1,4 +1,4 @@
-/** The consoles of an instance: it offers those that the instance has. */
+/** The console tab of an instance, which offers the kinds of console that the instance has. */
 import { useSignal } from '@preact/signals';
 import { get, path } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
@@ -58,7 +58,8 @@ function Consoles({ name }: { readonly name: string }) {
       </section>
     );
   }
-  // The page already says when the cluster cannot be reached, and an open console may work all the same.
+  // Hide load errors once there is data. The page already says when the cluster is unreachable, and an open
+  // console may still work.
   return <Loaded resource={offers.data ? { ...offers, error: null } : offers}>{show}</Loaded>;
 }
 

@@ -1,4 +1,4 @@
-/** Translates text into the keys of a US keyboard. A guest receives keys, not characters. Pure. */
+/** Translates text into the keystrokes of a US keyboard, because a guest receives keys and not characters. */
 
 export interface Keystroke {
   /** The X11 keysym. */

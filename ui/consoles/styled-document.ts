@@ -6,8 +6,8 @@
 export interface StyledDocument {
   readonly document: Document;
   /**
-   * Makes the real document behave the same during the call. The scroll bar of xterm.js 6.0 ignores the
-   * stand-in.
+   * Patches the real document in the same way during the call, because the scroll bar of xterm.js 6.0 ignores
+   * the stand-in.
    */
   during(call: () => void): void;
   dispose(): void;

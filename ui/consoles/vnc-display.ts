@@ -18,7 +18,7 @@ export function createDisplay(parent: HTMLElement): Display {
       rfb.background = 'transparent';
       rfb.addEventListener('connect', () => {
         connected = rfb;
-        // The old canvas is gone after a reconnection, and the focus with it.
+        // Restore the focus after a reconnection, which has replaced the focused canvas.
         if (had_focus && document.activeElement === document.body) rfb.focus({ preventScroll: true });
         onReady();
       });

@@ -1,4 +1,4 @@
-/** Turns the form for a new instance into its job and its command. Pure. */
+/** Turns the form for a new instance into its job and its equivalent command. */
 import { hasDisks } from '../../src/config/disk-templates.ts';
 import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
 import { cloud_init_params, os_image_param, os_iso_param } from '../../src/config/instances/os-parameters.ts';
@@ -22,7 +22,7 @@ export interface NewInstance {
   readonly template: string;
   /** Empty if the cluster should choose. */
   readonly node: string;
-  /** Replicated disks need it together with `node`. */
+  /** The secondary node. Replicated disks need it if `node` is given. */
   readonly secondary?: string;
   /** Empty for the default link, and null for no network interface. */
   readonly network: string | null;

@@ -15,7 +15,7 @@ import { newMachineForm, readMachine } from '../instances/settings/machine-field
 import { nameProblem, readName } from '../instances/settings/name-field.tsx';
 import type { NewInstance, SourceKind } from './create-action.ts';
 
-/** No network can have this name. */
+/** The value for "no network". It begins with a space, so no real network can have this name. */
 export const no_network = ' none';
 
 export type Form = ReturnType<typeof newForm>;
@@ -48,11 +48,14 @@ export const newForm = (kind: SourceKind, source: string, choices: InstanceChoic
   ignores_policy: signal(false),
 });
 
-/** These are parameters of KVM, and hypervisor parameters need `cluster:modify` or a role. */
+/**
+ * Whether the user may set the machine options. They are KVM parameters, and hypervisor parameters need
+ * `cluster:modify` or a role.
+ */
 export const maySetMachine = ({ choices: { hypervisor }, project }: SectionProps): boolean =>
   hypervisor === 'kvm' && operates(project);
 
-/** What the chosen guest type gets without further parameters. */
+/** Returns the machine settings that the chosen guest type has by default. */
 export const defaultMachine = ({ form, choices }: SectionProps): Machine =>
   machineOf({ ...choices.boot, ...(form.machine.guest.value === 'windows' && windows_hvparams) });
 

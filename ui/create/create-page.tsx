@@ -107,7 +107,7 @@ function Machine(props: SectionProps) {
   );
 }
 
-/** It opens by itself if the cluster refuses one of its fields. */
+/** The collapsed section with the advanced fields. It opens by itself if the cluster refuses one of them. */
 function Advanced(props: SectionProps) {
   const { form, project } = props;
   return (
@@ -151,7 +151,8 @@ function Advanced(props: SectionProps) {
 }
 
 function CreateForm({ choices, project, field }: ProjectChoice & { readonly choices: InstanceChoices }) {
-  // The image of a link may be missing from the cached choices, and arrive with the next load.
+  // Rebuild the form when the image from the URL appears. It may be missing from the cached choices, and
+  // arrive with the next load.
   const has_wanted = choices.images.some(({ name }) => name === search_params.value.get('image'));
   const form = useMemo(() => initialForm(choices), [has_wanted]);
   const errors = useMemo(() => createFormErrors(), []);

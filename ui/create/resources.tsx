@@ -1,5 +1,6 @@
 /**
- * The size and the place of a new instance. The storage limits the nodes, and the node limits the networks.
+ * The form fields for the size and the placement of a new instance. The chosen storage limits the nodes, and
+ * the node limits the networks.
  */
 import type { Signal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
@@ -56,7 +57,8 @@ function Placement({ form, choices, project }: SectionProps) {
   const secondaries = nodes
     .filter((node) => node !== primary && node.group === primary?.group)
     .sort((a, b) => (b.mfree ?? 0) - (a.mfree ?? 0));
-  // Until a storage is chosen, an empty list would make a project's form settle on no network.
+  // Offer all networks until a storage is chosen. With an empty list, a project's form would fall back to "no
+  // network".
   const networks = choices.networks.filter(({ groups }) =>
     groups.some((group) => !template || template.groups.includes(group)),
   );

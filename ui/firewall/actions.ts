@@ -1,4 +1,4 @@
-/** The actions on security groups. Pure. */
+/** Builds the actions for security groups. */
 import { type Action, positional } from '../actions/action.ts';
 
 export interface GroupSettings {
@@ -52,8 +52,8 @@ const without = (rules: readonly string[], others: readonly string[]): readonly 
   rules.filter((rule) => !others.includes(rule));
 
 /**
- * It sends only the differences, which keeps what somebody else has changed meanwhile. Without any, it has no
- * job.
+ * Returns an action that sends only the differences, which keeps what somebody else has changed meanwhile. If
+ * nothing differs, it has no job.
  */
 export function editSecurityGroup(
   before: GroupSettings,
@@ -83,8 +83,8 @@ function stillUsed(users: readonly string[]): string {
 }
 
 /**
- * @param users what uses it, such as `instance web1`. The cluster also checks those that this user cannot
- * see.
+ * @param users The objects that use the group, such as `instance web1`. The cluster also checks those that
+ * this user cannot see.
  */
 export const removeSecurityGroup = (firewall_name: string, users: readonly string[] = []): Action => ({
   title: `Remove ${firewall_name}`,

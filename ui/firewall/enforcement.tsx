@@ -1,4 +1,4 @@
-/** What each host enforces, which can differ from what is configured. */
+/** Shows the firewall rules that each host enforces, which can differ from the configuration. */
 import type { FirewallStatus } from '../../src/node/services/api/firewall-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';

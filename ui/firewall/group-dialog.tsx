@@ -5,14 +5,17 @@ import { TextArea, TextField } from '../components/fields.tsx';
 import { useProjectChoice } from '../projects/fields.tsx';
 import { addSecurityGroup, editSecurityGroup, type GroupSettings, readRules } from './actions.ts';
 
-/** The cluster's error quotes the rule, or the beginning of a long one. */
+/**
+ * Returns patterns that match the cluster's errors about these rules. An error quotes the rule, or the
+ * beginning of a long one.
+ */
 const ruleErrors = (rules: readonly string[]): readonly ParamMatch[] =>
   rules.map((rule) => ({
     reason: 'invalid-parameter',
     fields: { parameter: 'rule', value: rule.slice(0, 40) },
   }));
 
-/** Without `group`, it adds one. */
+/** The dialog that edits a security group, or adds one if `group` is undefined. */
 export function GroupDialog({ group }: { readonly group?: GroupSettings }) {
   const [name, description] = [useSignal(group?.name ?? ''), useSignal(group?.description ?? '')];
   const allow = useSignal(group?.allow.join('\n') ?? '');

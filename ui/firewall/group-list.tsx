@@ -72,7 +72,7 @@ function GroupCard({ group, totalOf }: CardProps) {
 
 export function GroupList() {
   const groups = useResource('security group rows', () => query<Group>('firewall', fields), { on: ['job'] });
-  // Each host runs a program for each of its filtered NICs, so this is seldom repeated.
+  // Reload the counters rarely, because each host runs a program for each of its filtered NICs.
   const totals = useResource(totals_url, () => get<FirewallTotals>(totals_url), { every_ms: 30_000 });
   const totalOf = totals.data && totalTexts(totals.data.counters);
   const warning = totals.error?.message ?? totals.data?.warnings[0];

@@ -1,4 +1,4 @@
-/** The actions on node groups. Pure. */
+/** Builds the actions for node groups. */
 import { type Action, positional } from '../actions/action.ts';
 
 export const addGroup = (group_name: string, alloc_policy: string): Action => ({

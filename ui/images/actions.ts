@@ -1,4 +1,4 @@
-/** The actions on images. Pure. */
+/** Builds the actions for images. */
 import { checksumFor } from '../../src/text/checksum.ts';
 import type { Action } from '../actions/action.ts';
 
@@ -6,7 +6,7 @@ function withAlgorithm(checksum: string, url: string): string {
   try {
     return checksumFor(checksum, url);
   } catch {
-    // The cluster refuses it and says why.
+    // Pass an invalid checksum on unchanged, so that the cluster refuses it and says why.
     return checksum;
   }
 }

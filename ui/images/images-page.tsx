@@ -23,7 +23,7 @@ interface Image {
   readonly name: string;
   readonly format: string;
   readonly size: number;
-  /** Members of projects do not see it for a shared image. */
+  /** Where the image came from. It is null for a shared image if the user is only a project member. */
   readonly source: string | null;
   readonly project: string | null;
   readonly ctime: number;
@@ -131,7 +131,7 @@ export function ImagesPage() {
   return (
     <Page title="Images" actions={add}>
       {managesAny() && <UploadCards />}
-      {/* Each one holds a connection open, and a browser allows only six. */}
+      {/* Show only two, because each holds one of the browser's six connections open. */}
       {downloads?.slice(0, 2).map(({ id, summary }) => (
         <Card key={id} title={jobTitle(summary)}>
           <JobProgress id={id} />

@@ -23,7 +23,7 @@ import { FinishDialog, ResumeDialog } from './upload-dialogs.tsx';
 
 interface Props {
   readonly upload: Upload;
-  /** Undefined unless this tab has the file. */
+  /** The transfer, if this browser tab is sending the file. */
   readonly own?: Transfer;
 }
 
@@ -109,8 +109,8 @@ function UploadCard(props: Props) {
 }
 
 /**
- * The uploads of this tab, and the unfinished ones on the node. One that is being added appears as its job
- * instead.
+ * Shows the uploads of this tab, and the unfinished ones on the node. An upload that is being added to the
+ * catalog appears as its job instead.
  */
 export function UploadCards() {
   const stored =

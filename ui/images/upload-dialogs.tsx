@@ -77,7 +77,7 @@ export function UploadDialog() {
   );
 }
 
-/** A browser cannot open the file again by itself after a reload. */
+/** Asks for the file again to resume its upload, because a browser cannot reopen it after a reload. */
 export function ResumeDialog({ upload }: { readonly upload: Upload }) {
   const file = useSignal<File | undefined>(undefined);
   const is_same = file.value !== undefined && fingerprintOf(file.value) === upload.fingerprint;
@@ -102,7 +102,10 @@ export function ResumeDialog({ upload }: { readonly upload: Upload }) {
   );
 }
 
-/** A mistyped checksum or a failed node must not cost the whole upload. */
+/**
+ * Submits a complete upload to the catalog again, so that a mistyped checksum or a failed node does not cost
+ * the whole upload.
+ */
 export function FinishDialog({ upload }: { readonly upload: Upload }) {
   const checksum = useSignal(upload.checksum ?? '');
   const request = {

@@ -36,7 +36,7 @@ export const isActive = ({ state }: Transfer): boolean => state === 'sending' ||
 
 const first_part_bytes = 256 << 10;
 const max_part_bytes = 32 << 20;
-/** The node ends a request after 30 s. */
+/** This is longer than the 30 s after which the node itself ends a request. */
 const part_timeout_ms = 40_000;
 const retry_ms = 1_500;
 const give_up_ms = 10 * 60_000;
@@ -48,7 +48,7 @@ function show(transfer: Transfer): void {
   transfers.value = new Map(transfers.value).set(transfer.upload.id, transfer);
 }
 
-/** A running transfer stops after its current part. */
+/** Removes a transfer from the list. If it is running, it stops after its current part. */
 export function forgetTransfer({ id }: Upload): void {
   transfers.value = new Map([...transfers.value].filter(([each]) => each !== id));
 }

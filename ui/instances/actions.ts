@@ -1,4 +1,4 @@
-/** The actions that start, stop, move, tag and remove instances. Pure. */
+/** Builds the actions that start, stop, move, tag and remove instances. */
 import { templateOf } from '../../src/config/disk-templates.ts';
 import { type Action, type Op, positional } from '../actions/action.ts';
 import { mib, plural } from '../format.ts';

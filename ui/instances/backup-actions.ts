@@ -1,4 +1,4 @@
-/** The actions on backups. Pure. */
+/** Builds the actions that create, verify, restore and delete backups. */
 import { type Action, positional } from '../actions/action.ts';
 import { optionsOf } from '../backups/command-options.ts';
 import { dateTime } from '../format.ts';
@@ -8,9 +8,9 @@ export interface BackupRef {
   readonly target: string;
   readonly id: string;
   readonly time: number;
-  /** It belongs to another instance that had this name. */
+  /** True if the backup belongs to another instance that had this name. */
   readonly other_instance?: boolean | undefined;
-  /** It is filed under a name that the instance had before. */
+  /** The instance's former name, if the backup is stored under that name. */
   readonly former_name?: string | null | undefined;
 }
 
@@ -55,7 +55,7 @@ export const verifyBackupAction = ({
   ],
 });
 
-/** For a new instance. The CLI's options have the same names. */
+/** The options for restoring a backup as a new instance. The CLI's options have the same names. */
 export interface RestoreOptions {
   readonly disk_template?: string;
   readonly no_nics?: true;

@@ -29,7 +29,7 @@ function useNodes(): readonly NodeRow[] | undefined {
   return useResource('node choices', load, { on: ['node'] }).data;
 }
 
-/** Whether an empty list of nodes means that there is none. */
+/** Whether the list of nodes is complete, so that an empty list really means that there is no node. */
 export const useKnowsAllNodes = (): boolean => useNodes() !== undefined && may('node', 'read', '*');
 
 /** The nodes that can take an instance. */
@@ -55,8 +55,9 @@ export function useChoices(project: string | null, with_os = false): Resource<In
 }
 
 /**
- * An instance of a project cannot use the default link.
- * @param group the node group of the instance, if it is known
+ * Returns the networks to offer. The default link is left out for an instance of a project, which cannot use
+ * it.
+ * @param group The node group of the instance, or null if it is not known.
  */
 export const networkOptions = (
   networks: InstanceChoices['networks'],

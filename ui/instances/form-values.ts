@@ -1,4 +1,4 @@
-/** Reads the text of form fields. An invalid number is null. Pure. */
+/** Parses the text of form fields. An invalid number becomes null. */
 
 export const parseCount = (text: string): number | null =>
   /^[1-9]\d{0,3}$/.test(text.trim()) ? Number(text) : null;

@@ -1,4 +1,4 @@
-/** The actions that change the hardware of an instance. Pure. */
+/** Builds the actions that change the hardware of an instance. */
 import { os_iso_param } from '../../src/config/instances/os-parameters.ts';
 import { type Action, keyValues, sizeArgument } from '../actions/action.ts';
 import { mib } from '../format.ts';
@@ -9,7 +9,10 @@ export const modify = (instance_name: string, options: readonly string[], params
   jobs: [[{ OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, ...params }]],
 });
 
-/** A guest that cannot take a device while it runs gets it at its next start. */
+/**
+ * Changes a device with hot-plugging. If the running guest cannot do that, the change takes effect at its
+ * next start.
+ */
 const changeDevice = (name: string, options: readonly string[], params: object) =>
   modify(name, ['--hotplug-if-possible', ...options], { ...params, hotplug_if_possible: true });
 

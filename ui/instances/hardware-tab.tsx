@@ -117,7 +117,7 @@ function Disks({ instance, editable }: Props) {
       </Button>
     </div>
   );
-  // The disks of a standby follow those of its primary.
+  // The disks of a standby cannot be changed, because they follow those of its primary.
   const resizable = editable && !runsElsewhere(instance);
   const actions = editable && (
     <>

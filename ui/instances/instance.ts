@@ -42,7 +42,7 @@ export interface Instance extends InstanceRow {
   readonly mirror: string | null;
   readonly site_replication?: string | null;
   readonly guest_addresses: readonly string[] | null;
-  /** Null while its node does not report. */
+  /** Whether the guest is running, or null while its node does not report. */
   readonly oper_state: boolean | null;
   readonly oper_ram: number | null;
   readonly oper_vcpus: number | null;
@@ -50,9 +50,9 @@ export interface Instance extends InstanceRow {
   readonly custom_hvparams: Readonly<Record<string, unknown>>;
   readonly hvparams: Readonly<Record<string, unknown>>;
   readonly custom_nicparams: readonly Readonly<Record<string, string>>[];
-  /** Joined by `+`. */
+  /** The IP addresses of each NIC, joined by `+`. */
   readonly 'nic.addresses': PerDevice;
-  /** Only the names are real. */
+  /** The private OS parameters. The API hides their values, so only the names are meaningful. */
   readonly osparams_private: Readonly<Record<string, unknown>>;
   readonly osparams: Readonly<Record<string, string>>;
   readonly 'disk.uuids': readonly string[];
@@ -64,7 +64,7 @@ export interface Instance extends InstanceRow {
   readonly 'nic.links': PerDevice;
   readonly 'nic.modes': PerDevice;
   readonly 'nic.networks.names': PerDevice;
-  /** These two include what a NIC gets from its network. */
+  /** This field and the next include the settings that a NIC inherits from its network. */
   readonly 'nic.firewalls': readonly (readonly string[])[];
   readonly 'nic.source_checks': readonly boolean[];
 }
@@ -94,7 +94,7 @@ export const isRunning = ({ status }: InstanceRow): boolean => ['running', 'ERRO
 /** Whether an administrator has stopped it. */
 export const isStopped = ({ status }: InstanceRow): boolean => status.startsWith('ADMIN_');
 
-/** It is a standby or has diverged, so it cannot start at this site. */
+/** Whether the instance is a standby or has diverged, and so cannot start at this site. */
 export const runsElsewhere = ({ site_role }: InstanceRow): boolean => (site_role ?? 'primary') !== 'primary';
 
 export const canStart = (instance: InstanceRow): boolean =>

@@ -21,8 +21,8 @@ import './instances.css';
 const groups = { '': 'All', running: 'Running', stopped: 'Stopped', problem: 'Problems' };
 
 /**
- * The CPU usage of each running instance, by UUID. The answer is large in a large cluster, so that is asked
- * less often.
+ * Returns the CPU usage of each running instance, by UUID. A large cluster is polled less often, because its
+ * answer is large.
  */
 function useCpuUsage(count: number) {
   async function load() {
@@ -115,7 +115,10 @@ const project_column: Column<InstanceRow> = {
   sort: ({ project }) => project,
 };
 
-/** One more column would leave no room for the names. */
+/**
+ * Replaces the Disks column with a Project column, because one more column would leave no space for the
+ * names.
+ */
 const withProject = (columns: readonly Column<InstanceRow>[]): readonly Column<InstanceRow>[] =>
   columns.filter(({ title }) => title !== 'Disks').toSpliced(2, 0, project_column);
 
@@ -127,7 +130,8 @@ function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
     search.value = search_params.value.get('q') ?? '';
   }, [search_params.value]);
   useEffect(() => {
-    // The address keeps the search for the Back button. Browsers limit how often it may change.
+    // Store the search in the URL for the Back button. This is delayed, because browsers limit how often the
+    // URL may change.
     const url = href('instances') + (search.value && `?q=${encodeURIComponent(search.value)}`);
     const timer = setTimeout(() => history.replaceState(null, '', url), 200);
     return () => clearTimeout(timer);

@@ -1,4 +1,4 @@
-/** The search of the instance list. Pure. */
+/** Filters the instance list by the text of its search field. */
 import type { InstanceRow } from './instance.ts';
 
 /** `running`, `stopped`, or `problem` for every status that needs attention. */

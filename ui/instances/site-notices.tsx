@@ -1,4 +1,7 @@
-/** Says what the second site lacks for this instance. A reader who may not see the health gets no notice. */
+/**
+ * Shows notices about what the second site lacks for this instance. A user who may not read the cluster's
+ * health gets none.
+ */
 import type { Health, ProblemKind } from '../../src/node/services/health/health-types.ts';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';

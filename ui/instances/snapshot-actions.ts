@@ -1,4 +1,4 @@
-/** The actions on snapshots. Pure. */
+/** Builds the actions for snapshots. */
 import { type Action, positional } from '../actions/action.ts';
 import { dateTime } from '../format.ts';
 

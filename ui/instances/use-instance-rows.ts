@@ -6,7 +6,10 @@ import { type Resource, useResource } from '../api/resource.ts';
 import { type InstanceRow, row_fields } from './instance.ts';
 
 const max_named = 50;
-/** Some changes, such as a guest that crashes, have no event. */
+/**
+ * The interval of full reloads. They are needed because some changes, such as the crash of a guest, have no
+ * event.
+ */
 const full_reload_ms = 10_000;
 
 /** The names or UUIDs of the instances that an event may have changed, or null if it may be any. */

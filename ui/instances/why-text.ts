@@ -1,4 +1,4 @@
-/** Words the API's explanation of where an instance runs. Pure. */
+/** Rewrites the API's explanation of where an instance runs into paragraphs for display. */
 import { withReplicaCauses } from '../../src/errors/released-messages.ts';
 
 const disk = /\bdisk\/\d+/;

@@ -1,4 +1,4 @@
-/** Jobs in plain words. Pure. */
+/** Turns the summaries and submitters of jobs into readable text. */
 import { op_titles } from './op-titles.ts';
 
 export const isUuid = (text: string): boolean => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(text);
@@ -8,7 +8,10 @@ interface TitleFacts {
   readonly names?: ReadonlyMap<string, string>;
   /** The object of each opcode. Many summaries lack it. */
   readonly subjects?: readonly (string | null)[];
-  /** A drain has the same opcode as an evacuation. */
+  /**
+   * Whether the job is a drain. The summary cannot tell, because a drain has the same opcode as an
+   * evacuation.
+   */
   readonly is_drain?: boolean;
   readonly is_dry_run?: boolean;
 }

@@ -10,7 +10,7 @@ export type Timestamp = readonly [number, number] | null;
 export interface JobRow {
   readonly id: number;
   readonly title: string;
-  /** The names of the instances that jobs give by UUID. */
+  /** The names of the instances that the job refers to by UUID. */
   readonly names: ReadonlyMap<string, string>;
   readonly status: string;
   readonly summary: readonly string[];

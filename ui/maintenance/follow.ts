@@ -1,4 +1,6 @@
-/** Compares the plan that was shown with the jobs that its run has submitted. Pure. */
+/**
+ * Compares the maintenance plan that the user was shown with the jobs that its run has actually submitted.
+ */
 
 import { batchOutcome, loggedBatches, rebootedNodes } from '../../src/errors/released-messages.ts';
 import type { PlanStep, StepKind } from '../../src/node/services/api/plan-types.ts';
@@ -71,7 +73,11 @@ function rebootStatus({ node, batch }: PlanStep, rows: readonly FollowedStep[], 
   return batchOutcome(log, batch) ?? (is_back ? 'success' : 'running');
 }
 
-/** @param shown null if this browser has not shown the plan: the result then lists only what has run */
+/**
+ * Returns each step with its current status.
+ * @param shown The plan, or null if this browser has not shown it. The result then lists only the steps that
+ * have run.
+ */
 export function followPlan(shown: readonly PlanStep[] | null, run: Run): FollowedStep[] {
   const rows: FollowedStep[] = (shown ?? []).map((step) => ({
     step,
@@ -94,7 +100,8 @@ export function followPlan(shown: readonly PlanStep[] | null, run: Run): Followe
   return rows.map((row) => {
     const status = row.step.kind === 'reboot' ? rebootStatus(row.step, rows, run) : row.status;
     if (status !== 'planned' || !finished) return { ...row, status };
-    // A node that is already drained is left as it is, which the plan does not tell.
+    // Skipping a drain or an undrain is not reported as a change, because the plan lists one even if the node
+    // is already in that state.
     const is_change = run.status === 'success' && !['drain', 'undrain'].includes(row.step.kind);
     return { ...row, status: 'skipped', change: is_change ? 'This step was no longer needed.' : null };
   });
@@ -112,8 +119,9 @@ export function batchesChanged(shown: readonly PlanStep[], { log }: Run): boolea
 }
 
 /**
- * Targets and notes are left out, because they change with each report of free memory. A drain keeps the
- * targets that were shown, and a rolling reboot chooses them again for each batch in any case.
+ * Whether two plans have the same steps. Targets and notes are not compared, because they change with each
+ * report of free memory. A drain keeps the targets that were shown, and a rolling reboot chooses them again
+ * for each batch anyway.
  */
 export function isSamePlan(first: readonly PlanStep[], second: readonly PlanStep[]): boolean {
   const key = (steps: readonly PlanStep[]) =>

@@ -1,4 +1,4 @@
-/** For each kind of plan: the route that computes it, and the command that runs it. Pure. */
+/** Describes each kind of maintenance plan: the API route that computes it, and the command that runs it. */
 import type { Plan } from '../../src/node/services/api/plan-types.ts';
 
 export interface PlanRequest {
@@ -62,7 +62,7 @@ export interface RebootOptions {
   readonly group: string;
   readonly parallel: string;
   readonly offline: boolean;
-  /** As the CLI names it. */
+  /** How the hosts are rebooted, as the value of the CLI's `--reboot-by`. */
   readonly reboot_by: string;
 }
 

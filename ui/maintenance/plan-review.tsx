@@ -22,10 +22,16 @@ import type { PlanRequest } from './plan-requests.ts';
 import { rememberPlan } from './shown-plans.ts';
 import { StepList } from './step-list.tsx';
 
-/** Each change of the form asks for a new plan, which is expensive in a large cluster. */
+/**
+ * The delay before a new plan is requested. Each change of the form needs one, which is expensive in a large
+ * cluster.
+ */
 const typing_pause_ms = 250;
 
-/** A copy without a target is that of a drain, which migrates the guest if it can. */
+/**
+ * Whether a step interrupts its guest. A copy without a target does not count, because it belongs to a drain,
+ * which migrates the guest if it can.
+ */
 const interrupts = ({ kind, to }: PlanStep): boolean =>
   ['failover', 'stop'].includes(kind) || (kind === 'copy' && to !== null);
 
@@ -62,7 +68,10 @@ function Findings({ plan: { stuck, refused, warnings, steps } }: { readonly plan
   );
 }
 
-/** Give it the request's URL as its key, so that a plan is never shown beside the options of another one. */
+/**
+ * Use the request's URL as this component's `key`, so that a plan is never shown next to the options of
+ * another one.
+ */
 export function PlanReview({ request }: { readonly request: PlanRequest }) {
   const plan = useSignal<Plan | null>(null);
   const changed = useSignal(false);

@@ -1,4 +1,4 @@
-/** The options of each kind of plan, beside the plan that they give. */
+/** The forms for the options of each kind of maintenance plan, each next to the resulting plan. */
 import { type Signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';

@@ -1,4 +1,6 @@
-/** Follows a drain, a rebalance or a rolling reboot step by step, and points out where it leaves the plan. */
+/**
+ * Follows a drain, a rebalance or a rolling reboot step by step, and shows where it deviates from the plan.
+ */
 
 import { useMemo } from 'preact/hooks';
 import { awaitedReboot } from '../../src/errors/released-messages.ts';

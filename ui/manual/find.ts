@@ -1,43 +1,49 @@
-/** Finds the sections of the manual that match a query, each with an excerpt. Pure. */
+/** Finds the sections of the manual that match a query, and returns an excerpt of each. */
 import MiniSearch from 'minisearch';
 
 export interface Section {
   readonly url: string;
   readonly page: string;
   readonly heading: string;
-  /** It has a line for each paragraph, row of a table and line of code. */
+  /** The section's text, with one line for each paragraph, table row and line of code. */
   readonly text: string;
 }
 
 export interface Hit extends Section {
-  /** Its pieces at odd positions are the matches. */
+  /** The excerpt, split into pieces. Those at odd indexes are the matches. */
   readonly excerpt: readonly string[];
 }
 
 export interface Found {
   readonly hits: readonly Hit[];
-  /** No section has all of the words. That is usual for a pasted error, which has names and numbers in it. */
+  /**
+   * True if no section has all of the words. That is usual for a pasted error, which contains names and
+   * numbers.
+   */
   readonly is_partial: boolean;
 }
 
 export type Find = (query: string) => Found;
 
-const most_hits = 30;
+const max_hits = 30;
 const excerpt_chars = 240;
 const lead_chars = 60;
 
 const wordsOf = (text: string): string[] => text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
 
 /**
- * Counts the runs of three words that a text shares with the query. They identify a message with other names
- * in it.
+ * Counts the sequences of three words that a text shares with the query. They find a message even if it has
+ * other names in it.
  */
 function sharedRuns(text: string, phrase: string): number {
   const words = phrase.split(' ');
   return words.slice(2).filter((_, at) => text.includes(words.slice(at, at + 3).join(' '))).length;
 }
 
-/** The index has only words, so this is what puts a whole command, flag or message first. */
+/**
+ * Returns a factor for a section's score. The index knows only single words, so this ranks the match of a
+ * whole command, flag or message first.
+ */
 function weightOf({ url, heading, text }: Section, phrase: string): number {
   const title = heading.toLowerCase();
   const is_background = /\/(internals\/|changelog|architecture|contributing)/.test(url);
@@ -63,8 +69,8 @@ function excerptOf(text: string, phrase: string, terms: readonly string[]): read
 }
 
 /**
- * The browser builds the index, because the excerpts need the whole text anyway. It yields, so that typing
- * goes on.
+ * Builds the search index in the browser, because the excerpts need the whole text anyway. It works in
+ * chunks, so that typing stays responsive.
  */
 export async function createFind(sections: readonly Section[]): Promise<Find> {
   const index = new MiniSearch({
@@ -91,7 +97,7 @@ export async function createFind(sections: readonly Section[]): Promise<Find> {
         score: score * weightOf(sections[id]!, phrase),
       }))
       .sort((a, b) => b.score - a.score)
-      .slice(0, most_hits)
+      .slice(0, max_hits)
       .map(({ section, terms }) => ({ ...section, excerpt: excerptOf(section.text, phrase, terms) }));
     return { hits, is_partial };
   };

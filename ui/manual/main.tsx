@@ -34,7 +34,7 @@ addEventListener('DOMContentLoaded', () => {
   render(<MenuButton />, element('#Menu'));
   render(<ThemeButton />, element('#Theme'));
   render(<Search sections_url={element('#Search').dataset['sections']!} />, element('#Search'));
-  // Without a column of its own, the table of contents would push the text off the screen.
+  // In the narrow layout, collapse the table of contents, because it would push the text off the screen.
   if (getComputedStyle(element('.document')).flexDirection === 'column')
     document.querySelector('.contents details')?.removeAttribute('open');
 });

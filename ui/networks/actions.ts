@@ -1,4 +1,4 @@
-/** The actions on networks. Pure. */
+/** Builds the actions for networks. */
 import type { Action } from '../actions/action.ts';
 import { no_services, type Services, serviceChanges } from './services.ts';
 
@@ -106,7 +106,7 @@ const modify = (
   jobs: options.length > 0 ? [[{ OP_ID: 'OP_NETWORK_SET_PARAMS', network_name, ...params }]] : [],
 });
 
-/** It has no job if nothing differs. */
+/** Returns the action that changes a network's services. It has no job if nothing differs. */
 export function editNetwork(name: string, before: Services, after: Services): Action {
   const { options, params } = serviceChanges(before, after);
   return { title: `Edit ${name}`, verb: 'Save', ...modify(name, options, params) };

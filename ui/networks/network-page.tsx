@@ -65,7 +65,7 @@ function NetworkMenu({ network, groups }: { readonly network: Network; readonly 
           onClick: () => confirmAction(disconnectNetwork(name, group)),
         },
     ),
-    // With instances, the job would disconnect some groups and then fail.
+    // Offer removal only without instances. Otherwise the job would disconnect some groups and then fail.
     may('network', 'remove', name) &&
       (is_admin || connected.length === 0) &&
       inst_list.length === 0 && {

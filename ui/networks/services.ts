@@ -1,4 +1,7 @@
-/** A network's filters, DHCP and NAT, and the options and parameters that change them. Pure. */
+/**
+ * The services of a network (filters, DHCP and NAT), and the CLI options and opcode parameters that change
+ * them.
+ */
 
 export interface Services {
   readonly firewall: readonly string[];

@@ -1,4 +1,4 @@
-/** The actions on a node, other than a drain, which has a plan. Pure. */
+/** Builds the actions for a node, except for a drain, which has a plan. */
 import type { Action } from '../actions/action.ts';
 import { plural } from '../format.ts';
 

@@ -1,4 +1,4 @@
-/** The actions on join tokens. Pure. */
+/** Builds the actions for join tokens. */
 import { type Action, positional } from '../actions/action.ts';
 
 export const join_tokens_url = '/skein/v1/join-tokens';

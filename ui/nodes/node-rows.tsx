@@ -5,7 +5,7 @@ import { Badge, type Tone } from '../components/badge.tsx';
 export interface NodeRow {
   readonly name: string;
   readonly group: string;
-  /** Its health or `suspect`, which further words may follow. */
+  /** The node's health or `suspect`, possibly followed by further words. */
   readonly condition: string | null;
   readonly master: boolean;
   readonly voter: boolean;

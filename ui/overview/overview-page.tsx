@@ -1,6 +1,6 @@
 /**
- * The first page: whether everything is well, and what needs attention if it is not. It works without a
- * leader.
+ * The start page, which shows whether the cluster is healthy, and what needs attention if it is not. It works
+ * without a leader.
  */
 import type { Health } from '../../src/node/services/health/health-types.ts';
 import { get } from '../api/client.ts';

@@ -14,10 +14,11 @@ function verdictOf({
   stale_s,
 }: Health): readonly [value: string, hint?: ComponentChildren] {
   if (nodes.total === 1) return ['No', 'There is only one host'];
-  // The last result says nothing while no guest can fail over.
+  // The health data is stale, so the last result may no longer hold.
   if (stale_s !== null) return ['Unknown'];
   if (problems.some(({ kind }) => kind === 'failover-held')) return ['No', 'Automatic failover is on hold'];
-  // A replica that is out of sync is news, while guests on local disks are a lasting choice.
+  // Report out-of-sync replicas first, because they are a new problem, while guests on local disks are a
+  // deliberate choice.
   const out_of_sync = problems.flatMap(({ kind, subject }) =>
     kind === 'replica-out-of-sync' ? subject.name : [],
   );
@@ -33,7 +34,7 @@ function verdictOf({
         down
       </>,
     ];
-  // The causes above make this false too, but their hints say more.
+  // The causes above also make `survives` false, but they come first because their hints are more specific.
   if (redundancy.survives === false)
     return [
       'No',

@@ -1,4 +1,4 @@
-/** The actions that change the instance policy of the cluster or of a node group. Pure. */
+/** Builds the actions that change the instance policy of the cluster or of a node group. */
 
 import type { InstanceSpec, IPolicy, SpecRange } from '../../src/config/cluster/ipolicy.ts';
 import { type Action, keyValues } from '../actions/action.ts';

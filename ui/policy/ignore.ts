@@ -1,4 +1,4 @@
-/** Lets an action exceed the instance policy. Pure. */
+/** Adds `--ignore-ipolicy` to an action, so that it may exceed the instance policy. */
 
 import type { ErrorInfo } from '../../src/errors/error-info.ts';
 import type { Action } from '../actions/action.ts';

@@ -1,4 +1,4 @@
-/** The actions on projects. Pure. */
+/** Builds the actions for projects. */
 import {
   type BackupLimits,
   backupLimitsOf,
@@ -80,7 +80,7 @@ export function addProject(wanted: ProjectSettings): Action {
   };
 }
 
-/** Without a difference, it has no job. */
+/** Returns the action that edits a project. It has no job if nothing differs. */
 export function editProject(before: ProjectSettings, wanted: ProjectSettings): Action {
   const { options, params } = differences(before, wanted);
   return {
@@ -126,7 +126,10 @@ export const assignInstance = (instance_name: string, project: string): Action =
   jobs: [[{ OP_ID: 'OP_INSTANCE_SET_PROJECT', instance_name, project }]],
 });
 
-/** The cluster refuses a project while it answers clients without credentials. */
+/**
+ * Makes the action turn on authentication first, because the cluster refuses to add a project while it allows
+ * anonymous clients.
+ */
 export const requiringAuthentication = (action: Action): Action => ({
   ...action,
   commands: [['cluster', 'modify', '--require-authentication', 'yes'], ...action.commands],

@@ -69,7 +69,7 @@ const backupCounts = (limits: BackupLimits) =>
 const useNames = (kind: string) =>
   useResource(`${kind} names`, () => query<{ name: string }>(kind, ['name']));
 
-/** Without `project`, it adds one. */
+/** The dialog that edits a project, or adds one if `project` is undefined. */
 export function ProjectDialog({ project }: { readonly project?: ProjectSettings }) {
   const before = project ?? blank_project;
   const [name, description] = [useSignal(before.name), useSignal(before.description)];

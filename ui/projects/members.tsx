@@ -13,7 +13,7 @@ import { RoleField, role_labels } from './fields.tsx';
 
 const kinds = { user: 'Local user', group: 'Group of a realm' };
 
-/** Without `grant`, it adds a member. */
+/** The dialog that changes a member's role, or adds a member if `grant` is undefined. */
 function MemberDialog({ project, grant }: { readonly project: string; readonly grant?: Grant }) {
   const [kind, name, role] = [useSignal('user'), useSignal(''), useSignal<string>(grant?.role ?? 'operator')];
   const member = grant?.member ?? `${kind.value}:${name.value.trim()}`;

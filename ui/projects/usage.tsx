@@ -24,7 +24,7 @@ export const UsageFacts = ({ project }: { readonly project: Project }) => (
   <Facts items={quota_resources.map((resource) => [resource.label, usageOf(project, resource)])} />
 );
 
-/** For the form that creates an instance. */
+/** Shows a project's usage in the form that creates an instance. */
 export function PresentUsage({ name }: { readonly name: string }) {
   const project = useProjects().data?.find((each) => each.name === name);
   if (!project) return null;

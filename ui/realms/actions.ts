@@ -1,4 +1,4 @@
-/** The actions on realms. No command contains a secret, because `skein` asks for it. Pure. */
+/** Builds the actions for realms. No displayed command contains a secret, because `skein` prompts for it. */
 import { expandPresets } from '../../src/config/access/api-token.ts';
 import type { Action } from '../actions/action.ts';
 import { positional } from '../actions/action.ts';

@@ -52,7 +52,7 @@ function useSettings(type: string, stored: Readonly<Record<string, string>> | un
 
 const needs_password = reworded('secret', 'Enter the password of the bind DN.');
 
-/** Without `realm`, it adds one. */
+/** The dialog that edits a realm, or adds one if `realm` is undefined. */
 export function RealmDialog({ realm }: { readonly realm?: RealmRow }) {
   const [name, type] = [useSignal(realm?.name ?? ''), useSignal<string>(realm?.settings.type ?? 'oidc')];
   const [secret, ca, valid] = [

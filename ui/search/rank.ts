@@ -1,10 +1,10 @@
-/** Chooses and orders the results of a search. Pure. */
+/** Filters and orders the results of the global search. */
 
 export interface Found {
   readonly kind: string;
   readonly name: string;
   readonly url: string;
-  /** It is searched too, and always shown. */
+  /** A note that is searched like the name, and always shown. */
   readonly note?: string;
   /** Further texts by which it is found, such as addresses and tags. */
   readonly details: readonly string[];

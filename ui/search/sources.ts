@@ -14,7 +14,7 @@ interface Source {
   readonly kind: string;
   /** The path of its entry in the table of pages. */
   readonly page: string;
-  /** The rights that it needs beyond those of the page. */
+  /** The rights that are needed in addition to those of the page. */
   readonly rights?: readonly Right[];
   load(): Promise<readonly Omit<Found, 'kind'>[]>;
 }

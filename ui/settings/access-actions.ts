@@ -1,4 +1,7 @@
-/** The actions on users and API tokens. No command contains a password, because `skein` asks for it. Pure. */
+/**
+ * Builds the actions for users and API tokens. No displayed command contains a password, because `skein`
+ * prompts for it.
+ */
 import { type Action, positional } from '../actions/action.ts';
 
 export const users_url = '/skein/v1/users';

@@ -1,5 +1,6 @@
 /**
- * The actions on alert targets. The commands read secrets from files, so that the page never shows one. Pure.
+ * Builds the actions for alert targets. The commands read secrets from files, so that the page never shows
+ * one.
  */
 import type { TargetRow } from '../../src/node/services/alerts/alert-types.ts';
 import { type Action, positional } from '../actions/action.ts';

@@ -9,7 +9,7 @@ export function useAllowsAnonymous(): boolean {
   return cluster !== undefined && !cluster.require_authentication;
 }
 
-/** Limited rights hide nothing while the API answers clients without credentials. */
+/** Warns that the API allows anonymous clients, in which case limiting a user's rights hides nothing. */
 export function AnonymousNotice() {
   if (!useAllowsAnonymous()) return null;
   return (

@@ -1,4 +1,7 @@
-/** The actions of the audit trail as sentences. The rows differ in height, so this is no {@link Table}. */
+/**
+ * Shows the actions of the audit trail as sentences. It does not use {@link Table}, because the rows differ
+ * in height.
+ */
 import type { Action } from '../../src/text/audit/actions.ts';
 import { changeText, sentenceOf } from '../../src/text/audit/sentences.ts';
 import { DateTime } from '../components/date-time.tsx';

@@ -98,7 +98,8 @@ export function AuditTab({ project }: { readonly project?: string }) {
   const projects = useProjectNames();
   const scope = project ? `&project=${project}` : '';
   const search = useSignal({ query: '', serial: 0 });
-  // The list grows, because the two records of a job could be on different pages.
+  // Load more records into one list instead of paging, because the two records of a job could end up on
+  // different pages.
   const wanted = useSignal(records_per_step);
   const query = search.value.query + scope;
   const page = useResource(`audit ${query} ${search.value.serial}`, () => read(query, wanted.value), {});

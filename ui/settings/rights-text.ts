@@ -1,4 +1,4 @@
-/** Rights in the words of the interface. Pure. */
+/** Describes rights and roles in the wording of the web interface. */
 import { expandPresets, type RightKind, type RightVerb } from '../../src/config/access/api-token.ts';
 
 export const roles = [

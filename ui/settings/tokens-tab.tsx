@@ -28,7 +28,7 @@ const lifetimes: readonly Option[] = [
   ['', 'Never'],
 ];
 
-/** For a token, `*` does not include consoles. These are the rights that add them. */
+/** Returns the rights that give a token access to consoles, because for a token `*` does not include them. */
 function consoleRights(rights: readonly string[]): readonly string[] {
   const unnamed = expandPresets(rights).filter((right) => !namesConsole([right]));
   return namesAllowed(unnamed, 'instance', 'console').map(

@@ -78,7 +78,7 @@ function LoggedIn() {
   useEffect(followEvents, [session.value?.overview_only]);
   const { rights = [], projects = [], overview_only } = session.value ?? {};
   const needs_roles = rights.length === 0 && !overview_only;
-  // Somebody else may grant or revoke a role at any time.
+  // Reload the session on each navigation, because somebody else may grant or revoke a role at any time.
   useEffect(() => {
     if (needs_roles || projects.length > 0) void loadSession();
   }, [current_path.value]);

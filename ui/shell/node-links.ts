@@ -1,4 +1,4 @@
-/** Chooses the addresses at which other nodes serve the current page. Pure. */
+/** Builds the URLs at which the other nodes serve the current page. */
 
 export interface KnownNodes {
   /** The name of the node that answered. */

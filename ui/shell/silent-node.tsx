@@ -17,7 +17,7 @@ async function loadNodes(): Promise<KnownNodes> {
   return { nodes, own: (await get<Health>('/skein/v1/health')).node };
 }
 
-/** Loads the list of nodes ahead of time, because nobody can be asked when it is needed. */
+/** Loads the list of nodes in advance, because it is needed when this page's node no longer answers. */
 export function useKnownNodes(): void {
   const allowed = may('node', 'read');
   const { data, reload } = useResource(`known nodes ${allowed}`, async () => (allowed ? loadNodes() : null), {
@@ -27,7 +27,7 @@ export function useKnownNodes(): void {
   useEffect(() => {
     known.value = data ?? null;
   }, [data]);
-  // After a silence, another node may hold the master IP.
+  // Reload when the address answers again, because another node may now hold the master IP.
   useEffect(() => (node_silent.value ? reload : undefined), [node_silent.value]);
 }
 

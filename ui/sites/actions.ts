@@ -1,6 +1,6 @@
 /**
- * What the page of sites can do. The instances are always named, so that a job affects only those that the
- * dialog showed.
+ * Builds the actions of the Sites page. They always name their instances, so that a job affects only those
+ * that the dialog showed.
  */
 
 import { uncomparedWarning } from '../../src/text/site-warnings.ts';
@@ -31,7 +31,7 @@ export const switchAction = (site_name: string, instances: Names, accept_differe
   ],
 });
 
-/** @param point '' for the newest */
+/** @param point The recovery point, or '' for the newest. */
 export const promoteAction = (
   site_name: string,
   instances: Names,

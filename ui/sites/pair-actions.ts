@@ -1,12 +1,18 @@
-/** The actions that pair, change and remove sites. A token never appears in a command. Pure. */
+/** Builds the actions that pair, change and remove sites. A token never appears in a displayed command. */
 import { type Action, changesOf, positional } from '../actions/action.ts';
 
 export interface Pairing {
   readonly name: string;
   readonly new_key: boolean;
-  /** Empty for a directory on the node that answers. */
+  /**
+   * The backup target for the other site's recovery points. If it is empty, a new directory on the node that
+   * answers is used.
+   */
   readonly target: string;
-  /** Empty for the addresses of the nodes. */
+  /**
+   * The addresses at which the other site reaches this one. If the list is empty, the nodes' own addresses
+   * are used.
+   */
   readonly advertise: readonly string[];
 }
 
@@ -50,7 +56,7 @@ export const joinSite = (pairing: Pairing, token: string): Action => ({
   call: { method: 'site.join', params: { ...paramsOf(pairing), token } },
 });
 
-/** Without a difference, it has no call. */
+/** Returns the action that edits a site. It makes no call if nothing differs. */
 export function editSite(name: string, before: SiteSettings, wanted: SiteSettings): Action {
   const changes = changesOf(before, wanted);
   const { addresses, target, disk_template, networks, bandwidth_mbit } = changes;

@@ -1,4 +1,4 @@
-/** The actions on replication rules. Pure. */
+/** Builds the actions for replication rules. */
 import { type Action, changesOf, positional } from '../actions/action.ts';
 
 export interface RuleSettings {
@@ -37,7 +37,7 @@ export function addRule(rule_name: string, site_name: string, settings: RuleSett
   };
 }
 
-/** It sends only what differs. Without a difference, it has no job. */
+/** Returns the action that edits a rule. It sends only what differs, and has no job if nothing does. */
 export function editRule(rule_name: string, before: RuleSettings, wanted: RuleSettings): Action {
   const { options, params } = settingsOf(changesOf(before, wanted));
   return {

@@ -35,7 +35,7 @@ function intervalText(every_s: number): string {
   return plural(every_s / seconds, unit);
 }
 
-/** Without `rule`, it adds one. */
+/** The dialog that edits a rule, or adds one if `rule` is undefined. */
 function RuleDialog({ site, rule }: { readonly site: string; readonly rule?: Rule }) {
   const before = rule ?? { name: site, tags: [], every_s: 900, keep: 12 };
   const name = useSignal(before.name);

@@ -14,7 +14,10 @@ interface Props {
 
 const namesOf = (replicas: readonly ReplicaStatus[]): readonly string[] => replicas.map(({ name }) => name);
 
-/** A link that is reported as down may be back already, so it is worth a try. */
+/**
+ * Only a paused link blocks the action. A link that is reported as down may already be back, so it is worth a
+ * try.
+ */
 const linkObstacle = ({ name, link }: SiteStatus): string | false =>
   link === 'paused' && `Resume the link to ${name} first.`;
 

@@ -20,7 +20,9 @@ export type Nic = Device &
   Filter &
   Readonly<Record<'network' | 'ip' | 'mac' | 'mode' | 'link' | 'vlan', string | null | undefined>>;
 
-/** A device in the cluster. One without a name goes by its position, as in `disk0`. */
+/**
+ * A disk or NIC as it exists in the cluster. An unnamed device is identified by its position, as in `disk0`.
+ */
 export type Slot = Readonly<{ name: string; uuid: string; is_named: boolean }>;
 
 /** An optional value is undefined if the cluster is to choose it. */
@@ -60,7 +62,7 @@ export type Instance = Readonly<{
   foreign_tags?: readonly string[];
 }>;
 
-/** A drain puts this tag on the guests that it stops, and starts them again afterwards. */
+/** Draining a node puts this tag on the guests that it stops, so that they are started again afterwards. */
 export const drain_tag = 'skein:stopped-by-drain';
 export const rule_prefix = 'skein:';
 export const isRuleTag = (tag: string): boolean =>

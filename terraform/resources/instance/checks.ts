@@ -52,12 +52,13 @@ function withoutPending(session: Session, wanted: Instance, present?: Instance):
 }
 
 /**
- * The present instance is destroyed first, so a mistake must show now. It still has its name, addresses and
- * capacity.
+ * Checks the instance that will replace an existing one. The apply destroys the old instance first, so
+ * mistakes must be found now, although the old instance still holds its name, addresses and capacity.
  */
 async function checkSuccessor(context: Context, wanted: Instance): Promise<void> {
   const { session } = context;
-  // This job fails because the name is taken, but the cluster accepts it only with the necessary rights.
+  // This dry run fails because the name is taken. It still checks the rights, because the cluster would
+  // otherwise not accept the job.
   await dryRun(context, [creation(wanted)]);
   const allowed = ownProject(session) ? ['*'] : namesAllowed(session.caller.rights, 'instance', 'create');
   const pattern = allowed.find((each) => each.includes('*'));
@@ -86,7 +87,10 @@ export async function checkCreate(context: Context, wanted: Instance): Promise<v
   report(context, failure);
 }
 
-/** Whether an earlier opcode of the job may remove the cause, which a dry run cannot see. */
+/**
+ * Returns whether an earlier opcode of the job may remove the cause of the failure. A dry run does not see
+ * the effects of earlier opcodes.
+ */
 function mayBeResolved(ops: readonly OpInput[], failure: JobFailed): boolean {
   const { op, code } = failure;
   const follows = (id: string): boolean => ops.slice(0, op).some(({ OP_ID }) => OP_ID === id);
@@ -100,12 +104,14 @@ function mayBeResolved(ops: readonly OpInput[], failure: JobFailed): boolean {
 export async function checkUpdate(context: Context, present: Instance, wanted: Instance): Promise<void> {
   if (!wanted.cloud_init && hasCloudInitData(wanted))
     context.warn(`${wanted.name} needs cloud_init = true to get its SSH keys, user data and name servers`);
-  // Terraform shows the blocks by position, so its own plan may seem to delete another disk.
+  // Name each deleted disk, because Terraform shows the blocks by position, and its plan may seem to delete a
+  // different one.
   for (const { name, size_mib } of diskChanges(present, wanted).deleted)
     context.warn(`disk ${name} of ${present.name} (${size_mib} MiB) will be deleted with its data`);
   const ops = changes(present, withoutPending(context.session, wanted, present));
   const { failure, warnings } = await dryRun(context, ops);
-  // The cluster only warns of more memory than the node has, but the guest would not start again.
+  // If the node lacks the memory, the cluster only warns. Treat that as a refusal, because the guest would
+  // not start again.
   const refusal = warnings.find((warning) => wanted.running && warning.startsWith(`${present.node}: `));
   for (const warning of warnings) if (warning !== refusal) context.warn(warning);
   if (failure && !mayBeResolved(ops, failure)) report(context, failure);

@@ -1,4 +1,4 @@
-/** Compares the wanted disks and NICs with the present ones, by name. Pure. */
+/** Compares the wanted disks and NICs with the present ones, by name. This module does no I/O. */
 
 import type { Values } from '../../model/attributes.ts';
 import { changedEntries, isEmpty } from '../../model/compare.ts';
@@ -34,7 +34,7 @@ function changesOf<T extends Device>(
   added: (device: T) => Values,
   changed: (before: T, after: T) => Values,
 ): DeviceChange[] {
-  // A removal shifts the positions, so devices that go by their position get that name for good.
+  // A removal shifts the positions, so unnamed devices then get their positional name as a permanent name.
   const shifts = pairs.some(({ after }) => after === undefined);
   const changes = pairs.flatMap(({ slot, before, after }): DeviceChange[] => {
     if (after === undefined) return [['remove', slot.uuid, {}]];
@@ -48,7 +48,7 @@ function changesOf<T extends Device>(
 
 export const newDisk = ({ name, size_mib }: Disk): Values => ({ name, size: size_mib });
 
-/** @throws Error if data would be lost that the user has not given up */
+/** @throws Error if the change would lose data without the user's explicit consent */
 export function diskChanges(
   present: Instance,
   wanted: Instance,

@@ -1,6 +1,6 @@
 /**
- * Terraform plans each instance by itself. This checks the new instances of a plan in rounds, and also that
- * all fit together.
+ * Checks with dry runs that the new instances of a plan can be created. Terraform plans each instance
+ * separately, so this module collects them into rounds, and also checks that they all fit together.
  */
 
 import type { OpInput } from '../../../src/config/model.ts';
@@ -19,7 +19,7 @@ interface Planned {
   next: { readonly ops: OpInput[]; readonly verdicts: Promise<Verdicts> } | null;
 }
 
-/** The limit of one request. */
+/** The maximum number of instances in one request. */
 const max_instances = 200;
 const passed: Outcome = { warnings: [], failure: null };
 const planned_in = new WeakMap<Session, Planned>();
@@ -39,7 +39,7 @@ async function checkAlone(context: Context, { samples }: Planned, op: OpInput): 
 
 async function checkTogether(context: Context, ops: readonly OpInput[]): Promise<JobFailed | null> {
   if (ops.length < 2) return null;
-  // Keys and user data take no capacity, and could exceed the size of a request.
+  // Omit SSH keys and user data, which need no capacity and could exceed the size limit of a request.
   const instances = ops.map(({ OP_ID: _id, osparams: _public, osparams_private: _private, ...rest }) => ({
     ...rest,
     no_install: true,
@@ -49,7 +49,8 @@ async function checkTogether(context: Context, ops: readonly OpInput[]): Promise
     context,
     await context.session.request('POST', path, { instances }),
   );
-  // An instance that does not fit into the node group that it names is only a warning there.
+  // A multi-allocation only warns if an instance does not fit into its node group, so turn that warning into
+  // a failure.
   const left_out = warnings.find(isInstanceLeftOut);
   return left_out ? new JobFailed(left_out, 'insufficient_resources', 0) : failure;
 }

@@ -1,4 +1,4 @@
-/** The attributes of a NIC that filter its traffic. Pure. */
+/** The attributes of a NIC that filter its traffic. This module does no I/O. */
 
 import { parseFilterParams } from '../../../src/config/firewall/filter-params.ts';
 import type { FilterParams } from '../../../src/config/firewall/nic-filter.ts';
@@ -12,7 +12,7 @@ export type Filter = Readonly<{
   max_connections?: number;
 }>;
 
-/** None has a default, so that a configuration which leaves them out does not remove a filter. */
+/** These attributes have no default, so that a configuration which omits them does not remove a filter. */
 const traits = { chosen: true, unfollowed: true } as const;
 const spellingOf =
   (key: keyof Filter) =>

@@ -1,4 +1,4 @@
-/** `skein_instance`. */
+/** The Terraform resource `skein_instance`. */
 
 import { hasRole, needRight } from '../../cluster/session.ts';
 import { refuseLostNicFilters } from '../lost-filter.ts';

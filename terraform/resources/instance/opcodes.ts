@@ -1,4 +1,7 @@
-/** The opcodes that create an instance, or turn its present settings into the wanted ones. Pure. */
+/**
+ * Builds the opcodes that create an instance, or that change its present settings to the wanted ones. This
+ * module does no I/O.
+ */
 
 import {
   cloud_init_params,
@@ -113,9 +116,10 @@ export function changes(present: Instance, wanted: Instance): OpInput[] {
   const present_tags = [...tagsOf(present), ...(stops && present.is_stopped_by_drain ? [drain_tag] : [])];
   return [
     stops && op('SHUTDOWN', { timeout: wanted.shutdown_timeout_s }),
-    // An instance leaves a project before its NICs change, and enters one afterwards.
+    // An instance must leave its project before its NICs change. It enters a project only afterwards, further
+    // down.
     !wanted.project && move,
-    // Growth addresses a disk by its position, so it comes before any removal.
+    // Growing addresses a disk by its position, so it must come before any removal.
     ...growth.map((params) => op('GROW_DISK', params)),
     !isEmpty(settings) && op('SET_PARAMS', settings),
     differs('disk_template') && op('SET_PARAMS', { disk_template: wanted.disk_template }),

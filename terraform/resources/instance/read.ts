@@ -75,8 +75,8 @@ function systemOf({ os, custom_osparams: own }: Row): Values {
 }
 
 /**
- * A member cannot remove the tags that an administrator has added, so they stay out of the state unless it
- * has them.
+ * Returns the administrator's tags that are hidden from the state, because a project member cannot remove
+ * them. Tags that the state already has are not hidden.
  */
 function foreignTags(session: Session, row: Row, state: Values = {}): readonly string[] {
   if (!ownProject(session)) return [];

@@ -1,6 +1,6 @@
 /**
- * Destroys an instance, also while the host of its secondary replica is dead. From feature level 5, the
- * cluster does that itself.
+ * Destroys an instance, even if the host of its secondary replica is dead. From feature level 5, the cluster
+ * handles that case itself.
  */
 
 import { hasReason } from '../../../src/errors/error-info.ts';

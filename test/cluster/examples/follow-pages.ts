@@ -1,6 +1,6 @@
 /**
- * Follows pages of the manual, each in a lab of its own that has a real cluster's defaults. Every command of
- * a page's shell blocks must succeed, in the page's order, unless a rule of rules.ts excludes it.
+ * Runs the examples of the manual's pages, each page in its own lab with the defaults of a real cluster.
+ * Every command in a page's shell blocks must succeed, in order, unless a rule in rules.ts excludes it.
  */
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
@@ -22,10 +22,13 @@ import {
 import { createMissing, readersLab, type } from './reader.ts';
 import { inLab, needsQemu, whyExcluded } from './rules.ts';
 
-/** By the name of a page: what it assumes, beyond the existence of the objects that it names. */
+/**
+ * For each page name, a function that sets up what the page assumes. Objects that its commands name are
+ * created automatically.
+ */
 export type Situations = Readonly<Record<string, (lab: Lab) => Promise<void>>>;
 
-/** A page numbers its jobs and backups as it likes, so the lab's latest take their place. */
+/** Replaces the made-up job and backup IDs of an example with the latest IDs of the lab. */
 async function withLatestIds(lab: Lab, args: Words): Promise<Words> {
   if (args[0] === 'job' && /^\d+$/.test(args.at(-1)!)) {
     const duration = args[1] === 'cancel' ? 300 : 0;
@@ -38,14 +41,15 @@ async function withLatestIds(lab: Lab, args: Words): Promise<Words> {
 }
 
 /**
- * A page ends with this check when its reader has switched the hosts on again, and has waited for the
- * resyncs.
+ * Runs `cluster verify`, with which pages end. Like a reader of the page, it first switches the hosts on
+ * again and waits for the resyncs.
  */
 async function verifyWhenSettled(lab: Lab): Promise<CliResult> {
   const nodes = (await rows(lab, 'n1', 'node')).map(({ name }) => String(name));
   const revived = nodes.filter((name) => loadState(lab.node(name)).power === 'off');
   for (const name of revived) await labPowerOn(lab, name);
-  // Only a recovery gets a cluster going that has lost most of its hosts, and they must then follow it.
+  // A cluster that lost most of its hosts was revived by `cluster recover`, so the returning hosts must
+  // rejoin it with `--follow`.
   const rejoin = ['cluster', 'recover', '--follow', '--yes-i-lose-what-only-they-knew', 'lab'];
   for (const name of revived.length > nodes.length / 2 ? revived : [])
     await waitUntil(
@@ -62,17 +66,17 @@ async function verifyWhenSettled(lab: Lab): Promise<CliResult> {
   }
 }
 
-const most_missing_objects = 4;
+const max_missing_objects = 4;
 
 async function follow(lab: Lab, example: Words): Promise<CliResult> {
   const args = await withLatestIds(lab, inLab(lab, example));
   if (args.join(' ') === 'cluster verify') return verifyWhenSettled(lab);
-  // Its page says that the replicas must be in sync first.
+  // The page for `verify-disks` says that the replicas must be in sync first.
   if (args[1] === 'verify-disks')
     await submitAndWait(lab, 'n1', { OP_ID: 'OP_INSTANCE_AWAIT_SYNC', instance_name: args[2] });
   for (let created = 0; ; created++) {
     const result = await type(lab, args);
-    if (result.code === 0 || created === most_missing_objects || !(await createMissing(lab, result.stderr)))
+    if (result.code === 0 || created === max_missing_objects || !(await createMissing(lab, result.stderr)))
       return result;
   }
 }

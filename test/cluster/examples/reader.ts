@@ -1,4 +1,7 @@
-/** Does in a lab what the reader of a page does between its commands. */
+/**
+ * Helpers that act as the reader of a manual page in a lab: they type its commands and create what it takes
+ * for granted.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -57,7 +60,7 @@ export async function readersLab(t: CleanUp, options: LabOptions = {}): Promise<
   return lab;
 }
 
-/** Runs a command, and agrees to what it asks. */
+/** Runs a command, and repeats it with the confirmation option if it asks for one. */
 export async function type(lab: Lab, args: Words): Promise<CliResult> {
   const input = args.includes('-') ? readFileSync(join(lab.dir, 'vault.key'), 'utf8') : 'a long password\n';
   const options = { input, timeout_ms: 5 * patience_ms };
@@ -94,7 +97,10 @@ export function addNetwork(name: string): readonly string[] {
   ];
 }
 
-/** The manual's `files1` has local disks. The mirror of a simulated guest would never be in sync. */
+/**
+ * Returns the disk template and the nodes for an instance. The manual's `files1` has local disks. Simulated
+ * guests get shared disks, because their mirrors would never be in sync.
+ */
 function placeOf(name: string, { record }: Lab): string {
   if (name.startsWith('files')) return '-t file -n n1';
   return record.hypervisor === 'fake' ? '-t sharedfile -n n1' : '-t mirror -n n1:n2';
@@ -113,9 +119,9 @@ const makers: Readonly<Record<string, (name: string, lab: Lab) => readonly strin
   image: (name) => [`image add ${name} ./${name === 'installer' ? 'installer.iso' : 'disk.raw'}`],
 };
 
-/** Creates the object whose absence an error reports. Answers false if it is another error. */
+/** Creates the object that an error reports as missing. Returns false for any other error. */
 export async function createMissing(lab: Lab, error: string): Promise<boolean> {
-  // A later section may create the network that an earlier one took for granted.
+  // A later section may create a network that was already created for an earlier one, so remove it first.
   const [, taken] = /network (\S+) already exists/.exec(error) ?? [];
   if (taken !== undefined) {
     await prepare(lab, `network disconnect ${taken}`, `network remove ${taken}`);

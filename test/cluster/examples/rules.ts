@@ -1,8 +1,8 @@
-/** Which examples a lab cannot run, and what stands for the names of the others. */
+/** Decides which examples of the manual a lab cannot run, and adapts the names in the others to the lab. */
 import type { Words } from '../../../scripts/docs/examples.ts';
 import type { Lab } from '../support.ts';
 
-/** The pattern is tried on the page's path, a colon, and the command. The first match counts. */
+/** Each pattern is matched against `PAGE: COMMAND`. The first match gives the reason. */
 const exclusions: readonly (readonly [reason: string, pattern: RegExp])[] = [
   ['the test of the tutorial runs it', /\/tutorial\.md:|: skein (cluster init|join) /],
   ['it needs a cluster of Ganeti', /\/migrating-from-ganeti\.md:|\/var\/lib\/ganeti/],
@@ -31,21 +31,24 @@ const exclusions: readonly (readonly [reason: string, pattern: RegExp])[] = [
   ['it has a placeholder', / [A-Z]{2,}\b|\$/],
 ];
 
-/** Why a lab cannot run an example; undefined if it must. */
+/** Returns why a lab cannot run an example, or undefined if the example must be run. */
 export function whyExcluded(page: string, words: Words): string | undefined {
   return exclusions.find(([, pattern]) => pattern.test(`${page}: ${words.join(' ')}`))?.[0];
 }
 
-/** Simulated guests have no parameters, media, filters or consoles, and their disks are not resynced. */
+/**
+ * Returns whether an example needs real QEMU guests. Simulated guests have no parameters, media, filters or
+ * consoles, and their disks are not resynced.
+ */
 export const needsQemu = (words: Words): boolean =>
   / (-H|--image|--iso|--boot|console|counters|replace-disks|verify-disks|--secondary-only|--ignore-consistency|modify -t)( |$)/.test(
     words.join(' '),
   );
 
 /**
- * An example as it runs in a lab: with the lab's hosts, addresses and directory, and with guests that fit on
- * this machine. No size falls below the instance policy, and the quick test compares the written sizes with
- * it.
+ * Adapts an example to a lab's hosts, addresses and directory, and shrinks its guests to fit on this machine.
+ * No size falls below the instance policy. A test in the quick suite checks the original sizes against that
+ * policy.
  */
 export function inLab(lab: Lab, [program = '', ...words]: Words): Words {
   const args = words.map((word, at) =>
@@ -62,7 +65,8 @@ export function inLab(lab: Lab, [program = '', ...words]: Words): Words {
         /^(-B|-m|--runtime-memory)$/.test(words[at - 1] ?? '') ? `${128 * Number(gib)}m` : size,
       ),
   );
-  // A guest that is still booting does not answer the power button, and two minutes would pass.
+  // Use a short timeout, because a guest that is still booting ignores the power button, and the command
+  // would wait for two minutes.
   if (args[0] === 'instance' && /^(stop|shutdown)$/.test(args[1]!)) args.push('--timeout=1');
   if (args[0] === 'instance' && /^(reboot|move|delete)$/.test(args[1]!)) args.push('--shutdown-timeout=1');
   // `gnt-cluster` and `skein cluster` have the same commands.

@@ -1,5 +1,5 @@
 /**
- * Mirrored disks keep every flushed write when their hosts lose what they have not synced
+ * Defines the test that mirrored disks keep every flushed write when their hosts lose all unsynced data
  * (docs/internals/testing.md).
  */
 import assert from 'node:assert/strict';
@@ -14,7 +14,7 @@ import { type Kind, kinds, runRound } from './rounds.ts';
 interface Options {
   /** The reason to skip the test, or false. */
   readonly skip?: string | false;
-  /** A short test has only these kinds, and does not end with a failover. */
+  /** If set, the test runs only these kinds of rounds, and omits the final failover. */
   readonly only?: readonly Kind[];
 }
 
@@ -35,11 +35,11 @@ export function testLostCaches({ skip = false, only }: Options = {}): void {
     const released = release ? await withReleasedLab(t, release) : null;
     const lab = released?.lab ?? (await withLab(t, { hypervisor: 'kvm', lease: 'default' }));
     const cluster = new VolatileCluster(lab);
-    // The leader stays on that release too, and n3 boots from this checkout.
+    // n2 keeps booting the old release, which the leader also runs, while n3 boots from this checkout.
     if (released) cluster.installations.set('n2', released.installation);
     cluster.must_cache = true;
     await cluster.setUp(t);
-    // A new cluster has nothing in doubt, however soon after a join it gets its first disks.
+    // A new cluster must not report unverified replicas, however soon after a join it gets its first disks.
     assert.doesNotMatch(
       (await cli(cluster.lab, 'n1', ['cluster', 'verify'])).stdout,
       /have not been compared/,

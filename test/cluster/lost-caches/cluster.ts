@@ -33,10 +33,13 @@ export class VolatileCluster {
   readonly disks: Map<string, VolatileDisk> = new Map();
   /** The installation from which a host boots, if it is not this checkout. */
   readonly installations: Map<string, string> = new Map();
-  /** The first one is the quiet guest, which writes only when a round tells it to. */
+  /**
+   * The writers of the guests. The first belongs to the quiet guest, which writes only when a round tells it
+   * to.
+   */
   readonly writers: Writer[] = [];
   readonly #dice = new Dice(this.seed, 0);
-  /** Whether each fault waits until the secondary has a write only in its cache. */
+  /** If true, each fault is delayed until the secondary has a write that is only in its cache. */
   must_cache = false;
   rounds = 0;
   lost_pages = 0;
@@ -55,9 +58,11 @@ export class VolatileCluster {
     // A host would otherwise try KVM after each boot, which can take seconds.
     await this.command('cluster modify -H kvm:kvm_flag=disabled');
     await this.command(`backup target add vault ${this.lab.dir}/shared/vault --shared`);
-    // A host sees only what was mounted before it booted.
+    // Switch the hosts off first, because a host sees only the file systems that were mounted before it
+    // booted.
     await labPowerOffAll(this.lab, hosts);
-    // The delay lets a power cut fall into a sync, and exposes an acknowledgement that comes before its end.
+    // The sync delay lets a power cut happen during a sync, and exposes an acknowledgement that is sent
+    // before the sync has finished.
     for (const host of hosts)
       this.disks.set(host, await mountVolatileDisk(this.lab.node(host).disk_dir!, { sync_delay_ms: 5 }));
     await this.powerOn(...hosts);
@@ -87,7 +92,7 @@ export class VolatileCluster {
     await this.each(({ name }) => this.job({ ...op, instance_name: name }));
   }
 
-  /** Migrates the guests that run on the other host. */
+  /** Migrates all guests to `host`. */
   async gatherOn(host: string): Promise<void> {
     await this.each(async (writer) => {
       if ((await writer.state()).primary === host) return;
@@ -97,9 +102,9 @@ export class VolatileCluster {
     });
   }
 
-  /** Also asserts that no durable write is lost. */
+  /** Cuts the power of these hosts, and asserts that no durable write is lost. */
   async cutPower(...names: readonly string[]): Promise<void> {
-    // Switching a host off takes a while, in which it must not sync.
+    // Freeze the hosts first. Switching a host off takes a while, during which it must not sync.
     for (const name of names) stopHost(this.lab.node(name));
     for (const name of names)
       this.lost_pages += await this.disks.get(name)!.cutPower(Math.floor(this.#dice.fraction() * 2 ** 31));

@@ -28,10 +28,13 @@ export interface Request {
 }
 
 export interface Batch {
-  /** Batches count from 1. A written block begins with this number and its own, and ends with this number. */
+  /**
+   * The batch's number, counted from 1. A written block begins with the batch number and the block number,
+   * and ends with the batch number.
+   */
   readonly number: number;
   readonly fua: boolean;
-  /** At most five. They are in flight at the same time. */
+  /** At most five requests, which are in flight at the same time. */
   readonly requests: readonly Request[];
 }
 
@@ -63,7 +66,7 @@ export class GuestConsole {
   #closed = false;
   #boot = 0;
 
-  /** @param paths the sockets of its serial port on each host where it may run */
+  /** @param paths The socket of the guest's serial port on each host where it may run. */
   constructor(paths: readonly string[]) {
     this.#paths = paths;
   }

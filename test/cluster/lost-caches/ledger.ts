@@ -6,7 +6,7 @@ export function blocksOf({ first, count }: Request): readonly number[] {
   return Array.from({ length: count }, (_, at) => first + at);
 }
 
-/** Each map leads from a block to the number of a batch. */
+/** Each map has block numbers as keys and batch numbers as values. */
 export class Ledger {
   readonly #durable = new Map<number, number>();
   readonly #unflushed = new Map<number, number>();

@@ -16,13 +16,15 @@ interface Round {
   readonly dice: Dice;
   readonly primary: string;
   readonly secondary: string;
-  /** One host or both, for the kinds that may cut any. */
+  /** The hosts whose power is cut in the kinds of rounds that accept any choice: one of the two, or both. */
   readonly victims: readonly string[];
   readonly quiet: Writer;
   readonly others: readonly Writer[];
 }
 
-/** This is less than the time after which a secondary is given up. */
+/**
+ * How long syncs are stalled. It is less than the timeout after which the primary gives up on a secondary.
+ */
 const stall_ms = 1_200;
 
 const otherHost = (host: string): string => hosts.find((other) => other !== host)!;
@@ -35,7 +37,8 @@ function killGate({ lab }: VolatileCluster, host: string): Promise<void> {
 }
 
 /**
- * The gates sync a write within milliseconds. A slow disk keeps it in the secondary's cache until the fault.
+ * Leaves a write unsynced in the secondary's cache until the fault. The gates normally sync within
+ * milliseconds, so the disk's syncs are stalled.
  */
 async function leaveUnsynced(cluster: VolatileCluster, writer: Writer): Promise<void> {
   const attempt = async (): Promise<boolean> => {
@@ -46,7 +49,8 @@ async function leaveUnsynced(cluster: VolatileCluster, writer: Writer): Promise<
     await cluster.disks.get(secondary)!.stallSyncs(stall_ms);
     return (await writer.writeOnce(secondary)) || !cluster.must_cache;
   };
-  // The gates cache nothing for some seconds after a fault, and a round would then prove little.
+  // Retry, because the gates cache nothing for some seconds after a fault, and the round would then prove
+  // little.
   await waitUntil(attempt, `the secondary of ${writer.name} to cache a write`);
 }
 
@@ -143,7 +147,7 @@ const faults = {
     await waitUntil(() => existsSync(socket), 'the backup to begin', undefined, 5);
     await leaveUnsynced(cluster, quiet);
     await cluster.powerCycle(...victims);
-    // The power cut may make it fail.
+    // The job's status is not checked, because the power cut may make it fail.
     await job;
   },
 
@@ -155,7 +159,10 @@ const faults = {
 } satisfies Record<string, (round: Round) => Promise<void>>;
 
 export type Kind = keyof typeof faults;
-/** A host takes no guests for a minute after a failover, so that kind is left for the end of a test. */
+/**
+ * The kinds of the regular rounds. `both-and-failover` is left for the end of a test, because a host accepts
+ * no guests for a minute after a failover.
+ */
 export const kinds = Object.keys(faults).filter((kind) => kind !== 'both-and-failover') as readonly Kind[];
 
 export async function runRound(cluster: VolatileCluster, kind: Kind): Promise<void> {

@@ -1,5 +1,6 @@
 /**
- * The load of one guest, and the two oracles for its disk. They read only the stable data of its replicas.
+ * Generates the writes of one guest, and checks that its replicas are durable and identical. The checks read
+ * only the data that has reached stable storage.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -10,7 +11,7 @@ import { block_bytes, disk_blocks, first_block, GuestConsole, type Request } fro
 import { Ledger } from './ledger.ts';
 
 const flush: Request = { type: 'flush', first: 0, count: 0 };
-/** A faster guest would overwrite the evidence of a lost write. */
+/** The pause between writes. A faster guest would overwrite the evidence of a lost write. */
 const pause_ms = 300;
 
 /** Returns up to four requests. Each is in another quarter of the disk, so that they do not overlap. */
@@ -68,8 +69,8 @@ export class Writer {
   }
 
   /**
-   * Returns whether that node has not synced the write yet. It is a single request, because FUSE would make a
-   * second one wait for a sync of the first.
+   * Writes once, and returns whether `node` has not synced the write yet. It is a single request, because
+   * FUSE would make a second one wait for a sync of the first.
    */
   async writeOnce(node: string): Promise<boolean> {
     const count = this.#dice.pick([4, 16, 64]);
@@ -82,7 +83,7 @@ export class Writer {
     return this.#run([flush]);
   }
 
-  /** Returns what the Raft log says. */
+  /** Returns the primary node and the nodes that are in sync, according to the replicated configuration. */
   async state(): Promise<{ readonly primary: string; readonly in_sync: readonly string[] }> {
     const query = { resource: 'instance', names: [this.name], fields: ['pnode', 'mirror'] } as const;
     const { rows } = await waitUntil(

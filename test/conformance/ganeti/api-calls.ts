@@ -1,12 +1,13 @@
 /**
- * What both are asked over the remote API, in this order. The calls of a round are sent one after the other,
- * and the jobs that they make are waited for at its end: they must not need one another.
+ * The remote API calls that are sent to both Ganeti and Skein, in this order. The calls of a round are sent
+ * one after the other, and their jobs are awaited only at the end of the round. The calls of one round must
+ * therefore not depend on each other.
  */
 import type { ApiCall } from './peer.ts';
 
 type Extra = Omit<ApiCall, 'method' | 'path' | 'body'>;
 
-/** `GET /2/info` and the like. */
+/** Builds a call from a line such as `GET /2/info`. */
 function call(line: string, body?: unknown, extra: Extra = {}): ApiCall {
   const [method = '', path = ''] = line.split(' ');
   return { method, path, ...(body === undefined ? {} : { body }), ...extra };
@@ -46,7 +47,7 @@ const query_fields: Readonly<Record<string, readonly string[]>> = {
   node: ['name', 'role', 'offline', 'drained', 'group', 'pinst_list', 'vm_capable', 'nosuch'],
   group: ['name', 'alloc_policy', 'node_cnt', 'node_list', 'pinst_cnt'],
   network: ['name', 'network', 'gateway', 'free_count', 'group_cnt'],
-  // Not the status: jobs of the same round may still run.
+  // The status is left out, because jobs of the same round may still be running.
   job: ['id', 'summary'],
   export: ['node', 'export'],
   filter: ['uuid', 'priority', 'action'],
@@ -103,12 +104,12 @@ const looks: readonly ApiCall[] = [
   call('PUT /2/nodes/n1/storage/modify?storage_type=file&name=x&allocatable=1'),
   call('PUT /2/nodes/n1/storage/repair?storage_type=lvm-vg&name=xenvg'),
   call('POST /2/nodes/n1/powercycle'),
-  // The network's: the first that both have.
+  // Job 2 created the network. It is the first job that both sides have.
   call('GET /2/jobs/2'),
   call('PUT /2/query/job', { fields: ['id', 'status', 'summary'], qfilter: ['=', 'id', 2] }),
 ];
 
-/** Names, methods, bodies and people that are refused at once. */
+/** Calls that are refused at once, because of their name, method, body or user. */
 const refused: readonly ApiCall[] = [
   ...['/3', '/2/', '/2/nosuch', '/2/nodes/nosuch', '/2/nodes/n1/nosuch', '/2/instances/nosuch'].map((path) =>
     call(`GET ${path}`),
@@ -119,7 +120,7 @@ const refused: readonly ApiCall[] = [
   ...['/2/nodes?bulk=x', '/2/instances?bulk=true', '/2/query/instance', '/2/query/nosuch?fields=name'].map(
     (path) => call(`GET ${path}`),
   ),
-  // Every resource has methods that it does not know.
+  // Try methods that these resources do not support.
   ...['/', '/2', '/version', '/2/info', '/2/features', '/2/os', '/2/jobs', '/2/nodes', '/2/nodes/n1'].flatMap(
     (path) => ['PUT', 'POST', 'DELETE'].map((method) => call(`${method} ${path}`)),
   ),
@@ -176,7 +177,7 @@ const refused: readonly ApiCall[] = [
   call('PUT /2/instances/web1/rename', { new_name: 5 }),
 ];
 
-/** Jobs that end in an error: nothing is changed, so they may go on beside one another. */
+/** Calls whose jobs fail. They change nothing, so they may run concurrently. */
 const failing: readonly ApiCall[] = [
   create('web1'),
   create('new1', { os_type: 'nosuch' }),
@@ -229,15 +230,21 @@ const failing: readonly ApiCall[] = [
 
 const modify = (name: string, body: object): ApiCall => call(`PUT /2/instances/${name}/modify`, body);
 const one_disk = { disk_template: 'file', disks: [{ size: 16 }] };
-/** Ganeti fails at an assertion when a commit names the node. */
+/**
+ * Commits a forthcoming instance. `pnode` is null, because Ganeti fails an assertion if a commit names the
+ * node.
+ */
 const commit = (name: string): ApiCall => create(name, { ...one_disk, commit: true, pnode: null });
 
-/** Reservations, disks that change hands, the memory of a guest, its node, its address by its name. */
+/**
+ * Rounds that test forthcoming instances, detaching and attaching disks, changing a guest's memory and node,
+ * and taking its address from its name.
+ */
 const changes: readonly (readonly ApiCall[])[] = [
   [
     create('soon', { ...one_disk, forthcoming: true }),
     create('old', { disk_template: 'file', disks: [{ size: 16 }, { size: 8, name: 'loose' }], start: false }),
-    // The one name that has the same address everywhere.
+    // `localhost` is the only name that resolves to the same address everywhere.
     create('localhost', { name_check: true, nics: [{ ip: 'auto' }] }),
     create('new', { nics: [{ ip: 'auto' }] }),
     commit('nosuch'),

@@ -1,4 +1,7 @@
-/** Asks one of the two all calls, and keeps of the answers what the other's can be compared with. */
+/**
+ * Sends all API calls and commands to one side, Ganeti or Skein, and reduces the answers to the parts that
+ * can be compared with the other side's.
+ */
 import { sleep } from '../../cluster/support.ts';
 import type { Command } from './commands.ts';
 import type { ApiAnswer, ApiCall, Peer } from './peer.ts';
@@ -12,7 +15,7 @@ interface JobAnswer {
 
 const job_timeout_ms = 120_000;
 
-/** Messages are ours; of an error its class and code are compared. */
+/** Reduces an error to its class and code, because Skein words its messages differently. */
 function resultOf(result: unknown): unknown {
   if (!Array.isArray(result) || typeof result[0] !== 'string' || !/Error|Lost|Abort|Canceled/.test(result[0]))
     return result;
@@ -20,7 +23,10 @@ function resultOf(result: unknown): unknown {
   return { error: kind, code: Array.isArray(details) ? (details[1] ?? null) : null };
 }
 
-/** What follows the first colon of a 400 says what is wrong, in words of each side's own. */
+/**
+ * Cuts the message of a 400 at its first colon. The rest describes the mistake, and each side words that
+ * differently.
+ */
 function errorOf({ status, body }: ApiAnswer): unknown {
   const error = body as { readonly message: string } | null;
   return error && status === 400 ? { ...error, message: error.message.split(':')[0] } : error;
@@ -44,7 +50,7 @@ const makesJob = ({ method, path }: ApiCall, { status, body }: ApiAnswer): boole
   (method !== 'GET' || /\/(info|storage)\b/.test(path)) &&
   !path.startsWith('/version');
 
-/** For each call what came of it: status, body, and how its job ended. */
+/** Returns the outcome of each call: its status, and its body or the result of its job. */
 export async function askAll(
   peer: Peer,
   rounds: readonly (readonly ApiCall[])[],
@@ -55,7 +61,7 @@ export async function askAll(
     for (const call of round) answers.push(await peer.ask(call));
     for (const [at, answer] of answers.entries()) {
       const { body } = answer;
-      // As text: of numbers only the type is compared.
+      // Convert the status to a string, because for numbers only the type is compared.
       const status = String(answer.status);
       if (makesJob(round[at]!, answer)) seen.push({ status, job: await ended(peer, body as number) });
       else seen.push(status === '200' ? { status, body } : { status, error: errorOf(answer) });
@@ -64,10 +70,10 @@ export async function askAll(
   return seen;
 }
 
-/** A line of a job's log: its form is Ganeti's, its words are not. */
+/** Matches a line of a job's log. Skein uses Ganeti's format for these lines, but other words. */
 const log_line = /^\w{3} \w{3} [ \d]\d \d\d:\d\d:\d\d \d{4} /;
 
-/** Without what is drawn or counted. */
+/** Masks the UUIDs and job numbers in a line. */
 const general = (line: string): string =>
   line
     .replace(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'UUID')
@@ -76,19 +82,19 @@ const general = (line: string): string =>
 function partOf({ output = 'all' }: Command, stdout: string): unknown {
   if (output === 'none') return null;
   if (output === 'json') return JSON.parse(stdout || 'null');
-  // Ganeti takes the two bounds from a set, so either may begin the list item.
+  // Ganeti takes the `min` and `max` bounds from a set, so either may come first in the list item.
   const lines = stdout
     .replace(/- (?=(min|max)\/\d)/g, '  ')
     .split('\n')
     .slice(0, -1);
   if (output === 'all') return lines.filter((line) => !log_line.test(line)).map(general);
   if (output === 'words') return (lines[0] ?? '').trim().split(/\s+/);
-  // By name, so that more of them are no difference.
+  // Return the labels as keys of an object, so that additional labels of ours do not count as a difference.
   const labels = lines.map((line) => /^.*?: /.exec(line)?.[0] ?? line.replace(/\d{10,}/, 'N'));
   return Object.fromEntries(labels.map((label) => [JSON.stringify(label), true]));
 }
 
-/** For each command its exit status and what of its output counts. */
+/** Returns the exit status of each command, and the part of its output that is compared. */
 export async function runAll(
   peer: Peer,
   commands: readonly Command[],

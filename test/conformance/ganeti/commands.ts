@@ -1,26 +1,32 @@
 /**
- * What both are told on the command line, in this order, and what of the output is compared besides the exit
- * status.
+ * The commands that are run against both Ganeti and Skein, in this order. Each also says which part of its
+ * output is compared, in addition to the exit status.
  */
 
 export interface Command {
   readonly line: string;
   /**
-   * Absent or `all`: every line but the log of a job. `words`: of the first line, a table's head. `labels`:
-   * each line up to its colon, with its indentation. `json`: its value. `none`: nothing, for help and
-   * versions.
+   * The part of the output that is compared:
+   * - `all` (the default): every line except those of a job's log.
+   * - `words`: the words of the first line, which is a table's header.
+   * - `labels`: each line up to its colon, with its indentation.
+   * - `json`: the parsed value.
+   * - `none`: nothing. This is for help texts and versions.
    */
   readonly output?: 'all' | 'words' | 'labels' | 'json' | 'none';
 }
 
 const lists = ['instance', 'node', 'group', 'network', 'job', 'os', 'backup', 'filter'];
-/** `list` and its options; whatever stands behind a name is one to Ganeti. */
+/**
+ * A `list` command without headers. The options come first, because Ganeti treats everything after a name as
+ * another name.
+ */
 const bare = (noun: string, rest: string): Command => ({
   line: `gnt-${noun} list --no-headers --separator=| -o ${rest}`,
   output: 'all',
 });
 
-/** These change nothing, and may run beside one another. */
+/** Commands that change nothing, so they may run concurrently. */
 export const looks: readonly Command[] = [
   ...lists.map((noun): Command => ({ line: `gnt-${noun} list`, output: 'words' })),
   ...['instance', 'node'].flatMap((noun): readonly Command[] => [
@@ -74,7 +80,8 @@ export const looks: readonly Command[] = [
   { line: 'gnt-node repair-storage n1 lvm-vg xenvg' },
   { line: 'gnt-node powercycle --yes n1' },
   { line: 'gnt-debug test-osparams --os-parameters-secret=pin=4711' },
-  // Beyond the policy: whether less would fit depends on this machine.
+  // These requests exceed the instance policy on purpose. Whether a smaller instance fits would depend on
+  // this machine.
   ...['allocate new', 'multi-allocate new', 'node-evacuate web1'].map(
     (rest): Command => ({
       line: `gnt-debug allocator --dir out -I hail -t diskless -o noop --disks 16 -p 64 -m ${rest}`,
@@ -88,7 +95,7 @@ export const looks: readonly Command[] = [
   { line: 'gnt-instance --help', output: 'none' },
 ];
 
-/** One after the other. */
+/** Commands that change the cluster, so they run one after the other. */
 export const acts: readonly Command[] = [
   {
     line: 'gnt-instance add -t diskless -o noop --no-name-check --no-ip-check -n n1 --no-nics -B memory=64 app1',

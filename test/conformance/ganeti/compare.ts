@@ -1,4 +1,7 @@
-/** All questions, the answers of one side to them, and where two sides differ. */
+/**
+ * Lists all requests of the comparison with Ganeti, collects one side's answers, and finds where the two
+ * sides differ.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { rounds, usual_instance } from './api-calls.ts';
 import { askAll, runAll } from './ask-both.ts';
@@ -6,7 +9,10 @@ import { acts, looks } from './commands.ts';
 import { contrast } from './contrast.ts';
 import type { Peer } from './peer.ts';
 
-/** Of a body that makes an instance, only what sets it apart from the usual one. */
+/**
+ * Formats a request body. For the creation of an instance, it shows only the fields that differ from
+ * `usual_instance`.
+ */
 function shortBody(body: unknown): string {
   if (typeof body !== 'object' || body === null || !('os_type' in body)) return JSON.stringify(body) ?? '';
   const usual: Readonly<Record<string, unknown>> = usual_instance;
@@ -29,17 +35,21 @@ export const answersOf = async (peer: Peer): Promise<readonly unknown[]> => [
   ...(await runAll(peer, acts)),
 ];
 
-/** Either side's may change without the difference being another. */
+/**
+ * Masks version numbers, so that a new version on either side does not change the text of a known difference.
+ */
 const withoutVersions = (line: string): string =>
   line.replace(/("\(ganeti\) version|"skein) \d[^"]*/g, '$1 N');
 
-/** One `question | difference` for each. Answers of another status differ in that alone. */
+/**
+ * Returns a line `question | difference` for each difference. If the statuses differ, only that is reported.
+ */
 export function differencesOf(theirs: readonly unknown[], ours: readonly unknown[]): readonly string[] {
   const lines = questions.flatMap((question, at) => {
     const found = contrast(theirs[at], ours[at]);
     const status = found.filter((line) => line.startsWith('status: '));
     return (status.length > 0 ? status : found).map((line) => `${question} | ${withoutVersions(line)}`);
   });
-  // As with more keys in an object, more fields to ask for disturb nobody.
+  // Ignore query fields that only Skein has. Like additional keys in an object, they break no client.
   return [...new Set(lines)].filter((line) => !/^GET \/2\/query\/\w+\/fields \| .*: ours alone$/.test(line));
 }

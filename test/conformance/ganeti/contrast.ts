@@ -1,14 +1,14 @@
 /**
- * Where two JSON values differ: in names of fields, in types, and in what they say unless that cannot be the
- * same (times, sizes, identifiers). Pure.
+ * Finds where two JSON values differ in field names, types or contents. Contents that can never be equal,
+ * such as times, sizes and identifiers, are not compared. This module does no I/O.
  */
 
 const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const mac = /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/;
 
 /**
- * What is compared of a value that is neither list nor object: numbers are measured or counted, and only
- * numbers here.
+ * Returns the comparable form of a scalar. Numbers are measurements or counts, so only their type is
+ * compared.
  */
 function gist(value: unknown): string {
   if (typeof value === 'number') return 'a number';
@@ -22,7 +22,7 @@ const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
 
 const within = (at: string, key: string): string => (at === '' ? key : `${at}.${key}`);
 
-/** A list of objects that have names, by these; null: it is none. */
+/** Indexes a list of objects by their `name`. Returns null if the list is empty or an item has no name. */
 function byName(list: readonly unknown[]): Readonly<Record<string, unknown>> | null {
   const named = list.every((item) => isObject(item) && typeof item.name === 'string');
   return named && list.length > 0
@@ -30,7 +30,7 @@ function byName(list: readonly unknown[]): Readonly<Record<string, unknown>> | n
     : null;
 }
 
-/** Lists of names are sets. */
+/** Compares two lists of strings as sets. */
 function contrastNames(theirs: readonly unknown[], ours: readonly unknown[], at: string): readonly string[] {
   const [a, b] = [theirs, ours].map((names) => new Set(names.map(gist)));
   return [
@@ -40,8 +40,8 @@ function contrastNames(theirs: readonly unknown[], ours: readonly unknown[], at:
 }
 
 /**
- * One line for each difference: the place, what `theirs` has there, and what `ours`. Items of lists that are
- * as long are compared one by one; each kind of difference among them is told once.
+ * Returns one line for each difference, with its path and the values in `theirs` and `ours`. List items are
+ * compared by position, and each distinct difference among them is reported once.
  */
 export function contrast(theirs: unknown, ours: unknown, at = ''): readonly string[] {
   if (Array.isArray(theirs) && Array.isArray(ours)) {
@@ -58,7 +58,7 @@ export function contrast(theirs: unknown, ours: unknown, at = ''): readonly stri
     return [...length, ...new Set(both.flatMap((item, index) => contrast(item, ours[index], `${at}[]`)))];
   }
   if (isObject(theirs) && isObject(ours)) {
-    // More fields than expected disturb nobody.
+    // Keys that only Skein has are ignored, because they break no client.
     return Object.entries(theirs).flatMap(([key, value]) => {
       const path = within(at, key);
       return Object.hasOwn(ours, key) ? contrast(value, ours[key], path) : [`${path}: missing`];

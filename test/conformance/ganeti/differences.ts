@@ -1,7 +1,7 @@
 /**
- * Where Skein answers otherwise than Ganeti 3.0 on purpose. There are no patterns: each question in `asked`
- * has each difference in `differs`, in exactly these words. A difference that is not here is an error, and so
- * is one that is here and is not found.
+ * The intentional differences between the answers of Skein and Ganeti 3.0. These are exact texts and not
+ * patterns: each request in `asked` must show each difference in `differs`. The test fails for a difference
+ * that is not listed here, and for a listed one that no longer occurs.
  */
 export interface Difference {
   readonly why: string;

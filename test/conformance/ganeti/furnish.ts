@@ -1,4 +1,6 @@
-/** Gives a real Ganeti something of all that a `config.data` can have, by one job. */
+/**
+ * Populates a real Ganeti, through one job, with an example of everything that a `config.data` can contain.
+ */
 import type { RealGaneti } from './real-ganeti.ts';
 
 /** Private OS parameters. */
@@ -99,9 +101,9 @@ gnt-debug submit-job /root/job.json
 gnt-filter add --priority=3 --action=REJECT '--predicates=[["opcode", ["=", "OP_ID", "OP_TEST_DELAY"]]]'
 `;
 
-/** @throws Error with what Ganeti said */
+/** @throws Error with Ganeti's output if that fails */
 export async function furnish(real: RealGaneti): Promise<void> {
   const { code, stdout, stderr } = await real.run(['sh', '-ec', script, 'sh', JSON.stringify(ops)]);
-  // Its command ends well whatever becomes of the job.
+  // Check the output too, because `gnt-debug submit-job` exits with 0 even if the job fails.
   if (code !== 0 || /has failed/.test(stdout + stderr)) throw new Error(`not furnished: ${stdout}${stderr}`);
 }

@@ -1,4 +1,7 @@
-/** The two that are compared, so that either is asked in the same way: the remote API, and commands. */
+/**
+ * A common interface to Ganeti and Skein, so that the comparison sends API calls and commands to both in the
+ * same way.
+ */
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { type RequestOptions, request } from 'node:https';
 import { join } from 'node:path';
@@ -12,10 +15,13 @@ export interface ApiCall {
   readonly method: string;
   readonly path: string;
   readonly body?: unknown;
-  /** Instead of a body: what is sent as it stands, with its type. */
+  /** A raw body that is sent unchanged instead of `body`, and its content type. */
   readonly text?: string;
   readonly type?: string;
-  /** Absent: one who may write. `nobody` gives no name, `stranger` one that is unknown. */
+  /**
+   * The caller. The default is a user with write access. `nobody` sends no credentials, and `stranger` sends
+   * an unknown name.
+   */
   readonly user?: 'reader' | 'nobody' | 'stranger';
 }
 
@@ -24,7 +30,7 @@ export interface ApiAnswer {
   readonly body: unknown;
 }
 
-/** One of Ganeti's programs with its arguments, to its end. */
+/** Runs one of Ganeti's commands until it exits. */
 export type RunCommand = (argv: readonly string[]) => Promise<CommandResult>;
 
 export interface Peer {
@@ -34,7 +40,7 @@ export interface Peer {
 }
 
 const timeout_ms = 120_000;
-/** As boot.sh has them. */
+/** The address and the directory that boot.sh gives to Ganeti. */
 const ganeti_address = '10.77.0.1';
 const ganeti_dir = '/srv/ganeti';
 
@@ -75,7 +81,9 @@ export function ganetiPeer(real: RealGaneti): Peer {
   };
 }
 
-/** Ganeti's programs as a node of a lab has them: links to `bin/skein`. */
+/**
+ * Returns a function that runs Ganeti's commands against a lab node. The commands are links to `bin/skein`.
+ */
 export function ganetiPrograms(lab: Lab, node: LabNode): RunCommand {
   const dir = join(lab.dir, `programs-${node.name}`);
   const env = { ...hostEnvironment(node), SKEIN_SOCKET: node.socket };
@@ -98,17 +106,20 @@ export function ganetiPrograms(lab: Lab, node: LabNode): RunCommand {
     runToEnd([join(dir, program), ...args], timeout_ms, { env, cwd: lab.dir });
 }
 
-/** The first node of a lab without namespaces, made as like the other as it can be. */
+/**
+ * Configures the first node of a lab to resemble the real Ganeti as closely as possible. The lab must not use
+ * network namespaces.
+ */
 export async function skeinPeer(lab: Lab): Promise<Peer> {
   const [node] = lab.nodes;
   if (!node) throw new Error('a lab without nodes');
   mkdirSync(join(node.data_dir, 'rapi'), { recursive: true });
   writeFileSync(join(node.data_dir, 'rapi', 'users'), 'writer pw write\nreader pw read\n', { mode: 0o600 });
-  // Needs no bridge.
+  // Routed NICs need no bridge.
   const nicparams = { mode: 'routed', link: 'main' };
   const job = await submitAndWait(lab, node.name, { OP_ID: 'OP_CLUSTER_SET_PARAMS', nicparams });
   if (job.status !== 'success') throw new Error(`the lab does not take ${JSON.stringify(nicparams)}`);
-  // Where they are is no difference between them.
+  // Replace the lab's address and directory with Ganeti's, so that they do not count as differences.
   const alike = (text: string): string =>
     text.replaceAll(node.address, ganeti_address).replaceAll(lab.dir, ganeti_dir);
   const ask = async (call: ApiCall): Promise<ApiAnswer> =>

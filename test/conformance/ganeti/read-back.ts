@@ -1,6 +1,6 @@
 /**
- * Ganeti's own programs read the files that Skein writes in its formats: ssconf, the text format of htools
- * and the request to an allocator. For `config.data` see round-trip.ts.
+ * Checks that Ganeti's own programs can read the files that Skein writes in Ganeti's formats: ssconf, the
+ * text format of htools and the request to an allocator. For `config.data` see round-trip.ts.
  */
 import assert from 'node:assert/strict';
 import { cpSync, writeFileSync } from 'node:fs';
@@ -10,8 +10,8 @@ import { ganetiPrograms } from './peer.ts';
 import type { RealGaneti } from './real-ganeti.ts';
 
 /**
- * Every getter of Ganeti's ssconf class that needs no argument, but the one that wants the files of Xen and
- * LXC.
+ * A Python script that calls every getter of Ganeti's ssconf class that takes no argument, except the one
+ * that needs the files of Xen and LXC.
  */
 const read_ssconf = `
 import inspect, json, sys
@@ -23,7 +23,7 @@ found = {name: getter() for name, getter in inspect.getmembers(store, inspect.is
 print(json.dumps({**found, "fake": store.GetHvparamsForHypervisor("fake")}))
 `;
 
-/** @param lab of one node, n1, with the cluster tags of api-calls.ts */
+/** @param lab A lab with the single node n1, and with the cluster tags of api-calls.ts. */
 export async function readBack(real: RealGaneti, lab: Lab): Promise<void> {
   const node = lab.node('n1');
   const there = (path: string): string => join(`/proc/${real.pid}/root`, path);
@@ -53,7 +53,7 @@ export async function readBack(real: RealGaneti, lab: Lab): Promise<void> {
     new RegExp(`^Loaded 1 node, ${length} instances`, 'm'),
   );
 
-  // However few CPUs this machine has, one more instance fits.
+  // Raise the vCPU ratio, so that one more instance fits however few CPUs this machine has.
   await cliOk(lab, 'n1', ['cluster', 'modify', '--ipolicy-vcpu-ratio', '64']);
   const ask = 'gnt-debug allocator --dir in -t diskless -o noop --disks 16 -m allocate new';
   const request = await ganetiPrograms(lab, node)(ask.split(' '));

@@ -1,13 +1,15 @@
 /**
- * A real Ganeti, one node with the fake hypervisor, on a host of its own within this machine: mounts,
- * processes, network and names are its own, and what it writes is in memory. It ends with whoever started it,
- * however that ends, and leaves nothing behind; this machine's packages stay as they are.
+ * Starts a real Ganeti with one node and the fake hypervisor, in a container on this machine. It has its own
+ * mounts, processes, network and host names, and it writes only to memory. It ends when the process that
+ * started it ends, for any reason. It leaves nothing behind, and does not change this machine's packages.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-/** It cannot be had here: why. Anything else that goes wrong is an error. */
+/**
+ * Ganeti is not available on this machine, and the message says why. Any other failure is an ordinary error.
+ */
 export class NoGanetiError extends Error {}
 
 export interface CommandResult {
@@ -17,13 +19,19 @@ export interface CommandResult {
 }
 
 export interface RealGaneti {
-  /** Its first process, as this machine numbers it: whose network is the cluster's. */
+  /**
+   * The PID of the container's first process, as seen from this machine. Its network namespace is the
+   * cluster's.
+   */
   readonly pid: number;
-  /** A socket behind which its remote API speaks TLS; users `writer` and `reader`, password `pw`. */
+  /**
+   * The Unix socket at which Ganeti's remote API speaks TLS. The users are `writer` and `reader`, with the
+   * password `pw`.
+   */
   readonly rapi_socket: string;
-  /** Runs a program there to its end. Rejects when that takes too long. */
+  /** Runs a program in the container until it exits. Rejects after a timeout. */
   run(argv: readonly string[], timeout_ms?: number): Promise<CommandResult>;
-  /** Its processes, as this machine numbers them, with their command lines. */
+  /** Returns the container's processes, with their PIDs on this machine and their command lines. */
   processes(): readonly { readonly pid: number; readonly command: string }[];
   close(): Promise<void>;
 }
@@ -36,7 +44,7 @@ function childrenOf(pid: number): readonly number[] {
   return text.split(' ').filter(Boolean).map(Number);
 }
 
-/** Runs a program to its end, with nothing to read. */
+/** Runs a program without standard input until it exits. */
 export function runToEnd(
   argv: readonly string[],
   timeout_ms: number,
@@ -61,13 +69,13 @@ export function runToEnd(
 }
 
 /**
- * Resolves when it takes commands: half a minute on a quiet machine, most of it spent by apt.
- * @throws NoGanetiError when this machine has no root for us, or no packages.
+ * Resolves when Ganeti accepts commands. That takes half a minute on an idle machine, mostly for apt.
+ * @throws NoGanetiError if this process is not root, or if the packages are not available
  */
 export async function startGaneti(): Promise<RealGaneti> {
   if (process.getuid?.() !== 0) throw new NoGanetiError('needs root, for a host of its own');
-  // Who started it may be killed: unshare then goes too, and takes process 1 with it, and that one
-  // everything.
+  // If this process is killed, unshare is killed too. It then kills the container's process 1, which ends all
+  // others.
   const unshare = ['unshare', '--mount', '--pid', '--fork', '--kill-child=KILL', 'bash', boot];
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', '--', ...unshare], {
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -79,7 +87,8 @@ export async function startGaneti(): Promise<RealGaneti> {
     errors = `${errors}${bytes}`.slice(-4_000);
   });
   const kill = async (): Promise<void> => {
-    // Process 1 first: the kernel ends it after all others of its namespace.
+    // Kill the container's process 1, whose exit the kernel delays until all other processes of the namespace
+    // have ended.
     for (const pid of child.exitCode === null ? childrenOf(child.pid!) : []) process.kill(pid, 'SIGKILL');
     await exited;
   };

@@ -1,7 +1,7 @@
 /**
- * The `config.data` of a real Ganeti goes into a lab and out again (docs/guide/migrating-from-ganeti.md). The
- * same is listed three times: there, here, and there again once its daemons have the exported file in the
- * place of their own.
+ * Imports the `config.data` of a real Ganeti into a lab and exports it again
+ * (docs/guide/migrating-from-ganeti.md). The same objects are listed three times and must match: in Ganeti,
+ * in Skein, and in Ganeti again after its daemons have loaded the exported file.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -15,7 +15,10 @@ import type { RealGaneti } from './real-ganeti.ts';
 
 const config_path = '/var/lib/ganeti/config.data';
 
-/** Of what `furnish` made. Nothing that tells whether a guest runs, or where a file is: both change. */
+/**
+ * The objects that `furnish` created, and the fields to compare. Whether a guest runs and where its files are
+ * is left out, because both change.
+ */
 const lists: readonly (readonly [what: QueryKind, names: readonly string[], fields: string])[] = [
   [
     'instance',
@@ -73,7 +76,10 @@ async function listedThere(real: RealGaneti): ReturnType<typeof listed> {
   );
 }
 
-/** Its Python says what is wrong with the file in $1; its daemons, which are Haskell, then run on it. */
+/**
+ * A shell script that checks the file in $1 with Ganeti's Python code, and then restarts Ganeti's Haskell
+ * daemons with that file.
+ */
 const take_over = `
 python3 -c "
 import sys
@@ -85,7 +91,7 @@ cat $1 > ${config_path}
 for name in wconfd luxid; do /usr/lib/ganeti/daemon-util start ganeti-$name --no-voting --yes-do-it; done
 `;
 
-/** Ganeti is of no more use afterwards. The lab has a node n1, and no instance. */
+/** Runs the round trip, after which this Ganeti is unusable. The lab must have a node n1 and no instances. */
 export async function roundTrip(real: RealGaneti, lab: Lab): Promise<void> {
   const there = async (script: string, ...args: readonly string[]): Promise<string> => {
     const { code, stdout, stderr } = await real.run(['sh', '-ec', script, 'sh', ...args]);

@@ -1,15 +1,15 @@
 /**
- * Where Skein's tables are otherwise than those of Ganeti 3.0 on purpose; as differences.ts, for what
- * tables.ts finds.
+ * The intentional differences between Skein's tables and those of Ganeti 3.0. It is like differences.ts, but
+ * for the findings of tables.ts.
  */
 export const table_differences: readonly (readonly [pattern: RegExp, why: string])[] = [
-  // What there is not.
+  // Features that Skein does not have.
   [/^command gnt-(debug (wconfd|metad)|node list-drbd) \| refused/, 'no such daemons, no minors of DRBD'],
   [/^opcode OP_NODE_ADD \| refused/, 'a host joins by a token'],
   [/ hypervisor \| refuses "(chroot|lxc)"/, 'there are no such hypervisors'],
   [/ (disk_template|storage_type) \| refuses "(blockdev|ext|gluster|plain|rbd|rados)"/, 'disks are files'],
 
-  // What Ganeti's tables let through, and is of no use.
+  // Input that Ganeti's tables accept, but that is useless.
   [/( storage_type|SET_PARAMS disk_template) \| refuses "diskless"/, 'no storage, and nothing to convert to'],
   [/ OP_QUERY(_FIELDS)? what \| refuses "(?!cluster|os|extstorage)/, 'its jobs answer for these three only'],
   [/ network_mode \| refuses "pool"/, 'a word for addresses, no mode'],
@@ -18,7 +18,7 @@ export const table_differences: readonly (readonly [pattern: RegExp, why: string
     'nothing to do without',
   ],
 
-  // The same in another form.
+  // The same behavior in another form.
   [/^command gnt-cluster queue \| takes fewer/, 'drain, undrain and info are commands below it'],
   [/ compress \| default "none", ours false| osparams \| default \{\}, ours null/, 'as it is once read'],
 

@@ -1,5 +1,6 @@
 /**
- * Everything that a real Ganeti's own tables name, looked up in Skein's. That it is known, not what it does.
+ * Checks that Skein knows every command, option, opcode, field and API resource in the tables of a real
+ * Ganeti. It does not check their behavior.
  */
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
@@ -22,7 +23,7 @@ interface TheirCommand {
   readonly verb: string;
   readonly least_args: number;
   readonly most_args: number | null;
-  /** Whether each takes a value. */
+  /** For each option, whether it takes a value. */
   readonly options: Readonly<Record<string, boolean>>;
 }
 
@@ -30,11 +31,11 @@ interface TheirParam {
   readonly name: string;
   readonly required: boolean;
   readonly fallback: unknown;
-  /** Of a flag, or of one of a few words. */
+  /** The possible values, if the parameter is a flag or an enumeration. */
   readonly choices: readonly unknown[];
 }
 
-/** As tables.py prints them. */
+/** Ganeti's tables, as tables.py prints them. */
 export interface Tables {
   readonly commands: readonly TheirCommand[];
   readonly opcodes: Readonly<Record<string, readonly TheirParam[]>>;
@@ -43,10 +44,10 @@ export interface Tables {
   readonly defaults: Readonly<Record<string, Params>>;
 }
 
-/** One thing of Ganeti's, and in what ours is not like it. */
+/** One item of Ganeti's tables, and the ways in which Skein's differs. */
 export type Finding = readonly [kind: string, name: string, unlike: readonly string[]];
 
-/** Asks its Python. */
+/** Reads the tables by running tables.py with Ganeti's Python modules. */
 export async function tablesOf(real: RealGaneti): Promise<Tables> {
   const program = readFileSync(new URL('tables.py', import.meta.url), 'utf8');
   const { code, stdout, stderr } = await real.run(['python3', '-c', program]);
@@ -89,7 +90,7 @@ async function findCommand(theirs: TheirCommand): Promise<readonly Finding[]> {
 
 function contrastParam(theirs: TheirParam, ours: Param<unknown> | undefined): readonly string[] {
   if (!ours) return ['missing'];
-  // One without an effect takes only what changes nothing.
+  // A parameter that has no effect in Skein (`unused`) needs to accept only its default.
   const values = new Set([
     ...(theirs.required ? [] : [theirs.fallback]),
     ...(ours.unused ? [] : theirs.choices),
@@ -105,7 +106,7 @@ function contrastParam(theirs: TheirParam, ours: Param<unknown> | undefined): re
 function findOpcode(id: string, params: readonly TheirParam[]): readonly Finding[] {
   const opcode = opcodes.get(id);
   if (!opcode) return [['opcode', id, ['missing']]];
-  // Its parser has no table, and refuses everything.
+  // Skein's parser for this opcode has no parameter table, and refuses everything.
   if (id === 'OP_NODE_ADD') return [['opcode', id, ['refused']]];
   const ours = paramsOf(opcode);
   return [
@@ -131,7 +132,7 @@ const defaults: Tables['defaults'] = {
   nd: default_ndparams,
 };
 
-/** One finding for each thing in them. */
+/** Returns one finding for each item in the tables. */
 export async function findAll(tables: Tables): Promise<readonly Finding[]> {
   return [
     ...(await Promise.all(tables.commands.map(findCommand))).flat(),

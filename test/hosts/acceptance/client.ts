@@ -1,6 +1,6 @@
 /**
- * The application: it commits one row after another, and remembers each commit that the server has
- * acknowledged.
+ * The database client of the acceptance test. It commits one row after another, and remembers each commit
+ * that the server has acknowledged.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../support/systemd-container.ts';
@@ -16,7 +16,7 @@ const payloadOf = (id: number | 'id'): string => `repeat(md5(${id}::text), 8)`;
 
 export const create_table = 'create table commits (id bigint primary key, payload text not null)';
 
-/** Those of the acknowledged IDs that the guest's database lacks, or has with other content. */
+/** Returns the acknowledged IDs that the guest's database lacks, or has with other content. */
 export async function lostCommits(guest: Guest, acknowledged: readonly number[]): Promise<readonly number[]> {
   const rows = await guest.query(`select id from commits where payload = ${payloadOf('id')}`);
   const present = new Set(rows.map(Number));

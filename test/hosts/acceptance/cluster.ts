@@ -1,15 +1,19 @@
-/** The cluster, as its administrator sees it on the command line. */
+/**
+ * Operates and inspects the acceptance test's cluster through the command line, as its administrator would.
+ */
 import assert from 'node:assert/strict';
 import type { Problem } from '../../../src/node/services/health/health-types.ts';
 import { until } from '../support/systemd-container.ts';
 import type { SystemdHost } from '../support/systemd-hosts.ts';
 import { slow_ms } from './hosts.ts';
 
-/** What a host is to the guest. The third has neither replica. */
+/** A host's role for the guest. The `third` host has neither replica. */
 export type Role = 'primary' | 'secondary' | 'third';
 export type Roles = Readonly<Record<Role, SystemdHost>>;
 
-/** Each look starts a program, and the hosts need the processors. */
+/**
+ * The polling interval. It is long, because each poll starts a program, and the hosts need the processors.
+ */
 const poll_ms = 2_000;
 
 export class Cluster {
@@ -19,7 +23,7 @@ export class Cluster {
     this.hosts = hosts;
   }
 
-  /** The commands of the tutorial. No setting differs from its default. */
+  /** Creates the cluster with the commands of the tutorial. No setting differs from its default. */
   async create(): Promise<void> {
     const [first, ...others] = this.hosts;
     const options = ['--enabled-disk-templates', 'mirror,file', '--require-authentication', 'yes'];
@@ -58,7 +62,10 @@ export class Cluster {
     );
   }
 
-  /** Further words follow `lost` as the cluster repairs the loss. */
+  /**
+   * Waits until the node is lost. Only the first word is matched, because more follow as the cluster repairs
+   * the loss.
+   */
   async hasLost({ name }: SystemdHost): Promise<void> {
     await this.#eventually(`${name} to be lost`, async () =>
       assert.match(await this.#fields('node', name, 'condition'), /^lost\b/),
@@ -85,7 +92,7 @@ export class Cluster {
 
   async #problems(): Promise<readonly Problem[]> {
     const { problems } = JSON.parse(await this.skein('alert', 'list', '--json')) as { problems: Problem[] };
-    // That warning only tells of a past event, and stays for ten minutes.
+    // Ignore the failover warning, which only reports a past event and stays for ten minutes.
     return problems.filter(({ kind }) => kind !== 'instance-failover');
   }
 
@@ -113,7 +120,7 @@ export class Cluster {
     );
   }
 
-  /** What a reader of a failed run needs first. */
+  /** Returns the status and the logs of all hosts, for diagnosing a failed run. */
   async describe(instance: string): Promise<string> {
     const report = `exec 2>&1; set +e
       skein instance list -o name,status,pnode,snodes,mirror; skein instance why ${instance}; skein alert list

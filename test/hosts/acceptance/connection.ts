@@ -45,7 +45,7 @@ export class Connection implements Disposable {
     this.#psql.stderr.on('data', (text) => {
       this.#errors += text;
     });
-    // `query` reports the end of psql, with its reason.
+    // Ignore write errors here, because `query` reports the exit of psql with its reason.
     this.#psql.stdin.on('error', () => undefined);
   }
 

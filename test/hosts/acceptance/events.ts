@@ -1,4 +1,7 @@
-/** The table of events. `judge.ts` makes the checks that they all share. */
+/**
+ * The events of the acceptance test, such as migrations, power cuts and disk failures. `judge.ts` has the
+ * checks that all events share.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SystemdHost } from '../support/systemd-hosts.ts';
@@ -18,7 +21,7 @@ export interface Event {
   readonly leader: Role;
   /** Whether the client must keep its connection. If so, it has no TCP timeout. */
   readonly connection: 'survives' | 'breaks';
-  /** Causes the event, waits for its effect, and undoes what an administrator would have to undo. */
+  /** Causes the event, waits for its effect, and then repairs what an administrator would have to repair. */
   happen(scene: Scene): Promise<void>;
 }
 
@@ -72,13 +75,16 @@ const cutPowerOf =
     });
 
 /**
- * Commits mostly overwrite blocks that the sparse disk already has, so they could take long to notice a full
- * host.
+ * Writes to new blocks of the guest's disk. Commits mostly overwrite blocks that the sparse disk already has,
+ * so they could take long to hit a full host.
  */
 const writeNewBlocks = (guest: Guest): Promise<string> =>
   guest.run(['sh', '-c', 'dd if=/dev/urandom of="$(mktemp -p /var/tmp)" bs=1M count=16 conv=fsync']);
 
-/** A replica without holes never needs more space, so a full host would have no effect to wait for. */
+/**
+ * Asserts that the replica is sparse. Without holes it never needs more space, so filling the host would have
+ * no effect.
+ */
 async function assertSparse(host: SystemdHost, guest: Guest): Promise<void> {
   const du = await host.run([
     'du',
@@ -118,7 +124,7 @@ async function failPrimary({ cluster, guest, client, primary, secondary }: Scene
   primary.failStorage();
   await cluster.shows('instance', guest.name, { pnode: secondary.name, status: 'running' });
   await client.commits();
-  // The boot mounts the file system again.
+  // The reboot mounts the failed file system again.
   await reboot(primary);
 }
 

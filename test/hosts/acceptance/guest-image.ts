@@ -1,6 +1,6 @@
 /**
- * The disk, kernel and initrd of a Debian guest with PostgreSQL. It has no boot loader and no udev, because
- * it is emulated.
+ * Builds the disk, kernel and initrd of a Debian guest with PostgreSQL. It has no boot loader and no udev,
+ * because it runs under slow emulation.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -20,7 +20,7 @@ const packages = [
   'sudo',
 ];
 
-/** Runs in the guest's root. */
+/** A shell script that runs chrooted into the guest's root file system. */
 const configure = `
 mktirfs -o /initrd -m no -M no --include-modules=virtio_blk,virtio_net,button,evdev "$(ls /lib/modules)"
 cp /vmlinuz /kernel
@@ -51,7 +51,10 @@ systemd-machine-id-setup
 rm -r /boot/* /lib/modules /usr/share/doc /usr/share/locale /usr/share/man /usr/share/i18n
 rm -r /usr/lib/*/gconv /usr/lib/*/libLLVM* /usr/lib/*/libz3* /usr/lib/postgresql/*/lib/llvmjit*`;
 
-/** The overlay leaves the cached root as it is, and ends with the mount namespace. */
+/**
+ * A shell script that builds the image. An overlay keeps the cached root unchanged, and disappears with the
+ * mount namespace.
+ */
 const build = `root=$1 configure=$2
 mkdir upper work merged guest
 mount -t overlay overlay -o "lowerdir=$root,upperdir=upper,workdir=work" merged

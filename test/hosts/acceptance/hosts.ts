@@ -10,7 +10,9 @@ import { addRepositoryScript, buildRepository, dependenciesOf } from '../support
 import { debianRoot } from '../support/systemd-container.ts';
 import { type Switch, SystemdHost, startSwitch } from '../support/systemd-hosts.ts';
 
-/** Emulated guests on a busy machine are slow, and no wait here is a test of speed. */
+/**
+ * The timeout of all waits. Emulated guests on a busy machine are slow, and no wait here is a test of speed.
+ */
 export const slow_ms = 480_000;
 
 const filler = '/srv/filler';
@@ -69,7 +71,7 @@ export async function restartNetworking(host: SystemdHost): Promise<void> {
   assert.notEqual((await readBridge()).ifindex, before.ifindex, 'the restart did not replace the bridge');
 }
 
-/** The host stays off until `meanwhile` has ended. */
+/** Cuts the host's power, runs `meanwhile`, and boots the host again. */
 export async function withoutPower(host: SystemdHost, meanwhile: () => Promise<unknown>): Promise<void> {
   await host.sh('echo unsynced >/srv/canary');
   await host.cutPower();
@@ -82,8 +84,8 @@ export async function withoutPower(host: SystemdHost, meanwhile: () => Promise<u
 const agent_bundle = '/usr/lib/skein/dist/agent.mjs';
 
 /**
- * The agents die, and every new one exits with `status` until `away_ms` have passed. Nobody reloads the
- * service.
+ * Kills the agents, and makes every new one exit with `status` until `away_ms` have passed. The service is
+ * not reloaded afterwards.
  */
 export async function withoutAgents(
   hosts: readonly SystemdHost[],
@@ -101,9 +103,9 @@ export async function withoutAgents(
   await onAll(`mv /root/agent.mjs ${agent_bundle}`);
 }
 
-/** Another program's file takes all free space of the host's storage until `meanwhile` has ended. */
+/** Fills the host's storage with an unrelated file until `meanwhile` has ended. */
 export async function withFullStorage(host: SystemdHost, meanwhile: () => Promise<unknown>): Promise<void> {
-  // ext4 keeps what it could allocate before it ran out of space.
+  // fallocate fails, but ext4 keeps the blocks that it had allocated until the space ran out.
   await assert.rejects(host.run(['fallocate', '--length', '1T', filler]), /No space left on device/);
   await meanwhile();
   await host.run(['rm', filler]);

@@ -1,4 +1,7 @@
-/** Lets one event happen under the client's load, and makes the checks that every event must pass. */
+/**
+ * Runs one event of the acceptance test under the client's load, and makes the checks that every event must
+ * pass.
+ */
 import assert from 'node:assert/strict';
 import { lostCommits, type Observed } from './client.ts';
 import type { Event } from './events.ts';
@@ -27,6 +30,7 @@ export async function judge({ cluster, guest }: Site, event: Event, result: Resu
     assert.deepEqual(result.errors, [], 'the client has seen errors');
     assert.equal(result.connections, 1, 'the client has lost its connection');
   } else assert.ok(result.connections > 1, 'the event was expected to break the connection');
-  // The client reads only the primary replica, and a later resync could hide what the secondary has lost.
+  // Compare the replicas now. The client reads only the primary, and a later resync could hide what the
+  // secondary has lost.
   await cluster.skein('instance', 'verify-disks', guest.name);
 }

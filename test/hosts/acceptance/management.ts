@@ -1,6 +1,6 @@
 /**
- * A management network with a switch of its own, which the hosts have for one event. The other events keep
- * one network, so that what happens to a host's bridge also happens to its agent.
+ * Gives the hosts a separate management network with its own switch, for one event. The other events use a
+ * single network, so that a fault of a host's bridge also affects its agent.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -19,9 +19,9 @@ async function usesBothNetworks(host: SystemdHost): Promise<void> {
 }
 
 /**
- * The new network becomes the primary one. That of the guests becomes the secondary one, and keeps carrying
- * the replicas.
- * @param meanwhile gets a function that makes the management switch drop all frames, or work again
+ * Runs `meanwhile` with the management network as the primary network. The guests' network becomes the
+ * secondary one, and still carries the replication traffic.
+ * @param meanwhile Gets a function that makes the management switch drop all frames, or work again.
  */
 export async function withManagementNetwork(
   cluster: Cluster,

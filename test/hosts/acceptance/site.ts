@@ -1,4 +1,4 @@
-/** Puts the hosts, the cluster, the guest and the client together. */
+/** Sets up the site of the acceptance test: the hosts, the cluster, the guest and the client. */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ export interface Site {
 export async function createSite(cleanup: AsyncDisposableStack): Promise<Site> {
   const share = mkdtempSync(join(tmpdir(), 'skein-acceptance-'));
   cleanup.defer(() => rmSync(share, { recursive: true, force: true }));
-  // QEMU does not run as root, and reads the guest's kernel there.
+  // Make the directory readable, because QEMU does not run as root and loads the guest's kernel from it.
   chmodSync(share, 0o755);
   await copyGuestImage(join(share, 'guest'));
   const lan = await startNetwork(cleanup);

@@ -12,7 +12,9 @@ import { runCommand } from '../../../src/drivers/process/run-command.ts';
 export const disk_mib = 512;
 export const large_file = randomBytes((20 << 20) + 123);
 
-/** The bytes of each name, and how Skein shows it. A file contains the latter. */
+/**
+ * Unusual file names, each as raw bytes and as Skein shows it. Each file contains the shown form of its name.
+ */
 export const odd_names: readonly (readonly [Buffer, string])[] = [
   [Buffer.from('-a "b" \'c\' | $(d) #*'), '-a "b" \'c\' | $(d) #*'],
   [Buffer.from('back\\x41\\'), 'back\\x5cx41\\x5c'],

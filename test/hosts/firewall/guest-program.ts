@@ -1,6 +1,6 @@
 /**
- * Runs in a namespace that stands for a guest. It echoes on the ports in its arguments, and sends what its
- * parent asks.
+ * A program that plays a guest in a network namespace. It runs echo servers on the ports in its arguments,
+ * and sends the traffic that its parent process requests.
  */
 import { createSocket } from 'node:dgram';
 import { connect, createServer } from 'node:net';
@@ -26,7 +26,8 @@ for (const port of process.argv.slice(2).map(Number)) {
   });
 }
 
-// A port that is used twice could belong to a connection that is still tracked.
+// Each connection gets a new source port, because a reused one could belong to a connection that conntrack
+// still knows.
 let next_port = 10_000;
 
 function open({ token, protocol, address, port, bytes = 0 }) {

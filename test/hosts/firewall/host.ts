@@ -26,7 +26,7 @@ class Guest {
     this.namespace = new NetworkNamespace(`/run/guests/${name}`);
   }
 
-  /** Gives it a new cable, as a migration does. Its sockets stay. */
+  /** Connects the guest with a new veth pair, as after a migration. Its sockets stay open. */
   async plug() {
     const { namespace, tap, mac, addresses, is_routed } = this;
     await namespace.create();
@@ -56,8 +56,8 @@ class Guest {
   }
 
   /**
-   * Adding or removing a filter takes the link down. The kernel restores it in the background, and nothing
-   * repeats a datagram.
+   * Waits until the link is up. Adding or removing a filter takes it down, the kernel restores it in the
+   * background, and a lost datagram is not sent again.
    */
   async linkIsUp() {
     const isUp = async (where, name) => /state UP/.test(await where.run(['ip', 'link', 'show', name]));
@@ -168,7 +168,7 @@ export class FilterHost {
    * Opens connections, of which exactly the `allowed` ones must arrive and be answered. Returns their tokens.
    */
   async probe(wanted, context = '') {
-    // Those that must be dropped go first, so they would have arrived by the time that the others are
+    // Send the probes that must be dropped first, so that they would have arrived by the time the others are
     // answered.
     const probes = wanted
       .toSorted((one, other) => one.allowed - other.allowed)

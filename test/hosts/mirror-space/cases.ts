@@ -1,6 +1,6 @@
 /**
- * What a resync sends and skips, and what frees space on a mirrored disk, with the QEMU that is first in
- * PATH.
+ * Test cases for what a resync sends and skips, and for what frees space on a mirrored disk. They use the
+ * first QEMU in PATH.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -40,8 +40,8 @@ const sentMib = async (guest: MirroredGuest): Promise<number> =>
   (await guest.gate()).traffic!.sent_bytes / mib;
 
 /**
- * Each case has what QEMU does with discards, `disk_discard`, whether the gates allow discards, and the
- * result.
+ * Each case lists what QEMU does with discards, the value of `disk_discard`, whether the gates allow
+ * discards, and which requests are expected to free space.
  */
 const space_cases = [
   ['drops', 'unmap', true, 'zeros'],
@@ -145,7 +145,7 @@ export function testMirrorSpace(skip: string | false): void {
         guest.fill(guest.images, 1, 12, 1);
         const kvm_path = await wrappedQemu(guest.dir, qemu === 'passes');
         await guest.start({ hvparams: { kvm_path, disk_discard }, fast, may_discard });
-        // The secondary gets this one through the resync.
+        // This discard reaches the secondary through the resync.
         await guest.request('discard 1M 2M');
         await guest.resync();
         assert.equal((await guest.job()).frees, frees);

@@ -159,7 +159,7 @@ export class MirroredGuest {
     }
   }
 
-  /** How many of its own writes the guest has seen succeed. */
+  /** The number of successful writes that the guest has reported on its console. */
   get writes(): number {
     return fs.readFileSync(join(this.dir, name, 'console.log'), 'latin1').split('+').length - 1;
   }

@@ -1,10 +1,13 @@
-/** Parameters about the objects of an owner for any method, generated from its schema. */
+/** Generates parameters for any API method from its schema, filled with the objects of one owner. */
 import type { ZodObject } from 'zod';
 import { api_methods } from '../../../src/node/services/api/api-methods.ts';
 import { query_kinds } from '../../../src/node/services/query/fields/index.ts';
 import type { Owner } from './world.ts';
 
-/** The first has only the required parameters, and each further one adds an optional parameter. */
+/**
+ * Returns several sets of parameters. The first has only the required ones, and each further set adds one
+ * optional parameter.
+ */
 export function paramsFor(method: string, { name, instance, job, upload }: Owner): readonly object[] {
   if (method === 'query')
     return query_kinds.flatMap((resource) => {

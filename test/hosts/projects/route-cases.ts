@@ -1,23 +1,27 @@
 /**
- * What the admin of a project gets from each route, and a valid request for it about the objects of an owner.
+ * Lists the expected response of each API route for the admin of a project, and builds a valid request for
+ * each route about the objects of an owner.
  */
 import type { Resource } from '../../../src/node/services/rapi/resource.ts';
 import { type Owner, password } from './world.ts';
 
 /** Each line has methods, and then paths. `~` stands for `/skein/v1`. */
 const expectations = {
-  /** It succeeds, and says nothing about any object. */
+  /** These routes succeed, and reveal nothing about any object. */
   general: `
     GET / /2 /version /2/features /2/nodes /2/query/{name}/fields ~/openapi.json ~/session/realms ~/health
     GET ~/firewall/counters
     POST ~/session/totp`,
-  /** It succeeds, and shows the member's own objects. */
+  /** These routes succeed, and show only the member's own objects. */
   list: `
     GET /2/groups /2/networks /2/instances /2/jobs
     GET,PUT /2/query/{name}
     GET ~/backup-schedules
     GET ~/metrics ~/metrics/node ~/usage ~/session ~/tokens ~/events ~/firewalls ~/uploads ~/audit ~/backups`,
-  /** It succeeds for an own object. Another's is refused exactly as a missing one is. */
+  /**
+   * These routes succeed for the project's own objects. Another project's object is refused exactly like a
+   * missing one.
+   */
   own: `
     GET /2/groups/{name} /2/groups/{name}/tags /2/networks/{name} /2/networks/{name}/tags
     POST /2/instances /2/instances-multi-alloc ~/jobs ~/firewalls ~/tokens ~/uploads
@@ -31,7 +35,7 @@ const expectations = {
     GET,PUT,DELETE ~/backup-schedules/{name}
     GET /2/instances/{name}/console ~/instances/{name}/history ~/instances/{name}/console ~/instances/{name}/why
     GET /2/jobs/{#id}/wait ~/jobs/{#id}/events ~/jobs/{#id}/why ~/instance-choices ~/firewall-check`,
-  /** It is refused for every object, in the same words. */
+  /** These routes are refused for every object, with the same message. */
   refused: `
     GET /2/info /2/os ~/firewall/status ~/failovers ~/storage ~/plans/drain ~/plans/balance ~/plans/maintenance
     PUT /2/redistribute-config /2/modify
@@ -56,7 +60,7 @@ const expectations = {
     GET ~/sites ~/sites/{name}
     POST ~/sites/{name}/rehearse ~/sites/{name}/switch ~/sites/{name}/promote ~/sites/{name}/release
     POST ~/backup-targets/{name}/take-over`,
-  /** It concerns only the caller's login, so it is called once, in a session of its own. */
+  /** These routes concern only the caller's login, so each is called once, in a separate session. */
   account: `
     POST,DELETE ~/session
     POST ~/session/oidc/begin ~/session/oidc/finish
@@ -195,7 +199,10 @@ export const method_routes: Readonly<Record<string, string>> = {
   health: 'GET ~/health',
 };
 
-/** The guard itself must refuse these and the methods of root, whatever their routes check first. */
+/**
+ * Methods that the access check itself must refuse to a member, like those reserved for root, regardless of
+ * what their routes check first.
+ */
 export const refused_methods: readonly string[] = `
   backup-target.list backup-target.check maintenance.plan balance.plan evacuation.plan ha.what-if ha.history
   filter.set filter.delete job.watch job.hold token.create token.revoke token.list user.add user.set user.remove user.list

@@ -9,7 +9,7 @@ import { cliOk, type Lab, waitForJob } from '../../cluster/support.ts';
 export const password = 'correct horse battery';
 export const user_data = 'words-in-the-user-data';
 
-/** The names of its objects contain `name`. */
+/** An owner and its objects. The names of the objects contain `name`. */
 export interface Owner {
   readonly name: string;
   readonly instance: string;
@@ -61,12 +61,15 @@ async function upload(browser: Browser, name: string): Promise<string> {
     name,
     size_bytes: 4096,
   });
-  // The quotes of the JSON text are two of the bytes.
+  // The body has 4096 bytes, including the two quotes of the JSON string.
   await succeeds(browser, `PUT /skein/v1/uploads/${id}?offset=0`, 'x'.repeat(4094));
   return id;
 }
 
-/** The image and the security group of no project are shared, so their names are no secret. */
+/**
+ * Creates one object of every kind for an owner. The image and the security group are named `catalog`,
+ * because without a project they are shared, and their names are no secret.
+ */
 async function addObjects(lab: Lab, browser: Browser, name: string, catalog: string): Promise<Owner> {
   // Only an administrator may give two instances the same short name.
   const instance_name = `${name === 'bravo' ? 'db' : 'web'}.${name}`;

@@ -1,7 +1,7 @@
 /**
  * A small Linux guest with Debian's qemu-ga, which is unpacked and not installed. It mounts its disk and
- * counts on its console after each synced write. It has no driver for the power button, unless it is booted
- * with the word `button`, and then it has no agent.
+ * counts on its console after each synced write. By default it has no driver for the power button. With the
+ * kernel argument `button`, it has that driver but no guest agent.
  */
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';

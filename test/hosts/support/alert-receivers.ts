@@ -47,7 +47,7 @@ export async function startSmtp(t: TestContext, tls: MailSettings['tls']) {
   return { port: Number(port), ca_file, mails };
 }
 
-/** While `down` is set, it drops every connection. */
+/** Starts a webhook server that records what it receives. While `down` is set, it drops every connection. */
 export async function startWebhook(t: TestContext) {
   const hook = { url: '', down: false, posts: [] as Post[] };
   const server = createServer(async (request, response) => {

@@ -1,4 +1,7 @@
-/** A site's keys, its packages, and the commands with which a host trusts its repository. */
+/**
+ * Test helpers that create signing keys, build the package and its APT repository, and make a host trust that
+ * repository.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -15,7 +15,7 @@ export interface CephLab {
 
 /** Call `isolateFromRealCeph` first. */
 export async function withCephLab(t: CleanUp, options: Omit<LabOptions, 'dir'> = {}): Promise<CephLab> {
-  // Ceph must end before the lab, which has its network.
+  // Clean up in reverse order, because Ceph uses the lab's network and must stop first.
   const cleaning: (() => Promise<void>)[] = [];
   const steps: CleanUp = { after: (clean) => void cleaning.unshift(clean) };
   t.after(async () => {

@@ -13,7 +13,7 @@ import { type CleanUp, waitUntil } from '../../cluster/support.ts';
 export interface Ceph {
   /** Runs a program as Ceph's administrator, in Ceph's network namespace, and resolves to its output. */
   run(...argv: readonly string[]): Promise<string>;
-  /** By address, the time at which its entry ends. */
+  /** Returns the time at which each address's entry in Ceph's blocklist expires. */
   blocklist(): Promise<Readonly<Record<string, string>>>;
   /** Stops or continues one of its daemons. */
   signal(daemon: 'mon' | 'osd', signal: 'SIGSTOP' | 'SIGCONT'): void;

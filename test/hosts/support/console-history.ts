@@ -1,6 +1,6 @@
 /**
- * Collects what a guest says on its serial console, on whichever host it runs. The logs themselves end with
- * each boot.
+ * Collects a guest's serial console output across hosts and boots. The console logs themselves start over
+ * with each boot.
  */
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import type { SystemdHost } from './systemd-hosts.ts';
@@ -23,7 +23,9 @@ export class ConsoleHistory {
   readonly lines: ConsoleLine[] = [];
   readonly #guest: string;
   readonly #hosts: readonly SystemdHost[];
-  /** By device and inode. An open file can still be read after its host has powered off. */
+  /**
+   * The open logs, keyed by device and inode. An open file can still be read after its host has powered off.
+   */
   readonly #logs = new Map<string, OpenLog>();
   readonly #timer = setInterval(() => this.read(), poll_ms);
 

@@ -37,14 +37,15 @@ export class CountingGuest {
   }
 
   /**
-   * Waits for further records, checks that none was ever lost, and resolves with the host that it runs on.
+   * Waits for further records, checks that none was ever lost, and resolves to the host that the guest runs
+   * on.
    */
   async writes(): Promise<string> {
     const before = this.#records().length;
     await until(`${this.name} to write records`, async () => this.#records().length >= before + 2, 240_000);
     const records = this.#records();
-    // After a boot it continues from the last record on its disk, so it would repeat the number of a lost
-    // one.
+    // After a boot the guest continues from the last record on its disk, so it would repeat the number of a
+    // lost record.
     const repeated = records.filter(({ number }, at) => at > 0 && number <= records[at - 1]!.number);
     assert.deepEqual(repeated, [], `${this.name} has lost records`);
     assert.deepEqual(
@@ -54,7 +55,10 @@ export class CountingGuest {
     return records.at(-1)!.host;
   }
 
-  /** Its boots (`up`) and its reactions to the power button (`powers off`) since the last call. */
+  /**
+   * Returns the guest's boots (`up`) and its reactions to the power button (`powers off`) since the last
+   * call.
+   */
   takeEvents(): readonly string[] {
     this.#history.read();
     const lines = this.#history.lines.slice(this.#taken_lines);

@@ -7,7 +7,8 @@ import { dependency, run, unpack, writeInitrd } from './xen-image.ts';
 const modules = ['ahci', 'vmw_pvscsi', 'sd_mod', 'sr_mod', 'e1000e', 'vmxnet3'];
 
 /**
- * It prints a line for each round in which it has read back new data from its disk and reached its gateway.
+ * The guest's init script. It prints a line for each round in which it has read back new data from its disk
+ * and reached its gateway.
  */
 const init = `#!/busybox sh
 /busybox mkdir -p /bin /dev /proc /sys

@@ -10,7 +10,7 @@ import { waitUntil } from '../../cluster/support.ts';
 export const scratch = '/run/test';
 type Lease = Readonly<Record<string, string>>;
 
-/** It replaces the clients' own scripts, which would write to /etc. */
+/** This script replaces the DHCP clients' own scripts, which would write to /etc. */
 const client_script = `#!/bin/sh
 case "$1$reason" in
   bound | renew)
@@ -102,7 +102,7 @@ export class DhcpGuest extends NetworkNamespace {
     return this.#nextLease();
   }
 
-  /** dhclient cannot be told to renew, so its lease is made due. */
+  /** Renews the IPv6 lease. dhclient has no command for that, so the stored lease is edited to be due. */
   async renew6(): Promise<Lease> {
     const path = `${this.path}.db`;
     await waitUntil(() => /renew \d+/.test(readFileSync(path, 'utf8')), 'the stored lease');

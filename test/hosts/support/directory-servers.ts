@@ -21,7 +21,7 @@ export const admin_password = 'The-1st-administrator';
 export interface DirectoryServer {
   readonly url: string;
   readonly ca_file: string;
-  /** It is bound as the administrator. */
+  /** An LDAP client that is bound as the administrator. */
   readonly client: Client;
 }
 
@@ -37,7 +37,7 @@ async function start(t: TestContext, admin_dn: string, prepare: Prepare): Promis
   const dir = mkdtempSync(join(tmpdir(), 'skein-directory-'));
   let stop = async (): Promise<unknown> => null;
   t.after(() => stop().then(() => rmSync(dir, { recursive: true, force: true })));
-  // The ports of Samba are fixed.
+  // Each server gets a random address, because Samba's ports are fixed.
   const address = `127.254.${randomInt(256)}.${randomInt(1, 255)}`;
   writeCertificate(dir, address);
   const server = spawn('setpriv', ['--pdeathsig', 'KILL', ...(await prepare(dir, address))]);
@@ -62,7 +62,7 @@ async function start(t: TestContext, admin_dn: string, prepare: Prepare): Promis
   return { url, ca_file, client };
 }
 
-/** It serves only LDAP. */
+/** Starts Samba with only its LDAP service. */
 export function startSamba(t: TestContext): Promise<DirectoryServer> {
   return start(t, `cn=Administrator,cn=Users,${base_dn}`, async (dir, address) => {
     const folders = [
@@ -102,7 +102,10 @@ export function startSamba(t: TestContext): Promise<DirectoryServer> {
   });
 }
 
-/** It maintains memberOf, and locks an account after two wrong passwords. `dscreate` would write to /etc. */
+/**
+ * Starts a 389 Directory Server that maintains memberOf, and locks an account after two wrong passwords. It
+ * is configured by hand, because `dscreate` would write to /etc.
+ */
 export async function start389(t: TestContext): Promise<DirectoryServer> {
   const rootdn = 'cn=Directory Manager';
   const server = await start(t, rootdn, async (dir, address) => {

@@ -7,7 +7,7 @@ import { record, recordGuest, recordOffset, sector_bytes } from '../../long/reco
 import { ok, type UmlHost, whyNoUmlHosts, withUmlHosts } from './uml-hosts.ts';
 
 export const guest = 'web';
-const patience_ms = 70_000;
+const timeout_ms = 70_000;
 
 const data_volume = '$(echo /dev/xenvg/*.disk0_data)';
 
@@ -18,7 +18,10 @@ export async function whyNoDrbd(): Promise<string | false> {
 
 export class DrbdCluster {
   readonly hosts: readonly UmlHost[];
-  /** The host that commands go to. A test changes it before it harms this one. */
+  /**
+   * The host that receives the commands. A test must choose another one before it injects a fault into this
+   * host.
+   */
   via: UmlHost;
   /** The host that acknowledged each record. */
   readonly #records = new Map<number, string>();
@@ -95,24 +98,24 @@ export class DrbdCluster {
   async writesOn({ name }: UmlHost): Promise<void> {
     const wanted = this.acknowledged + 2;
     const writes = () => this.acknowledged >= wanted && this.#records.get(this.acknowledged) === name;
-    await waitUntil(writes, `records on ${name}`, patience_ms);
+    await waitUntil(writes, `records on ${name}`, timeout_ms);
   }
 
   /** Like `waitUntil`, but a command may fail, as it does while the cluster elects a leader. */
   until<T>(condition: () => Promise<T>, what: string): Promise<NonNullable<Exclude<T, false>>> {
-    return waitUntil(() => condition().catch(() => false as T), what, patience_ms, 1_000);
+    return waitUntil(() => condition().catch(() => false as T), what, timeout_ms, 1_000);
   }
 
   /**
-   * A node takes no instance, not even in a failover, for a minute after its return, or once repeated losses
-   * have drained it.
+   * Waits until all nodes are healthy, and undrains them. A node accepts no instance, even in a failover, for
+   * a minute after its return, or once repeated losses have drained it.
    */
   async allHealthy(): Promise<void> {
     const healthy = async () => {
       const states = (await this.skein('node list --no-headers -o health')).split('\n');
       return states.every((state) => state.trim() === 'member');
     };
-    await waitUntil(() => healthy().catch(() => false), 'all nodes to be healthy', 2 * patience_ms, 2_000);
+    await waitUntil(() => healthy().catch(() => false), 'all nodes to be healthy', 2 * timeout_ms, 2_000);
     const drained = await this.skein('node list --no-headers -o name -F drained');
     for (const name of drained.split(/\s+/).filter(Boolean))
       await this.skein(`node modify --drained no ${name}`);
@@ -158,12 +161,12 @@ export class DrbdCluster {
       await waitUntil(
         async () => (await ok(host.sh(list))) === '',
         `${host.name} to be empty`,
-        patience_ms,
+        timeout_ms,
         1_000,
       );
   }
 
-  /** For the report of a failure. */
+  /** Returns the state and the logs of all hosts, for the report of a failed test. */
   async describe(): Promise<string> {
     const script =
       'cat /proc/drbd; lvs xenvg; pgrep -l qemu-system; dmesg | grep -E "drbd.*(->|helper|rule|rror)" | tail -25';

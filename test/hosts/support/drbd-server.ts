@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /**
- * Runs in a test host in place of the agent, and serves the DRBD driver, one JSON call for each connection.
+ * Runs in a test host instead of the agent, and exposes the DRBD driver on a socket. Each connection carries
+ * one JSON call.
  */
 import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';

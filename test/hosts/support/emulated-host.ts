@@ -34,7 +34,7 @@ export const systemd = '/lib/systemd/systemd';
 const status_marker = 'emulated host: the command ended with status ';
 
 export interface HostRun {
-  /** null: the host was reset before the command ended. */
+  /** The command's exit status, or null if the host was reset before the command ended. */
   readonly status: number | null;
   /** Everything that was written to its console. */
   readonly output: string;

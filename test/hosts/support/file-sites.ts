@@ -59,13 +59,16 @@ function pairing(name: string, location: string): readonly Command[] {
 export class FileSites {
   time = now;
   schedule = { every_s: 60, keep: 4 };
-  /** In MiB, by UUID. Both sites have the same disks. */
+  /** The size of each disk in MiB, by UUID. Both sites have the same disks. */
   sizes: Readonly<Record<string, number>> = {};
-  /** Of the data that the sender has written over the link. */
+  /** The number of data bytes that the sender has written over the link. */
   link_bytes = 0;
-  /** The link fails when a transfer has written more. */
+  /** The link fails when a transfer has written more than this. */
   link_limit_bytes = Number.POSITIVE_INFINITY;
-  /** Without it, each transfer is like the last one of a switch. */
+  /**
+   * The `patient` parameter of `replica.send`. If false, each transfer behaves like the final one of a switch
+   * between sites.
+   */
   patient = false;
   readonly #answers: Promise<unknown>[] = [];
   readonly #dir = mkdtempSync(join(tmpdir(), 'skein-sites-'));
@@ -81,7 +84,10 @@ export class FileSites {
     this.setDisks(sizes);
   }
 
-  /** @param site the caller, as the receiver knows it */
+  /**
+   * Delivers a call to the receiver.
+   * @param site The name by which the receiver knows the caller.
+   */
   readonly ask: AskSite = async (site, call, params) => {
     if ('bytes' in params) this.link_bytes += params.bytes.length;
     if (this.link_bytes > this.link_limit_bytes) throw new CallRefused('the link has failed');
@@ -154,7 +160,7 @@ export class FileSites {
     return JSON.parse(readFileSync(join(this.folder, `${id}.json`), 'utf8'));
   }
 
-  /** The point's disks as qemu-img reads them. */
+  /** Returns the disks of a recovery point, as qemu-img reads them. */
   restored(id: string): Buffer {
     const raw = join(this.#dir, 'restored');
     const disks = this.manifest(id).chains.map((chain) => {

@@ -20,7 +20,7 @@ const driver = createGlusterDriver({
   diskParams: () => ({ ...templateOf('gluster').params, host }),
 });
 
-/** Its name is Ganeti's: that of the instance, not of the disk. */
+/** Returns a disk whose file is named as Ganeti names it, after the instance's UUID and not the disk's. */
 function newDisk(params: Params = {}): DiskSpec {
   const logical_id = ['loop', `ganeti/${randomUUID()}.0`];
   return { uuid: randomUUID(), instance_name: 'web1', index: 0, size: 8, mode: 'rw', logical_id, params };

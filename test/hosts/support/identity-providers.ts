@@ -31,7 +31,7 @@ async function listen(server: Server): Promise<number> {
 
 export interface OpenIdProvider {
   readonly issuer: string;
-  /** Who logs in next. Every subject calls itself alice. */
+  /** The subject that logs in next. Every subject has the user name alice. */
   subject: string;
   readonly groups: Map<string, { id_token?: string[]; userinfo?: string[] }>;
   hangs: boolean;
@@ -46,7 +46,7 @@ export async function startOpenIdProvider(dir: string, redirect_uris: string[]):
     key: readFileSync(join(dir, 'key.pem')),
   });
   const world: OpenIdProvider = {
-    // For a browser, this is another site than the lab's 127.0.0.1.
+    // To a browser, `localhost` is a different site from the lab's 127.0.0.1.
     issuer: `https://localhost:${await listen(server)}`,
     subject: '',
     groups: new Map(),
@@ -107,7 +107,7 @@ export interface Directory {
   signal(name: NodeJS.Signals): void;
 }
 
-/** It accepts a bind with an empty password, and nothing without TLS. */
+/** Starts slapd. It accepts a bind with an empty password, and refuses everything without TLS. */
 export async function startDirectory(dir: string): Promise<Directory> {
   const holders = [createTcpServer(), createTcpServer()];
   const ports = await Promise.all(holders.map(listen));

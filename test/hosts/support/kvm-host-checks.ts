@@ -28,20 +28,20 @@ interface Host {
 }
 
 const [keeper = '', old_keeper] = process.argv.slice(2);
-const patience_ms = 60_000;
+const timeout_ms = 60_000;
 const slack_ms = 4_000;
 const hosts: Host[] = [];
 
 async function startHost(bundle: string, watchdog = 'none'): Promise<Host> {
   const harness = await KeeperHarness.start({ SKEIN_WATCHDOG: watchdog }, undefined, bundle);
-  const { client } = await harness.agent(patience_ms);
+  const { client } = await harness.agent(timeout_ms);
   const network = new Map([['bridged', createBridgedNetworkDriver()]]);
   const driver = createKvmDriver({
     run_dir: harness.dir,
     keeper: client,
     network,
     accel: 'kvm',
-    start_timeout_ms: patience_ms,
+    start_timeout_ms: timeout_ms,
   });
   const host = { harness, client, driver };
   hosts.push(host);
@@ -59,7 +59,7 @@ const oomScore = (pid: number | undefined) => Number(readFileSync(`/proc/${pid}/
 
 async function ticks(host: Host, guest: GuestSpec): Promise<void> {
   const before = consoleOf(host, guest).length;
-  await waitFor('the guest to write to its console', patience_ms, () =>
+  await waitFor('the guest to write to its console', timeout_ms, () =>
     consoleOf(host, guest).slice(before).includes('..'),
   );
 }
@@ -79,7 +79,8 @@ async function freezesAndResumes(bundle: string): Promise<void> {
   const host = await startHost(bundle);
   const { client, driver, harness } = host;
   for (const how of ['held', 'paused']) {
-    // A guest for each way: kernel threads that one of them has moved stay where they are.
+    // Start a new guest for each case, because kernel threads that an earlier case has moved stay in their
+    // new cgroup.
     const guest = await startGuest(host, {
       hvparams: { vhost_net: true },
       nics: [nicSpec({ mode: 'bridged', link: 'br0' })],
@@ -87,17 +88,18 @@ async function freezesAndResumes(bundle: string): Promise<void> {
     const name = `guest/${guest.name}`;
     const [{ pid } = { pid: 0 }] = await client.list();
     await runCommand(['/bin/sh', '-c', 'grep -qsx "vhost-$0" /proc/*/comm /proc/$0/task/*/comm', `${pid}`], {
-      timeout_ms: patience_ms,
+      timeout_ms: timeout_ms,
     });
     assert.deepEqual([oomScore(harness.keeper.pid), oomScore(pid)], [-900, 0]);
 
     if (how === 'held') await client.hold(name);
     else {
-      await driver.pause(guest.name, patience_ms);
+      await driver.pause(guest.name, timeout_ms);
       await client.setPaused(name, true);
     }
     grantLease(host, 100);
-    // The keeper kills what it has not proven frozen by the end of the slack.
+    // The keeper kills any guest that it has not confirmed as frozen within `slack_ms` after the lease
+    // expires.
     await sleep(100 + slack_ms);
     const states = (await client.list()).map((kept) => [kept.pid, kept.frozen]);
     assert.deepEqual(states, [[pid, true]], `the ${how} guest is frozen, not killed`);
@@ -117,7 +119,7 @@ async function freezesAndResumes(bundle: string): Promise<void> {
 async function programsAreUnprotected(): Promise<void> {
   const argv = ['cat', '/proc/self/oom_score_adj'];
   for (const command of [argv, await containedArgv(argv)])
-    assert.equal((await runCommand(command, { timeout_ms: patience_ms })).stdout, '0\n');
+    assert.equal((await runCommand(command, { timeout_ms: timeout_ms })).stdout, '0\n');
   assert.equal(oomScore(process.pid), -900);
 }
 
@@ -143,9 +145,9 @@ async function usesWatchdog(): Promise<Host> {
   const host = await startHost(keeper, '/dev/watchdog');
   const { client, harness } = host;
   assert.deepEqual([client.watchdog?.identity, client.watchdog?.timeout_ms], ['IPMI', 5_000]);
-  // The host outlives the timeout both after the last guest has ended and while one runs.
+  // The watchdog must not reset the host, neither after the last guest has ended nor while one runs.
   await client.spawn(harness.spec('first'));
-  await client.kill('guest/first', patience_ms);
+  await client.kill('guest/first', timeout_ms);
   await sleep(6_000);
   await client.spawn(harness.spec('second'));
   await sleep(6_000);
@@ -163,9 +165,9 @@ async function check(name: string, body: () => unknown): Promise<void> {
 }
 
 console.log(`kernel ${release()}`);
-// As the systemd unit sets it.
+// Set the OOM score as the systemd unit does.
 writeFileSync('/proc/self/oom_score_adj', '-900');
-await runCommand(['ip', 'link', 'add', 'br0', 'up', 'type', 'bridge'], { timeout_ms: patience_ms });
+await runCommand(['ip', 'link', 'add', 'br0', 'up', 'type', 'bridge'], { timeout_ms: timeout_ms });
 await check('OOM score', programsAreUnprotected);
 await check('freeze', () => freezesAndResumes(keeper));
 if (old_keeper !== undefined) await check('old keeper', () => freezesAndResumes(old_keeper));

@@ -18,7 +18,7 @@ import { createLocalProcessKeeper } from '../../../src/drivers/process/testing/l
 import { guestSpec } from '../../../src/drivers/testing/guest-spec.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
 
-const patience_ms = 60_000;
+const timeout_ms = 60_000;
 const never = new AbortController().signal;
 const nothing = (): void => undefined;
 const guest = guestSpec({ hvparams: { sandbox: true, hyperv: true } });
@@ -27,7 +27,7 @@ const { name } = guest;
 function createSide(): Side {
   const dir = mkdtempSync(join(tmpdir(), 'side-'));
   const keeper = createLocalProcessKeeper();
-  const timeouts = { start_timeout_ms: patience_ms, query_timeout_ms: patience_ms };
+  const timeouts = { start_timeout_ms: timeout_ms, query_timeout_ms: timeout_ms };
   const driver = createKvmDriver({ run_dir: dir, keeper, network: new Map(), accel: 'kvm', ...timeouts });
   return { dir, keeper, driver };
 }
@@ -41,7 +41,7 @@ function diskOn({ dir }: Side, first_sector: Buffer) {
 /** The guest checks its pages between two dots, and prints an X for each that has lost a write. */
 async function checksItsMemory(side: Side): Promise<void> {
   const before = (await consoleOf(side, guest)).length;
-  await waitFor('the guest to check its memory', patience_ms, async () =>
+  await waitFor('the guest to check its memory', timeout_ms, async () =>
     /\.X*\.X*\./.test((await consoleOf(side, guest)).slice(before)),
   );
   assert.doesNotMatch(await consoleOf(side, guest), /X/);
@@ -61,11 +61,11 @@ async function migrate(from: Side, to: Side, limits: MigrationLimits): Promise<v
   console.log(JSON.stringify(sent));
   assert.ok(sent.stood_ms < sent.total_ms, 'the guest was paused for the whole migration');
   assert.equal(sent.postcopy === true, postcopy);
-  await to.driver.migration.arrive(name, patience_ms, new Map());
+  await to.driver.migration.arrive(name, timeout_ms, new Map());
   await to.driver.resume(name);
   if (postcopy) {
     await from.driver.postcopy.sendRest(name, () => to.driver.postcopy.listenAgain(name), nothing, never);
-    assert.equal(await to.driver.postcopy.isWhole(name, patience_ms), true);
+    assert.equal(await to.driver.postcopy.isWhole(name, timeout_ms), true);
   }
   await from.driver.stop(name, 0);
   await from.driver.cleanup(name);
@@ -86,7 +86,7 @@ console.log('passed: options of guestfish');
 
 const [a, b] = [createSide(), createSide()];
 const qemu = await requireProgram('qemu-system-x86_64');
-assert.equal(await tryAccelerator({ qemu, run_dir: a.dir, timeout_ms: patience_ms }, 'kvm'), '');
+assert.equal(await tryAccelerator({ qemu, run_dir: a.dir, timeout_ms: timeout_ms }, 'kvm'), '');
 const [kvm, tcg] = (await a.driver.cpuSupport()) ?? [];
 assert.deepEqual([kvm?.accel, kvm?.vendor, tcg?.accel], ['kvm', 'AuthenticAMD', 'tcg']);
 console.log('passed: probes');

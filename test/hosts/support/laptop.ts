@@ -1,4 +1,4 @@
-/** A user of the web interface, on a screen of 1366 by 768 pixels. */
+/** Drives the web interface as a logged-in user with a laptop screen of 1366 by 768 pixels. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';

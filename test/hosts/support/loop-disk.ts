@@ -33,13 +33,14 @@ export class LoopDisk {
   }
 
   /**
-   * From now on nothing reaches the image, not even the journal. Whatever was only in the page cache is lost.
+   * Simulates a power cut. From now on nothing reaches the image, not even the journal, and data that was
+   * only in the page cache is lost.
    */
   cutPower(container: Pick<Container, 'mounted'>): void {
     this.#runOn(container, 'perl', ['-e', shut_down]);
   }
 
-  /** While it is frozen, every write to it hangs. */
+  /** Freezes or thaws the file system. While it is frozen, every write to it hangs. */
   setFrozen(container: Pick<Container, 'mounted'>, frozen: boolean): void {
     this.#runOn(container, 'fsfreeze', [frozen ? '--freeze' : '--unfreeze', '/proc/self/fd/0']);
   }
@@ -48,7 +49,8 @@ export class LoopDisk {
   #runOn(container: Pick<Container, 'mounted'>, program: string, args: readonly string[]): void {
     const fd = openSync(container.mounted(this.#mount_point), 'r');
     try {
-      // On any other file system, this call would take the machine down.
+      // Check that this is the loop device's file system, because shutting down any other would take the
+      // machine down.
       const { dev } = fstatSync(fd);
       if (!this.#loopDevices().some((device) => statSync(device).rdev === dev))
         throw new Error(`${this.#mount_point} is not the file system in ${this.#image}, so it is left alone`);
@@ -58,7 +60,10 @@ export class LoopDisk {
     }
   }
 
-  /** Until the kernel has unmounted it, a new mount would share the old one's page cache. */
+  /**
+   * Waits until the kernel has unmounted the image. Before that, a new mount would share the old one's page
+   * cache.
+   */
   async released(): Promise<void> {
     await until(
       `the loop device of ${this.#image} to be freed`,

@@ -8,7 +8,7 @@ export const add = 'instance add -t plain -o skein-busybox+default --ignore-ipol
 export function commandsOn(host: UmlHost) {
   const sh = async (script: string) => (await ok(host.sh(script))).trim();
   const skein = async (line: string) => (await ok(host.skein(...line.split(' ')))).trim();
-  /** Both outputs of a command that may fail. */
+  /** Returns standard error and standard output of a command that may fail. */
   async function output(line: string): Promise<string> {
     const { stdout, stderr } = await host.skein(...line.split(' '));
     return stderr + stdout;

@@ -10,7 +10,7 @@ import { cliOk, type Lab } from '../../cluster/support.ts';
 const first_port = 18_230;
 const site_port = 1_823;
 
-/** It ends with its input, or with its namespace. */
+/** The relay program. It exits when its standard input closes or its namespace is removed. */
 const relay_program = `
   const listening = JSON.parse(process.argv[1]).map(([from, to]) => events.once(net.createServer({ noDelay: true }, (near) => {
     stream.pipeline(near, net.connect({ ...to, noDelay: true }), near, () => near.destroy());

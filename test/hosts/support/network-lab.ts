@@ -99,7 +99,7 @@ export class NetworkLab {
     this.#dir = dir;
   }
 
-  /** The hosts are in no cluster yet. */
+  /** Starts `count` hosts, which are in no cluster yet. */
   static async start(t: CleanUp, count: number): Promise<NetworkLab> {
     const dir = mkdtempSync(join(tmpdir(), 'skein-net-'));
     t.after(async () => rmSync(dir, { recursive: true }));
@@ -113,7 +113,7 @@ export class NetworkLab {
     return (await ok(this.hosts[0]!.skein(...line.split(' ')))).trim();
   }
 
-  /** The words of `cluster init` with these uplinks for the switch `switch1`. */
+  /** Returns the `cluster init` command line with these uplinks for the switch `switch1`. */
   initLine(links: string): string {
     return `cluster init c1 --primary-ip ${this.hosts[0]!.address} --enabled-disk-templates diskless --node-parameters ovs=yes,ovs_link=${links}`;
   }

@@ -56,8 +56,8 @@ class Host {
   }
 
   /**
-   * Only a guest with a disk runs, because each one that does slows down the others.
-   * @returns its process id
+   * Starts a guest. It stays paused unless it has a disk, because each running guest slows down the others.
+   * @returns The PID of its QEMU.
    */
   async start(name: string, given: Partial<GuestSpec> = {}): Promise<number> {
     const guest = guestSpec({ name, uuid: randomUUID(), memory_mib: 64, ...given });
@@ -84,7 +84,7 @@ const exclusive = { exclusive: 'cpu', exclusive_memory: true } as const;
 const huge = { exclusive: 'cpu', hvparams: { mem_path: '/run/huge', sandbox: true } } as const;
 const huge_pages = '/sys/devices/system/node/node0/hugepages/hugepages-2048kB';
 
-// As systemd does for a unit with Delegate=yes.
+// Enable the cpuset controller, as systemd does for a unit with Delegate=yes.
 writeFileSync('/sys/fs/cgroup/cgroup.subtree_control', '+cpuset');
 writeFileSync(`${huge_pages}/nr_hugepages`, '48');
 mkdirSync('/run/huge');
@@ -179,7 +179,8 @@ await check('fencing', async () => {
   const pid = await source.start('fw', { ...exclusive, exclusive: 'numa' });
   const cgroup = cgroupOf(pid);
   assert.ok(['0-1 0', '2-3 1'].includes(Object.values(bindingOf(pid)).join(' ')));
-  // On older kernels, KVM's worker thread is a second process there, and must leave before the freeze.
+  // On older kernels, KVM's worker thread appears as a second process in the cgroup, and must be moved out
+  // before the freeze.
   const has_kernel_thread = read(`${cgroup}/cgroup.procs`).includes('\n');
   await source.client.hold('guest/fw');
   source.client.setLease(bootTimeMs() + 100, 10_000, true);

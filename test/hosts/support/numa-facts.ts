@@ -14,7 +14,10 @@ export interface Binding {
   readonly mems: string;
 }
 
-/** What its cgroup and each of its threads have; several lists if they disagree. */
+/**
+ * Returns the CPUs and NUMA nodes to which a process's cgroup and threads are bound. If they disagree, the
+ * lists are joined with "and".
+ */
 export function bindingOf(pid: number): Binding {
   const threads = readdirSync(`/proc/${pid}/task`).flatMap((thread) => {
     try {
@@ -45,8 +48,8 @@ export async function becomesBound(
 }
 
 /**
- * By NUMA node, the MiB of the process's largest allocation, which is the guest's memory, and the size of its
- * pages.
+ * Returns the page size of the process's largest mapping, which is the guest's memory, and its MiB on each
+ * NUMA node.
  */
 export function guestMemory(pid: number): Record<string, number> {
   const mappings = read(`/proc/${pid}/numa_maps`)

@@ -170,7 +170,10 @@ export class OverlayLab {
     return guest;
   }
 
-  /** The guest does not announce itself, so only the hosts' entries can lead traffic to it. */
+  /**
+   * Moves a guest to another host. The guest does not announce itself, so only the hosts' forwarding entries
+   * can lead traffic to it.
+   */
   async move(guest: Guest, to: Host): Promise<void> {
     const { namespace } = to.site(guest.vni);
     await sh(guest.host.site(guest.vni).namespace, `ip link set dev ${guest.name} netns ${namespace.path}`);

@@ -1,6 +1,6 @@
 /**
- * An agent that is killed during a transfer cannot remove its temporary files, so the test that kills it
- * must.
+ * A private temporary directory for tests that kill agents. An agent that is killed during a transfer cannot
+ * remove its temporary files, so the test must.
  */
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -38,7 +38,7 @@ assert.equal(run('rados', '--pool', 'rbd', 'listomapkeys', 'skein_clients.a').tr
 
 for (const device of [first, second]) write(device);
 await other_node.evict(imageOf(evicted, params), () => Promise.resolve());
-// Once an OSD has served a later client, it knows the entry.
+// Read through a new client first. Once an OSD has served a later client, it knows the blocklist entry.
 run('rbd', 'export', '--no-progress', 'a', '/run/a.img');
 assert.throws(() => write(first));
 write(second);

@@ -1,4 +1,4 @@
-/** Backs up a guest that writes numbered records, and judges what is restored. */
+/** Backs up a guest that writes numbered records, and checks the restored disks. */
 
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
@@ -39,8 +39,8 @@ export async function backUp(lab: Lab, name: string, target: string, via = 'n1')
 }
 
 /**
- * The disk has every record up to its last one and none after that, and the data that the guest never
- * changes.
+ * Asserts that the disk has every record up to its last one and none after that, and that the data which the
+ * guest never changes is intact.
  */
 export function assertUnbroken(disk: Buffer, acknowledged: number, original: Buffer): void {
   const last = disk.readUInt32LE(sector_bytes);

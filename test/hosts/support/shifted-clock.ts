@@ -1,6 +1,4 @@
-/**
- * Boots a host of a lab with a wrong date. Its monotonic clocks, and this machine's own clock, stay right.
- */
+/** Boots a lab host with a wrong date. Its monotonic clocks, and this machine's own clock, stay correct. */
 import assert from 'node:assert/strict';
 import { globSync } from 'node:fs';
 import { labPowerOn } from '../../../cli/lab/faults.ts';

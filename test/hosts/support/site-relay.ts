@@ -7,13 +7,13 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 
 export type SiteName = 'prod' | 'dr';
 
-/** What one connection may have under way in one direction, like a TCP window. */
+/** How many bytes one connection may have in flight in one direction, like a TCP window. */
 const window_bytes = 2 << 20;
 
 export class SiteRelay {
-  /** In each direction, so a round trip takes twice as long. */
+  /** The delay in each direction, so a round trip takes twice as long. */
   delay_ms = 0;
-  /** For all connections together, in each direction; 0 means unlimited. */
+  /** The bandwidth in Mbit/s for all connections together, in each direction. 0 means unlimited. */
   mbit = 0;
   /** How much has been delivered to each site. */
   readonly bytes: Record<SiteName, number> = { prod: 0, dr: 0 };
@@ -37,7 +37,9 @@ export class SiteRelay {
     return `127.0.0.1:${(server.address() as AddressInfo).port}`;
   }
 
-  /** `reset` ends the connections. `silent` drops their data, and tells nobody. */
+  /**
+   * Cuts the link. `reset` closes the connections. `silent` drops their data without notifying either end.
+   */
   cut(how: 'reset' | 'silent' = 'reset'): void {
     this.#cut = how;
     if (how === 'reset') for (const socket of this.#sockets) socket.destroy();

@@ -1,4 +1,7 @@
-/** Record guests with a second disk of random data, which makes a copy last long enough to be interrupted. */
+/**
+ * A lab for snapshot tests. Its guests write numbered records, and have a second disk of random data, so that
+ * a copy lasts long enough to be interrupted.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,7 +14,10 @@ import { missingRecords, record_disk_mib, recordGuest, recordOffset } from '../.
 
 export const data = randomBytes(48 << 20);
 
-/** The records that were acknowledged before a snapshot began, and after it had ended. */
+/**
+ * The last record that was acknowledged before a snapshot began (`from`), and one that was acknowledged after
+ * it had ended (`to`).
+ */
 export interface Window {
   readonly from: number;
   readonly to: number;
@@ -79,8 +85,8 @@ export class SnapshotLab {
   }
 
   /**
-   * The disks of a stopped instance have the data, and all records up to one in the window and none after it.
-   * Returns that one.
+   * Asserts that a stopped instance's disks have the random data, and all records up to some record in the
+   * window but none after it. Returns that record's number.
    */
   async assertHolds(name: string, { from, to }: Window): Promise<number> {
     const [records, second] = (await this.disksOf(name)).map((path) => readFileSync(path));

@@ -10,7 +10,7 @@ import { ok } from './uml-hosts.ts';
 export interface StorageSite {
   readonly name: string;
   skein(line: string): Promise<CliResult>;
-  /** Of the guest `web`. */
+  /** Returns the console log of the guest `web`. */
   consoleLog(): Promise<string>;
   /** Reads each replica of its disk without Skein. */
   replicas(): Promise<readonly Buffer[]>;
@@ -20,7 +20,7 @@ export interface StorageSite {
 
 export const disk_mib = 20;
 export const guest_options = `-s ${disk_mib}m -B memory=32m -H kvm:disk_cache=writethrough --no-nics --ignore-ipolicy`;
-const patience_ms = 120_000;
+const timeout_ms = 120_000;
 
 /** The boot sector, and random data that the guest never changes. */
 export function guestImage(): Buffer {
@@ -40,7 +40,7 @@ async function recordAfter(site: StorageSite, earlier: number): Promise<number> 
   await waitUntil(
     async () => (await lastNumber(site, 'A')) > earlier,
     `records at ${site.name}`,
-    patience_ms,
+    timeout_ms,
     1_000,
   );
   return lastNumber(site, 'A');
@@ -50,7 +50,8 @@ async function move(from: StorageSite, to: StorageSite, image: Buffer): Promise<
   await ok(from.skein('replication run'));
   await to.damage();
   const acknowledged = await recordAfter(from, 0);
-  // Otherwise the returning points would change the disk that shows where the guest has stopped.
+  // Pause the reverse replication. Its recovery points would otherwise overwrite the disk that shows where
+  // the guest has stopped.
   await ok(to.skein(`replication add --to ${from.name} --all --every 1h back`));
   await ok(to.skein('replication pause back'));
   const { code, stdout, stderr } = await from.skein(`site switch -f --shutdown-timeout 1 ${to.name}`);
@@ -66,8 +67,8 @@ async function move(from: StorageSite, to: StorageSite, image: Buffer): Promise<
 }
 
 /**
- * The stopped instance `web` at `prod` has `image`. Before each switch its standby is damaged, so that it is
- * repaired too.
+ * Switches to `dr` and back. The stopped instance `web` at `prod` must contain `image`. Its standby is
+ * damaged before each switch, to test that the switch repairs it.
  */
 export async function switchAndReturn(prod: StorageSite, dr: StorageSite, image: Buffer): Promise<void> {
   await ok(prod.skein('instance startup web'));

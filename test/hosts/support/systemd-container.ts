@@ -32,7 +32,10 @@ export interface Container {
   pid(): number;
   /** Its root directory, as this machine sees it while the container runs. */
   root(): string;
-  /** A path that reaches the mounts of the option `mounts`, which this machine does not see otherwise. */
+  /**
+   * Translates a path so that it reaches the file systems of the option `mounts`, which this machine does not
+   * see otherwise.
+   */
   mounted(path: string): string;
   /** False once it has powered off, or has asked for a reboot. */
   isRunning(): boolean;
@@ -80,7 +83,7 @@ export async function debianRoot(suite: string, packages: readonly string[]): Pr
   const partial = mkdtempSync(`${root}.`);
   const options = ['--variant=apt', `--include=${include}`, '--dpkgopt=force-unsafe-io'];
   try {
-    // Its mounts end with its namespace, however it ends.
+    // Use a mount namespace, so that mmdebstrap's mounts disappear however it exits.
     await run(
       'unshare',
       ['--mount', 'mmdebstrap', ...options, suite, join(partial, 'root'), debianMirror()],
@@ -121,7 +124,7 @@ function removeCgroup(dir: string): void {
   rmdirSync(dir);
 }
 
-/** The last arguments are the cgroups to join. */
+/** The shell script that boots a container. Its last arguments are the cgroups to join. */
 const boot = `work=$1 root=$2 share=$3 name=$4 network=$5 mounts=$6 srv=$7; shift 7
 ip link set lo up
 eval "$network"
@@ -161,7 +164,8 @@ export async function bootContainer(
 
   function initPid(): string {
     const init = readFileSync(`/proc/${nspawn.pid}/task/${nspawn.pid}/children`, 'utf8').trim();
-    // Never the machine's own namespaces: before the boot, the child is `mount` or a helper of nspawn.
+    // Never enter this machine's own namespaces by mistake. Before the boot, the child is `mount` or a helper
+    // of nspawn.
     if (init === '' || readFileSync(`/proc/${init}/comm`, 'utf8') !== 'systemd\n')
       throw new Error('systemd has not started');
     return init;

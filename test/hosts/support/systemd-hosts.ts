@@ -12,17 +12,20 @@ import { LoopDisk } from './loop-disk.ts';
 import { bootContainer, type Container, until } from './systemd-container.ts';
 
 export interface Switch {
-  /** Of the process whose network namespace has the bridge `switch`. */
+  /** The PID of the process whose network namespace has the bridge `switch`. */
   readonly pid: number;
   close(): void;
 }
 
-/** A bridge without an address of its own takes that of a port, and changes it as ports come and go. */
+/**
+ * Derives a fixed MAC address from a name. A bridge without its own address takes that of a port, and changes
+ * it as ports come and go.
+ */
 const macOf = (name: string): string =>
   ['02', ...createHash('sha256').update(name).digest('hex').slice(0, 10).match(/../g)!].join(':');
 
 export async function startSwitch(): Promise<Switch> {
-  // It ends when its input does, so it cannot outlive the test.
+  // The process ends when its input closes, so it cannot outlive the test.
   const script = `ip link add switch address ${macOf('switch')} up type bridge; echo ready; exec cat`;
   const holder = spawn('unshare', ['--net', 'sh', '-ec', script], { stdio: ['pipe', 'pipe', 'inherit'] });
   await once(holder.stdout, 'data', { signal: AbortSignal.timeout(30_000) });
@@ -43,7 +46,7 @@ export interface HostOptions {
 
 export class SystemdHost {
   readonly name: string;
-  /** It gets this address at its next boot. */
+  /** The address that the host gets at its next boot. */
   address: string;
   readonly #options: HostOptions;
   readonly #disk = mkdtempSync(join(tmpdir(), 'skein-container-'));
@@ -62,12 +65,15 @@ export class SystemdHost {
       disk_gib === undefined ? [] : ['system', 'srv'].map((name) => new LoopDisk(this.#disk, name, disk_gib));
   }
 
-  /** Null while it is off. */
+  /** The running container, or null while the host is off. */
   get container(): Container | null {
     return this.#container?.isRunning() ? this.#container : null;
   }
 
-  /** The kernel removes the port of an earlier boot only after a while. */
+  /**
+   * The name of the host's switch port. It differs for each boot, because the kernel removes the previous
+   * port only after a while.
+   */
   get #port(): string {
     return `${this.name}-${this.#boots}`;
   }
@@ -106,9 +112,9 @@ export class SystemdHost {
     await this.#container?.stop();
   }
 
-  /** Only a host with `disk_gib` loses its page cache, as in a real power cut. */
+  /** Cuts the power. Only a host with `disk_gib` also loses its page cache, as in a real power cut. */
   async cutPower(): Promise<void> {
-    // The other hosts must not see its connections being closed.
+    // Unplug the host first, so that the other hosts do not see its connections being closed.
     const unplug = [
       '--target',
       String(this.#options.switch.pid),

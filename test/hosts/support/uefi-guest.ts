@@ -14,7 +14,10 @@ const boot_timeout_ms = 300_000;
 /** Resolves with what a command has printed. */
 export type Shell = (command: string) => Promise<string>;
 
-/** Waits for the shell's prompt. @param socket_path of the guest's serial console */
+/**
+ * Waits for the UEFI shell's prompt, and then runs `use`.
+ * @param socket_path The socket of the guest's serial console.
+ */
 export async function withShell<T>(socket_path: string, use: (shell: Shell) => Promise<T>): Promise<T> {
   // An instance is listed as running once its QEMU exists, and QEMU waits for the TPM before it opens the
   // console.
@@ -96,7 +99,7 @@ export function defineTpmIndex(shell: Shell, number: number): Promise<number> {
   return tpmCommand(shell, `80020000002d0000012a40000001${session}0000${area}`);
 }
 
-/** TPM2_NV_ReadPublic */
+/** Returns whether the TPM has this NV index, using TPM2_NV_ReadPublic. */
 export async function hasTpmIndex(shell: Shell, number: number): Promise<boolean> {
   return (await tpmCommand(shell, `80010000000e00000169${nvIndex(number)}`)) === 0;
 }

@@ -21,7 +21,9 @@ const root = resolve(import.meta.dirname, '../../..');
 const command_timeout_ms = 300_000;
 const status_marker = 'uml host: status ';
 
-/** CI sets it, so that the hosts of two files that run at once do not share a CPU. */
+/**
+ * The CPU of the first host. CI sets it, so that the hosts of two concurrent test files do not share a CPU.
+ */
 const first_cpu = Number(process.env.SKEIN_TEST_FIRST_CPU ?? 0);
 
 export interface UmlHost {
@@ -69,7 +71,7 @@ export async function ok(running: Promise<CliResult>): Promise<string> {
 
 interface BootOptions {
   readonly kernel?: readonly string[];
-  /** They replace the agent's usual options. */
+  /** Options that replace the agent's usual ones. */
   readonly agent?: readonly string[];
 }
 
@@ -141,7 +143,10 @@ async function killGroup(child: ChildProcess | null): Promise<void> {
   await once(child, 'exit');
 }
 
-/** The kernel is the only child of `unshare`. Its processes stand still without it. */
+/**
+ * Signals a host's kernel, which is the only child of `unshare`. Stopping the kernel also stops all of the
+ * host's processes.
+ */
 function signalKernel(parent: ChildProcess | null, signal: NodeJS.Signals): void {
   const pid = fs.readFileSync(`/proc/${parent?.pid}/task/${parent?.pid}/children`, 'utf8');
   process.kill(Number.parseInt(pid, 10), signal);

@@ -47,7 +47,7 @@ async function foundSite(name: string, hosts: readonly UmlHost[], template: Temp
       );
       return texts.map((text) => gunzipSync(Buffer.from(text, 'base64')));
     },
-    // A secondary replica is the one that nothing else would read.
+    // Damage the last replica. If that is a secondary, nothing else would ever read it.
     async damage() {
       const nodes = (await skein('instance list --no-headers -o pnode,snodes web')).match(/h\d/g)!;
       const host = hosts.find((one) => one.name === nodes.at(-1))!;

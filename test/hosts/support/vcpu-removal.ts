@@ -12,12 +12,12 @@ import { guestSpec } from '../../../src/drivers/testing/guest-spec.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
 
 const [kernel_path = '', initrd_path = ''] = process.argv.slice(2);
-const patience_ms = 120_000;
+const timeout_ms = 120_000;
 const name = 'web1';
 const never = new AbortController().signal;
 
 function host(run_dir: string) {
-  const timeouts = { start_timeout_ms: patience_ms, unplug_timeout_ms: patience_ms };
+  const timeouts = { start_timeout_ms: timeout_ms, unplug_timeout_ms: timeout_ms };
   const keeper = createLocalProcessKeeper();
   const driver = createKvmDriver({ run_dir, keeper, network: new Map(), accel: 'kvm', ...timeouts });
   const files = guestFiles(run_dir, name);
@@ -27,7 +27,7 @@ function host(run_dir: string) {
     const before = output().length;
     const socket = connect(files.serial).resume();
     socket.write(`${line}\n`);
-    await waitFor(expected, patience_ms, () => output().slice(before).includes(expected)).catch(() =>
+    await waitFor(expected, timeout_ms, () => output().slice(before).includes(expected)).catch(() =>
       assert.fail(`no "${expected}" after:\n${output().slice(-2000)}`),
     );
     socket.destroy();
@@ -60,10 +60,10 @@ const { migration } = there.driver;
 await migration.receive({ ...(await here.driver.describe(name)), epoch: 2 }, false, '127.0.0.1', 0);
 const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: false, capabilities: [] };
 await here.driver.migration.send(name, await migration.endpoint(name), limits, () => undefined, never);
-await migration.arrive(name, patience_ms, new Map());
+await migration.arrive(name, timeout_ms, new Map());
 await there.driver.resume(name);
 await there.type('echo still $(nproc)', 'still 2');
-// This QEMU was started with the vCPU that now goes.
+// Remove a vCPU that this QEMU had from its start, as opposed to a hot-plugged one.
 await there.resize(1);
 await there.resize(2);
 process.exit(0);

@@ -20,7 +20,7 @@ const programs = {
   'storage-helper': '../../../src/drivers/storage/storage-helper.ts',
 };
 
-/** Bundled, because stripping types takes long under emulation. */
+/** Bundles the programs, because stripping their types would take long under emulation. */
 export function bundlePrograms(dir: string): void {
   for (const [name, source] of Object.entries(programs)) {
     const entryPoints = [fileURLToPath(new URL(source, import.meta.url))];

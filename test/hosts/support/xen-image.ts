@@ -68,7 +68,10 @@ export function writeInitrd(file: string, init: string, modules: readonly string
   fs.rmSync(dir, { recursive: true });
 }
 
-/** Decompressing a kernel takes long under emulation, and Xen also boots the ELF file inside it. */
+/**
+ * Extracts the ELF file from a compressed kernel. Xen can boot it directly, and decompressing takes long
+ * under emulation.
+ */
 function decompressKernel(from: string, to: string): void {
   const image = fs.readFileSync(from);
   fs.writeFileSync(from, image.subarray(image.indexOf(Buffer.from('\xfd7zXZ\0', 'latin1'))));

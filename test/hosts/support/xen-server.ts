@@ -1,6 +1,6 @@
 /**
- * Runs in dom0 in place of the agent, which is too slow there: xen-server KEEPER. It has a real keeper and
- * the real driver of `xen-pvm`, and answers each line `[call, ...arguments]` on /run/xen-server.sock.
+ * `xen-server KEEPER` runs in dom0 instead of the agent, which is too slow there. It has a real keeper and
+ * the real `xen-pvm` driver, and answers each line `[call, ...arguments]` on /run/xen-server.sock.
  */
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
@@ -61,9 +61,11 @@ const calls = {
     harness.keeper.kill('SIGKILL');
     await once(harness.keeper, 'exit');
   },
-  /** The slack is long, so that a slow `xl` does not reset the host. */
+  /** Grants a lease. The default slack is long, so that a slow `xl` does not cause a reset of the host. */
   lease: (left_ms: number, slack_ms = 100_000) => client.setLease(bootTimeMs() + left_ms, slack_ms, true),
-  /** The fence falls at once, and the watchdog is petted for another minute. */
+  /**
+   * Expires the lease, so that the keeper fences at once but keeps feeding the watchdog for another minute.
+   */
   expireLease: () => client.setLease(Math.max(1, bootTimeMs() - 60_000), 120_000, true),
   hold: (name: string) => client.hold(`guest/${name}`),
   letGo: (name: string) => client.letGo(`guest/${name}`),

@@ -1,11 +1,11 @@
 /**
- * The command lines that run both on a host and from a workstation. Each paragraph runs once in each way, so
- * it must undo its changes. A line may have these parts:
+ * The command lines that are run both on a host and from a workstation, to compare the results. Each
+ * paragraph runs once in each way, so it must undo its changes. A line may have these forms:
  *
- *     @east LINE        It goes to one of two small clusters, `east` and `west`, which can be paired.
- *     ~ LINE            It prints measurements or counters, so numbers are not compared.
- *     LINE !! TEXT      It fails, and says this. All other lines must succeed.
- *     LINE => NAME      Later lines get its output as $NAME.
+ *     @east LINE      It goes to one of two small clusters, `east` and `west`, which can be paired.
+ *     ~ LINE          It prints measurements or counters, so numbers are not compared.
+ *     LINE !! TEXT    It must fail with this text. All other lines must succeed.
+ *     LINE => NAME    Later lines get its output as $NAME.
  */
 
 const guest = '-s 16m --no-install --no-nics -B memory=128';
@@ -81,7 +81,10 @@ const readings = `
   ~ export ganeti
   __complete instance`;
 
-/** A lab of fake guests lacks what these need, so they must get as far as the cluster's own refusal. */
+/**
+ * These commands cannot succeed in a lab of fake guests, so the test checks that they reach the cluster and
+ * are refused there.
+ */
 const refusals = `
   instance console --log web !! has no console
   maintenance status !! no maintenance
@@ -338,7 +341,10 @@ const changes = `
   ~ raft transfer n2
   ~ raft transfer n1`;
 
-/** The commands that have no two ways to compare, with the reason. A group stands for all of its commands. */
+/**
+ * The commands that work the same way on a host and on a workstation, with the reason. A group name stands
+ * for all of its commands.
+ */
 export const same_everywhere: Readonly<Record<string, string>> = {
   completion: 'It uses no cluster.',
   'htools hail': 'It uses no cluster.',
@@ -364,7 +370,7 @@ function stepOf(text: string): Step {
 
 export const stepsOf = (text: string): Step[] => text.trim().split(/\n+/).map(stepOf);
 
-/** @param commands the words of every command */
+/** @param commands The full name of every command, such as `instance list`. */
 export function paragraphs(commands: readonly string[]): readonly (readonly Step[])[] {
   const field_lists = commands.filter((words) => words.endsWith(' list-fields'));
   return [

@@ -24,7 +24,10 @@ export async function succeed(run: Run, line: string, options?: RunOptions): Pro
   return out.trim();
 }
 
-/** Adds a remote with a new token. @param rights the other arguments of `token add` */
+/**
+ * Adds a remote with a new token, and returns a function that runs commands through it.
+ * @param rights The remaining arguments of `token add`.
+ */
 export async function onWorkstation(lab: Lab, name: string, rights: string, node = 'n1'): Promise<Run> {
   await waitUntil(() => awaitRemoteApi(lab), 'the remote API');
   const url = (await labWeb(lab))[node];

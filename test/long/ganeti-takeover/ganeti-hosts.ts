@@ -11,8 +11,8 @@ export function packGaneti(archive: string): void {
 }
 
 /**
- * Haskell programs try forever to reserve more address space than User-Mode Linux has, unless they have a
- * limit.
+ * Limits the address space. Without a limit, Ganeti's Haskell programs try forever to reserve more than
+ * User-Mode Linux has.
  */
 const limit = 'ulimit -v 16000000';
 
@@ -53,7 +53,10 @@ export async function startGaneti(hosts: readonly UmlHost[], archive: string): P
   for (const { name } of hosts.slice(1)) await ganeti(hosts[0]!, `gnt-node add --no-ssh-key-check ${name}`);
 }
 
-/** A disk of 68 MiB gets a volume of 80 MiB. The guests have no operating system, so they write nothing. */
+/**
+ * Creates a plain and a DRBD instance. Each disk of 68 MiB gets a volume of 80 MiB. The guests have no
+ * operating system, so they write nothing.
+ */
 export async function addGuests([master]: readonly UmlHost[]): Promise<void> {
   const settings =
     '-s 68 -o noop --no-install --no-name-check --no-ip-check --no-nics -B memory=64 --ignore-ipolicy';

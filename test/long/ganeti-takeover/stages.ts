@@ -1,6 +1,6 @@
 /**
- * The stages of the takeover test. Ganeti's master is h1, which has `local`. The primary node of `replicated`
- * is h2.
+ * The stages of the test in which Skein takes over Ganeti's guests. Ganeti's master is h1, which runs the
+ * instance `local`. The primary node of `replicated` is h2.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -50,7 +50,10 @@ const sum = async (host: UmlHost, device: string, mib: number, from_mib = 0): Pr
     )
   ).slice(0, 32);
 
-/** The first MiB stays empty, so that the guest does not boot from random bytes. */
+/**
+ * Writes random data to a device. The first MiB must stay empty, so that the guest does not boot from random
+ * bytes.
+ */
 const scribble = (host: UmlHost, device: string, from_mib: number, mib: number): Promise<string> =>
   ok(
     host.sh(
@@ -59,7 +62,8 @@ const scribble = (host: UmlHost, device: string, from_mib: number, mib: number):
   );
 
 /**
- * What the guests see: all 80 MiB of the plain volume, and the 68 MiB of the DRBD device. Then both replicas.
+ * Returns four checksums: of the plain volume (80 MiB) and of the DRBD device (68 MiB) as the guests see
+ * them, and then of both DRBD replicas.
  */
 function checksums([h1, h2]: Hosts): Promise<readonly string[]> {
   return Promise.all([
@@ -92,7 +96,7 @@ export async function takeOver(hosts: Hosts): Promise<void> {
   const [h1, h2] = hosts as [UmlHost, UmlHost];
   const take = 'import ganeti --in-place --yes --instance';
   await ganeti(h1, 'gnt-instance startup --force-multiple local replicated');
-  // An earlier guest's data, beyond the end of the DRBD device.
+  // Simulate data that an earlier guest has left beyond the end of the DRBD device.
   await scribble(h1, data_volume, 68, 12);
   const before = await writeData(hosts);
 

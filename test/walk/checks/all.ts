@@ -1,4 +1,4 @@
-/** Everything that must hold after a step. */
+/** Runs all checks that must pass after each step of the random walk. */
 import assert from 'node:assert/strict';
 import type { Finding } from '../../../src/ops/opcodes/verify/finding.ts';
 import { eventually } from '../cluster.ts';
@@ -10,12 +10,14 @@ import { checkInventory, checkLeftovers } from './leftovers.ts';
 import { settle } from './settle.ts';
 
 /**
- * Nodes tidy up and report in the background, so these checks get some time to pass. Wrong data gets none.
+ * Nodes clean up and report in the background, so the checks of those things get this long to pass. Checks of
+ * data must pass at once.
  */
 const tidying_ms = 90_000;
 
 /**
- * The walk goes on while a host that was lost waits to take instances again, and one lab has only two hosts.
+ * Findings of `cluster verify` that are tolerated. The walk continues while a lost host is still recovering,
+ * and one lab has only two hosts.
  */
 const expected_findings = [/^is returning:/, /^fewer than three nodes can vote/];
 

@@ -1,4 +1,6 @@
-/** Reads backups as the guide does it without Skein, and compares the targets with the model. */
+/**
+ * Reads backups without Skein, as the guide describes, and compares the backup targets with the walk's model.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -29,7 +31,7 @@ export async function listBackups({ cluster, site }: Walk): Promise<readonly Loc
   const { backups, targets } = await cluster.call('backup.list', {});
   for (const { name, error } of targets) assert.equal(error, null, `target ${name} cannot be read`);
   for (const { id, problem } of backups) assert.equal(problem, null, `backup ${id} is broken`);
-  // The operations on sites judge the recovery points.
+  // Leave out the recovery points, which the replication operations check.
   return backups
     .filter(({ target }) => !site.second || target !== 'site-dr')
     .map(({ target, instance, id }) => ({ target, name: instance, id }));
@@ -49,7 +51,9 @@ export async function readBackup(walk: Walk, backup: Located): Promise<readonly 
   return disks;
 }
 
-/** For each backup, the state that its files had when it was last read. */
+/**
+ * For each backup, the change times of its files when it was last read. Unchanged backups are not read again.
+ */
 const stamps = new WeakMap<Backup, string>();
 
 export async function checkBackups(walk: Walk): Promise<void> {

@@ -1,4 +1,7 @@
-/** Judges a new snapshot, clone, export or backup, and checks that the earlier ones stay as they were. */
+/**
+ * Checks the contents of a new snapshot, clone, export or backup, and checks that the earlier ones are
+ * unchanged.
+ */
 import assert from 'node:assert/strict';
 import { assertOneInstant, type Content, judgeCopy, judgeStill } from '../content.ts';
 import { headOf } from '../guest.ts';
@@ -17,7 +20,10 @@ export function sourceOf(instance: Instance, disks: readonly Disk[] = instance.d
   return { instance, disks: disks.map((disk) => ({ ...disk, disk })) };
 }
 
-/** @param copy one for each disk of the source, in their order */
+/**
+ * Checks a new copy of an instance's disks, and returns its contents for the model.
+ * @param copy The data of each disk of the source, in the same order.
+ */
 export async function judgeNewCopy(
   walk: Walk,
   { instance, disks }: Source,
@@ -27,8 +33,8 @@ export async function judgeNewCopy(
   assert.equal(copy.length, disks.length, `the number of disks in ${what}`);
   await checkInstance(walk, instance);
   const contents = disks.map(({ content, disk }, at) =>
-    // A disk whose removal waits for the next start is not checked any more, so only the other disks bound
-    // its instant.
+    // A disk whose removal is deferred to the next start is no longer checked, so only the other disks limit
+    // the instant of its copy.
     instance.disks.includes(disk)
       ? judgeCopy(content, copy[at]!, disk.content, `disk ${at} of ${what}`)
       : judgeStill(content, copy[at]!, `disk ${at} of ${what}`),
@@ -41,8 +47,8 @@ export async function judgeNewCopy(
 }
 
 /**
- * The names of the volumes do not say which disk each has, so their content decides. A rollback or an import
- * checks the order.
+ * Checks new volumes against their source. Their names do not say which disk each holds, so they are matched
+ * by content. A later rollback or import checks the order.
  */
 export async function judgeNewVolumes(
   walk: Walk,

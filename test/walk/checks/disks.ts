@@ -19,7 +19,7 @@ interface Replica {
   readonly volumes: readonly Volume[];
 }
 
-/** The primary comes first. */
+/** Returns the volumes on each node that has a current replica. The primary comes first. */
 export function replicasOf(
   walk: Walk,
   instance: Pick<Instance, 'name'>,
@@ -61,9 +61,8 @@ async function checkRunning(walk: Walk, instance: Instance, replicas: readonly R
     for (const [at, { is_idle }] of disks.entries())
       assert.ok(is_idle || now[at]!.n > first[at]!.n, `${name} runs, but does not write to its disk ${at}`);
   }, 90_000);
-  // A secondary that has just restarted is listed as in sync for as long as the guest's write is held. It is
-  // marked as out of sync before the guest continues, so only a listing from after that shows whether it is
-  // current.
+  // A secondary that has just restarted is still listed as in sync while the guest's write is blocked. It is
+  // marked as out of sync before the guest continues, so only a later listing shows whether it is current.
   if (replicas.length > 1)
     await eventually(async () => {
       const mirror = (await cluster.rows('instance')).find((row) => row.name === name)?.mirror;

@@ -1,6 +1,6 @@
 /**
- * The guests of a dead host run elsewhere in time. Their processes and disks show that, and not the cluster's
- * reports.
+ * Checks that the guests of a dead host run elsewhere in time. It relies on their processes and disks, and
+ * not on the cluster's reports.
  */
 import assert from 'node:assert/strict';
 import { eventually } from '../cluster.ts';

@@ -1,6 +1,6 @@
 /**
- * Nothing exists that the model does not have: no instance, snapshot, image, volume, backup file or QEMU
- * process.
+ * Checks that no instance, snapshot, image, volume, backup file or QEMU process exists that the walk's model
+ * does not have.
  */
 import assert from 'node:assert/strict';
 import type { Volume } from '../site.ts';
@@ -33,7 +33,7 @@ function belongsToDisk({ view }: Walk, { kind, name, node }: Volume): boolean {
   );
 }
 
-/** Returns all volumes. */
+/** Checks for stray volumes, backup files and QEMU processes. Returns all volumes. */
 export async function checkLeftovers(walk: Walk): Promise<readonly Volume[]> {
   const [all, guests] = await Promise.all([walk.site.volumes(), walk.site.guests()]);
   const copies = storedCopies(walk);

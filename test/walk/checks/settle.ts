@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { type Cluster, eventually, type View } from '../cluster.ts';
 
 export interface Calm {
-  /** No host that was lost still waits to take instances again. */
+  /** If true, also wait until every host that was lost accepts instances again. */
   readonly all_healthy?: boolean;
   /**
-   * The replicas of stopped instances are in sync too. Within a step, the next job meets their resync
-   * instead.
+   * If true, also wait until the replicas of stopped instances are in sync. Within a step this is not set, so
+   * that the next job runs during their resync.
    */
   readonly all_in_sync?: boolean;
 }

@@ -1,4 +1,4 @@
-/** Backups: making, restoring, verifying, deleting and pruning them. */
+/** The walk's operations that create, restore, verify, delete and prune backups. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -13,10 +13,10 @@ import { placement } from './choices.ts';
 import { createAndStart, remove } from './instances.ts';
 import { whileStopped } from './power.ts';
 
-const most_backups = 10;
+const max_backups = 10;
 
 export function targetWithSpace({ dice, site, model }: Walk): string {
-  return dice.pick(model.backups.length < most_backups ? site.targets : []).name;
+  return dice.pick(model.backups.length < max_backups ? site.targets : []).name;
 }
 
 /** Runs a job that backs up each source once. A fault may end it before or after a backup is complete. */
@@ -25,13 +25,14 @@ async function backUpAll(walk: Walk, op: OpInput, target: string, sources: reado
   const has_succeeded = await walk.job(op);
   await addNewBackups(walk, target, sources, has_succeeded);
   if (has_succeeded || !cuts_power) return;
-  // A lost host cannot remove its unfinished file, so the next backup must do that.
+  // Back up again. A host that lost power could not remove its unfinished file, so the next backup must do
+  // that.
   await walk.allHealthy();
   const again = sources.map(({ instance }) => sourceOf(instance));
   await addNewBackups(walk, target, again, await walk.job(op));
 }
 
-/** Judges the backups that a job has made, and adds them to the model. */
+/** Checks the backups that a job has created, and adds them to the model. */
 export async function addNewBackups(
   walk: Walk,
   target: string,
@@ -62,7 +63,7 @@ export function backUp(walk: Walk, source: Source, target: string): Promise<void
 const isFormer = ({ model }: Walk, { name, owner }: Backup): boolean =>
   (model.named(name)?.owner ?? owner) !== owner;
 
-/** The parameters that say where a backup is, by the name under which it is filed. */
+/** Returns the opcode parameters that identify a backup by the instance name under which it is stored. */
 function filedAs(walk: Walk, backup: Backup): object {
   return {
     instance_name: backup.name,
@@ -71,14 +72,19 @@ function filedAs(walk: Walk, backup: Backup): object {
   };
 }
 
-/** The same through its instance, if that has been renamed. */
+/**
+ * Like `filedAs`, but identifies the backup through its instance's new name if the instance has been renamed.
+ */
 function seriesOf(walk: Walk, backup: Backup): object {
   const instance_name = walk.model.holderOf(backup)?.name ?? backup.name;
   if (instance_name === backup.name) return filedAs(walk, backup);
   return { instance_name, former_name: backup.name, target: backup.target };
 }
 
-/** @param series with an `id` of null, the job must choose this backup by itself */
+/**
+ * @param series The parameters that identify the backup. If they set `id` to null, the job must choose this
+ * backup by itself.
+ */
 export function restoreInPlace(
   walk: Walk,
   instance: Instance,
@@ -132,7 +138,8 @@ export const backups: readonly Operation[] = [
     async run(walk) {
       const [instance, target] = [walk.dice.pick(walk.model.instances), targetWithSpace(walk)];
       await backUp(walk, sourceOf(instance), target);
-      // Only a backup that follows soon leaves most clusters to the one that it builds on.
+      // Sometimes back up again at once, because only then does an incremental backup leave most clusters to
+      // its base.
       if (instance.is_running && walk.dice.chance(0.4)) await backUp(walk, sourceOf(instance), target);
     },
   },
@@ -212,7 +219,7 @@ export const backups: readonly Operation[] = [
     name: 'save-configuration',
     weight: 2,
     opcodes: ['OP_BACKUP_CONFIG'],
-    // The hosts of that lab share this machine's files and its `age`.
+    // The hosts of the lab with a second site share this machine's files, including the program `age`.
     isFor: ({ second }) => second !== undefined,
     async run(walk) {
       const { site, cluster } = walk;
@@ -244,7 +251,7 @@ export const backups: readonly Operation[] = [
       const { name, target } = { ...chosen, ...(dice.chance(0.7) && model.holderOf(chosen)) };
       const stored = model.backups.filter((backup) => backup.target === target);
       const instance = model.named(name);
-      // Without an instance, the newest backup under the name says whose backups are meant.
+      // If no instance has this name, the newest backup under the name decides whose backups are pruned.
       const filed = stored.filter((backup) => backup.name === name);
       const own = instance
         ? stored.filter((backup) => model.holderOf(backup) === instance)

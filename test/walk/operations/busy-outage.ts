@@ -24,7 +24,7 @@ interface Copy {
   readonly op: OpInput;
   /** The job may fail only if one of these is lost. */
   readonly nodes: readonly (string | undefined)[];
-  /** Judges what the job has made, and adds it to the model. */
+  /** Checks what the job has created, and adds it to the model. */
   record(has_succeeded: boolean): Promise<void>;
 }
 
@@ -42,8 +42,8 @@ function backupOf(walk: Walk, instance: Instance): Copy {
 }
 
 /**
- * It runs on a host that survives, and has locked its source. So only an interruption lets the source fail
- * over.
+ * Returns a clone job that runs on a surviving host and locks its source. The source can therefore fail over
+ * only if the job is interrupted.
  */
 function cloneOf(walk: Walk, instance: Instance): Copy {
   const source = sourceOf(instance);
@@ -104,7 +104,7 @@ async function addGuest(walk: Walk, name: string, pnode: string): Promise<Instan
   return instance;
 }
 
-/** Resolves to the IDs of the jobs, when the host is on again. */
+/** Starts the jobs and cuts the victim's power. Resolves to the IDs of the jobs when the host is on again. */
 async function cutPowerDuring(walk: Walk, victim: string, copies: readonly Copy[]): Promise<number[]> {
   const { site, cluster, model } = walk;
   const stall = site.stall!;
@@ -133,7 +133,7 @@ async function cutPowerDuring(walk: Walk, victim: string, copies: readonly Copy[
   return jobs;
 }
 
-/** Resolves to the copies that have failed. */
+/** Runs the jobs through an outage of `victim`, and resolves to those that have failed. */
 async function runThroughOutage(walk: Walk, victim: string, copies: readonly Copy[]): Promise<Copy[]> {
   const jobs = await cutPowerDuring(walk, victim, copies);
   walk.view = await settle(walk.cluster);
@@ -213,8 +213,8 @@ export const busy_outage: Operation = {
     const backups = model.instances.filter((each) => each !== cloned).map((each) => backupOf(walk, each));
     const copies = [cloneOf(walk, cloned), restore, ...backups];
     const failed = await runThroughOutage(walk, walk.row(cloned).pnode, copies);
-    // Only the next backup removes the unfinished file of a dead host. The restore may name that host, which
-    // takes no instance for some time.
+    // Repeat the failed jobs, because only the next backup removes the unfinished file of a dead host. Skip
+    // the restore, which may name that host, and the host accepts no instance for some time.
     for (const copy of failed) if (copy !== restore) await repeat(walk, copy);
     await checkAll(walk);
     await tidyUp(walk);

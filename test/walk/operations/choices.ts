@@ -1,4 +1,4 @@
-/** Choices that several operations make. */
+/** Random choices of nodes, placements and instances that several operations of the walk share. */
 import { isReplicated } from '../../../src/config/disk-templates.ts';
 import type { Instance } from '../model.ts';
 import type { Walk } from '../walk.ts';

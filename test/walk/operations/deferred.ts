@@ -1,6 +1,6 @@
 /**
- * Copies and moves while a change of disks waits for the next start. A backup has the guest's disks, and
- * other copies the configured ones.
+ * Operations that copy and move an instance while a change of its disks is deferred to the next start. A
+ * backup contains the disks that the guest has, and other copies contain the configured disks.
  */
 import { sourceOf } from '../checks/copies.ts';
 import { checkInstance } from '../checks/disks.ts';
@@ -15,7 +15,10 @@ import { takeSnapshot } from './snapshots.ts';
 
 const canDefer = (template: string): boolean => template !== 'mirror' && template !== 'drbd';
 
-/** A fault could restart the guest at any time, after which the model would not know which disks it has. */
+/**
+ * Picks a running instance, and disables the step's fault. A fault could restart the guest at any time, after
+ * which the model would not know which disks it has.
+ */
 function candidate(walk: Walk, among: readonly Instance[]): Instance {
   const fit = among.filter(({ is_running, snapshots }) => is_running && snapshots.length === 0);
   const instance = instanceWith(walk, canDefer, fit);

@@ -21,7 +21,7 @@ export const hasDisks = (walk: Walk, instance: Instance, count: number) => (): b
 export const withFreeSlot = ({ model, site }: Walk): readonly Instance[] =>
   model.instances.filter(({ disks }) => disks.length < site.most_disks);
 
-/** The first disk has the guest's code, so it stays. */
+/** Picks any disk except an instance's first, which holds the guest's code and must stay. */
 function dataDisk(walk: Walk, among = walk.model.instances): { instance: Instance; disk: Disk; at: number } {
   return walk.dice.pick(
     among.flatMap((instance) => instance.disks.map((disk, at) => ({ instance, disk, at })).slice(1)),
@@ -40,7 +40,10 @@ export async function addDisk(walk: Walk, instance: Instance, params: object): P
   return true;
 }
 
-/** The guest does not release a disk, so it is stopped for this. */
+/**
+ * Removes or detaches a disk. The guest is stopped first, because it does not release a disk for
+ * hot-unplugging.
+ */
 function takeDisk(walk: Walk, verb: 'remove' | 'detach'): Promise<void> {
   const { instance, disk, at } = dataDisk(walk);
   return whileStopped(walk, instance, async () => {

@@ -1,4 +1,4 @@
-/** Exports to a node, and imports from there. */
+/** The walk's operations that export instances to a node and import them again. */
 import { judgeNewVolumes, sourceOf } from '../checks/copies.ts';
 import type { Export, Instance } from '../model.ts';
 import type { Volume } from '../site.ts';
@@ -6,7 +6,7 @@ import type { Operation, Walk } from '../walk.ts';
 import { placement } from './choices.ts';
 import { createAndStart } from './instances.ts';
 
-const most_exports = 2;
+const max_exports = 2;
 
 async function volumesOf({ site }: Walk, name: string): Promise<readonly Volume[]> {
   return (await site.volumes()).filter(
@@ -23,7 +23,8 @@ export async function exportTo(walk: Walk, instance: Instance, node: string, man
   const volumes = (await volumesOf(walk, name)).filter((volume) => volume.node === node);
   const earlier = model.exports.find((each) => each.name === name && each.node === node);
   if (!has_succeeded) {
-    // The earlier export stays until the new one is complete, which it may be although the job has failed.
+    // The earlier export stays until the new one is complete. The new one may be complete even though the job
+    // has failed.
     const found = await site.read(volumes);
     const isEarlier = (bytes: Buffer): boolean =>
       earlier?.parts.some(({ content }) => content.bytes!.equals(bytes)) ?? false;
@@ -44,7 +45,7 @@ export const exports: readonly Operation[] = [
       const { dice, model, site } = walk;
       const replaced = model.exports.filter(({ name }) => model.named(name));
       const { name, node } =
-        model.exports.length < most_exports
+        model.exports.length < max_exports
           ? { name: dice.pick(model.instances).name, node: dice.pick(site.nodes) }
           : dice.pick(replaced);
       const manner = dice.pick([{ shutdown: false }, { shutdown: false }, {}, { long_sleep: true }]);
@@ -79,7 +80,8 @@ export const exports: readonly Operation[] = [
     async run(walk) {
       const { name } = walk.dice.pick(walk.model.exports);
       const op = { OP_ID: 'OP_BACKUP_REMOVE', instance_name: name };
-      // The job skips a node that it cannot reach, and succeeds.
+      // The job succeeds even if it had to skip an unreachable node, so after a fault it may have to be
+      // repeated.
       const had_fault = walk.fault !== null;
       if (had_fault) await walk.job(op);
       if (had_fault && (await volumesOf(walk, name)).length > 0) await walk.allHealthy();

@@ -133,7 +133,8 @@ export const instances: readonly Operation[] = [
     opcodes: ['OP_INSTANCE_MULTI_ALLOC'],
     async run(walk) {
       const planned = plan(walk, walk.installs.os, { os_type: os_name });
-      // The job ends before the one that it submits, so its success does not promise an instance.
+      // Run without a fault. This job ends before the creation job that it submits, so its success would not
+      // guarantee an instance.
       walk.fault = null;
       await walk.allHealthy();
       await createAndStart(walk, {

@@ -19,15 +19,15 @@ export async function move(
   const snapshots_forbid = isLocal(disk_template) && !movesSnapshots(disk_template);
   if (snapshots_forbid) await usuallyRemoveSnapshots(walk, instance);
   const refusal = snapshots_forbid && instance.snapshots.length > 0 && /snapshot/;
-  // A fault on the target may send the instance back before the cluster is at rest.
+  // Check the new node only without a fault, because a fault on the target may send the instance back.
   const happened = walk.fault === null && { happened: () => walk.row(instance).pnode === target_node };
   await walk.job({ OP_ID, instance_name: instance.name, target_node, ...params }, { refusal, ...happened });
   if (isLocal(disk_template)) checkSnapshotsFollow(walk, instance);
 }
 
 /**
- * This holds after a failed move too. The checks after each step read the volumes on the nodes that are
- * listed here.
+ * Checks that the snapshots are on the instance's primary node, also after a failed move. The checks after
+ * each step read the volumes on the nodes that are listed here.
  */
 function checkSnapshotsFollow(walk: Walk, instance: Instance): void {
   for (const { name, nodes } of walk.view.snapshot.filter((row) => row.instance === instance.name))
@@ -38,7 +38,7 @@ function checkSnapshotsFollow(walk: Walk, instance: Instance): void {
     );
 }
 
-/** The replaced replica may be gone only if its successor is in sync. */
+/** Checks that the replaced replica still exists on `node`, unless its successor is in sync. */
 async function checkKept(walk: Walk, instance: Instance, node: string): Promise<void> {
   const volumes = await walk.site.volumes();
   const row = (await walk.cluster.rows('instance')).find(({ name }) => name === instance.name)!;
@@ -54,7 +54,7 @@ export const moves: readonly Operation[] = [
       const instance = walk.dice.pick(walk.model.running);
       const { pnode } = walk.row(instance);
       await move(walk, instance, 'OP_INSTANCE_MIGRATE');
-      // The way back meets the clean-up of the way there.
+      // Sometimes migrate back at once, which overlaps with the clean-up of the first migration.
       if (instance.is_running && walk.row(instance).pnode !== pnode && walk.dice.chance(0.3))
         await walk.job({ OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: instance.name, target_node: pnode });
     },

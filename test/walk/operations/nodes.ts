@@ -74,14 +74,15 @@ export const nodes: readonly Operation[] = [
       await cluster.must({ OP_ID: 'OP_GROUP_REMOVE', group_name: 'other' });
     },
   },
-  // The next two wait until a rebooted host has been stable for a while, so they are rare.
+  // The next two operations have low weights, because they wait until a rebooted host has been stable for a
+  // while.
   {
     name: 'maintenance',
     weight: 0.2,
     opcodes: ['OP_MAINTENANCE_RUN'],
     async run(walk) {
       const node = walk.dice.pick(walk.site.can_reboot ? [busyNode(walk)] : []);
-      // After a fault, a maintenance waits for the administrator.
+      // Run without a fault, because a maintenance would then wait for the administrator.
       walk.fault = null;
       await walk.allHealthy();
       await walk.job({ OP_ID: 'OP_MAINTENANCE_RUN', nodes: [node], shutdown_timeout: 0 });
@@ -96,7 +97,8 @@ export const nodes: readonly Operation[] = [
       walk.note(`OP_NODE_GO_DOWN ${node}`);
       await walk.cluster.must({ OP_ID: 'OP_NODE_GO_DOWN', node_name: node, shutdown_timeout: 0 });
       await walk.strike({ kind: 'power cut', victim: { node }, moment: 0 });
-      // Its guests return to it after six leases. Each wait has its own timeout.
+      // The node's guests return after six lease periods. There are two waits, so that each has its own
+      // timeout.
       await walk.allHealthy();
       await eventually(async () => {
         walk.view = await settle(walk.cluster, { all_healthy: true });

@@ -12,7 +12,7 @@ export async function start(walk: Walk, instance: Instance): Promise<void> {
   for (const disk of instance.disks) disk.content = { ...disk.content, bytes: null };
 }
 
-/** The guest ignores the power button, so it gets no time. */
+/** Stops an instance with a timeout of 0, because the guest ignores the power button. */
 export async function stop(walk: Walk, instance: Instance): Promise<void> {
   const op = { OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: instance.name, timeout: 0 };
   if (await walk.job(op, { happened: () => !walk.row(instance).admin_up })) instance.is_running = false;
@@ -27,18 +27,18 @@ export async function checkAndStart(walk: Walk, instance: Instance): Promise<voi
 /**
  * Runs a job that needs a stopped instance. A running one is usually stopped first, and started again
  * afterwards.
- * @param act gets the refusal to expect if the instance still runs
+ * @param action Gets the refusal to expect if the instance is still running.
  */
 export async function whileStopped(
   walk: Walk,
   instance: Instance,
-  act: (refusal: RegExp | false) => Promise<void>,
+  action: (refusal: RegExp | false) => Promise<void>,
 ): Promise<void> {
   if (instance.is_running && walk.dice.chance(0.9)) {
     await walk.calmly(() => stop(walk, instance));
     await checkInstance(walk, instance);
   }
-  await act(instance.is_running && /running|stop/);
+  await action(instance.is_running && /running|stop/);
   if (!instance.is_running) await checkAndStart(walk, instance);
 }
 

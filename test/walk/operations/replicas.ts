@@ -1,6 +1,6 @@
 /**
- * Harm to either replica of a mirrored guest. The checks after the step prove that it runs and has all its
- * data.
+ * Operations that damage either replica of a mirrored guest. The checks after the step prove that the guest
+ * runs and has all its data.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -29,7 +29,7 @@ interface Victim {
   /** The node whose replica is harmed, and the other one. */
   readonly node: string;
   readonly other: string;
-  /** Their replicas of one disk. */
+  /** The damaged and the intact replica of one disk. */
   readonly harmed: Volume;
   readonly intact: Volume;
 }
@@ -46,7 +46,7 @@ async function awaitWrites({ site }: Walk, volume: Volume): Promise<void> {
   await eventually(async () => assert.ok((await last()) > earlier + 1, `no guest writes to ${volume.path}`));
 }
 
-/** Its disk is mostly holes, so its guest soon needs more space. */
+/** Adds a mirrored guest whose disk is mostly holes, so that it soon needs more space. */
 async function addGuest(walk: Walk, role: Role, node: string): Promise<Instance> {
   const other = otherNode(walk, node);
   const [pnode, snode] = role === 'primary' ? [node, other] : [other, node];
@@ -58,7 +58,10 @@ async function addGuest(walk: Walk, role: Role, node: string): Promise<Instance>
   return instance;
 }
 
-/** The stop advances the generations, so the copy is recognizably old. */
+/**
+ * Replaces a replica with an earlier copy of itself. Stopping the guest advances the generations, so the copy
+ * is recognizably outdated.
+ */
 async function rollBack(walk: Walk, { instance, harmed }: Victim): Promise<void> {
   const [dir, copy] = [dirname(harmed.path), join(walk.site.media_dir, 'earlier')];
   await eventually(async () => void execFileSync('cp', ['-aT', dir, copy]));
@@ -78,13 +81,13 @@ async function removeImage(walk: Walk, { instance, harmed, intact }: Victim): Pr
   const instance_name = instance.name;
   await walk.cluster.must({ OP_ID: 'OP_INSTANCE_STARTUP', instance_name });
   await awaitWrites(walk, intact);
-  // Repair would re-create the replica too, but only after minutes.
+  // Replace the replica explicitly. Automatic repair would do so too, but only after minutes.
   await walk.cluster.must({
     OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
     instance_name,
     mode: 'replace_on_secondary',
   });
-  // This only brings the model up to date.
+  // The guest already runs, so this only updates the model.
   await start(walk, instance);
 }
 
@@ -117,7 +120,7 @@ async function breakStorage(walk: Walk, victim: Victim, how: 'fill' | 'fail' | '
   const boots_before = await boots();
   const restarts = how === 'hang' && role === 'primary';
   const repair = walk.site.storage![how](node);
-  // Repair would do the same, but only after minutes.
+  // Fail over explicitly. Automatic repair would do so too, but only after minutes.
   if (restarts)
     await walk.cluster.must({ OP_ID: 'OP_INSTANCE_FAILOVER', instance_name, shutdown_timeout: 0 });
   await outlive(walk, victim);
@@ -138,7 +141,7 @@ const harms: Readonly<Record<string, (walk: Walk, victim: Victim) => Promise<voi
 
 async function harmReplica(walk: Walk, harm: string, role: Role): Promise<void> {
   const { dice, model, site } = walk;
-  // A mirror survives one fault at a time.
+  // Disable the step's own fault, because a mirror survives only one fault at a time.
   walk.fault = null;
   await walk.allHealthy();
   const unprotected = walk.view.instance.filter(({ disk_template }) => !isMirror(disk_template));

@@ -1,6 +1,6 @@
 /**
- * A second site. Every step ends with all instances primary at the first site, and between steps transfers
- * run by themselves.
+ * The walk's operations for replication to a second site. Every step ends with all instances primary at the
+ * first site. Between steps, transfers run automatically.
  */
 
 import assert from 'node:assert/strict';
@@ -72,7 +72,7 @@ async function prepare(walk: Walk, far: Walk): Promise<void> {
   await far.cluster.call('site.set', { name: 'prod', disk_template: walk.dice.pick(far.site.templates) });
 }
 
-/** The step's fault strikes either site. */
+/** Sends an instance to the second site. The step's fault may hit either site. */
 async function send(walk: Walk, far: Walk, { name }: Instance): Promise<void> {
   const op = { OP_ID: 'OP_REPLICATION_RUN', instances: [name] };
   if (walk.fault !== null && walk.dice.chance(0.5)) {
@@ -94,7 +94,10 @@ const holding = (instance: Instance, contents: readonly Content[]): Instance => 
   disks: contents.map(diskWith),
 });
 
-/** Resolves to what the standby holds afterwards, which must be one instant of the job. */
+/**
+ * Replicates an instance, and resolves to the standby's contents. They must be from a single instant during
+ * the job.
+ */
 async function replicate(walk: Walk, far: Walk, instance: Instance): Promise<readonly Content[]> {
   const source = sourceOf(instance);
   await send(walk, far, instance);
@@ -115,7 +118,8 @@ async function replicate(walk: Walk, far: Walk, instance: Instance): Promise<rea
 
 async function switchTo(from: Walk, to: Walk, site_name: string, instance: Instance): Promise<void> {
   const { name, is_running } = instance;
-  // Earlier operations may have taken the standby's name, or given the guest settings that do not travel.
+  // Accept differences, because earlier operations may have taken the standby's name, or given the guest
+  // settings that are not replicated.
   const op = {
     OP_ID: 'OP_SITE_SWITCH',
     site_name,

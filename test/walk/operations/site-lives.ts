@@ -1,6 +1,6 @@
 /**
- * Both sites remove, restore, replace, rename and promote a guest that the model does not have. A tag names
- * each guest.
+ * An operation in which both sites remove, restore, replace, rename and promote a guest that is not in the
+ * walk's model. Each guest is identified by a tag.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -67,7 +67,7 @@ async function rename(at: Walk, instance_name: string): Promise<void> {
 }
 
 async function cleanUp(sites: readonly Walk[]): Promise<void> {
-  // A transfer that is under way brings a standby back.
+  // Retry, because a transfer in progress can re-create a removed standby.
   await eventually(async () => {
     for (const at of sites) for (const { name } of await guestsAt(at)) await remove(at, name);
     for (const at of sites) at.view = await settle(at.cluster);

@@ -56,14 +56,17 @@ async function removeSnapshot(walk: Walk, instance: Instance, snapshot: Snapshot
     instance.snapshots = instance.snapshots.filter((each) => each !== snapshot);
 }
 
-/** For an operation that snapshots forbid. Sometimes they stay, so that it must be refused. */
+/**
+ * Prepares an operation that is not allowed with snapshots. The snapshots are sometimes kept, to test that
+ * the operation is refused.
+ */
 export async function usuallyRemoveSnapshots(walk: Walk, instance: Instance): Promise<void> {
   if (walk.dice.chance(0.3)) return;
   for (const snapshot of instance.snapshots)
     await walk.calmly(() => removeSnapshot(walk, instance, snapshot));
 }
 
-/** Judges a new clone, and adds it to the model. */
+/** Checks the contents of a new clone, and adds it to the model. */
 export async function addClone(walk: Walk, source: Source, name: string): Promise<Instance> {
   const [primary] = replicasOf(walk, { name }, await walk.site.volumes());
   const contents = await judgeNewCopy(

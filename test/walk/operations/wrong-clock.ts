@@ -1,6 +1,6 @@
 /**
- * A host boots once with a wrong date and makes a backup. Whichever backup was made last must be restored and
- * kept.
+ * An operation in which a host boots once with a wrong date and creates a backup. The backup that was really
+ * created last must be the one that is restored and kept.
  */
 import assert from 'node:assert/strict';
 import { listBackups } from '../checks/backups.ts';
@@ -16,7 +16,7 @@ async function rebootWithClock(walk: Walk, node: string, offset_days: number): P
   await walk.allHealthy();
 }
 
-/** The model has them in the order in which they were made. */
+/** Returns an instance's backups in the order of their creation. */
 const backupsOf = ({ model }: Walk, instance: Instance): readonly Backup[] =>
   model.backups.filter((backup) => model.holderOf(backup) === instance);
 

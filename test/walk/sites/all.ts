@@ -13,7 +13,9 @@ import { openRbd, prepareRbd } from './rbd.ts';
 import { openDrbd, openPlain } from './uml.ts';
 
 interface SiteKind {
-  /** Call it first. Resolves to what this machine lacks, or to false. */
+  /**
+   * Must be called first. Resolves to what this machine lacks for the site, or to false if it lacks nothing.
+   */
   prepare(): Promise<string | false>;
   readonly open: OpenSite;
   /** The guests of slow hosts write less often. */

@@ -24,7 +24,10 @@ export function breakableStorage(t: CleanUp, lab: Lab): BreakableStorage {
   const mount = (node: string): string => run('mount', '-o', 'loop', imageOf(node), dirOf(node));
   const frozen = new Set<string>();
 
-  /** On any other file system, these faults would take the machine down. */
+  /**
+   * Returns the node's disk directory, after checking that it is on the node's own loop device. On any other
+   * file system, these faults would take the machine down.
+   */
   function ownDir(node: string): string {
     assert.equal(
       fs.statSync(dirOf(node)).dev,
@@ -43,7 +46,8 @@ export function breakableStorage(t: CleanUp, lab: Lab): BreakableStorage {
     run('mkfs.ext4', '-q', '-m', '0', '-E', 'assume_storage_prezeroed=1', imageOf(node.name), '8G');
     mount(node.name);
     fs.rmdirSync(join(ownDir(node.name), 'lost+found'));
-    // A host sees this machine's mounts only from its next boot on.
+    // Also mount it inside the running host, which would see this machine's new mounts only after its next
+    // boot.
     run(
       'nsenter',
       '-t',
@@ -59,7 +63,8 @@ export function breakableStorage(t: CleanUp, lab: Lab): BreakableStorage {
     fill(node) {
       const filler = join(ownDir(node), 'filler');
       fs.mkdirSync(filler);
-      // Each call fails, and keeps what it has got. ext4 then gives up some blocks that it had set aside.
+      // Each call fails but keeps the blocks that it got. It takes several calls, because ext4 then releases
+      // some reserved blocks.
       for (const name of 'abc') spawnSync('fallocate', ['-l', '8G', join(filler, name)], { timeout });
       return () => fs.rmSync(filler, { recursive: true });
     },

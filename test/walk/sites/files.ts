@@ -12,7 +12,10 @@ import { powerOnWithClock } from '../../hosts/support/shifted-clock.ts';
 import type { OpenSite, Site, Volume } from '../site.ts';
 import { installStall } from '../stall.ts';
 
-/** Shorter than the defaults, so that an outage takes seconds, but long enough for a busy machine. */
+/**
+ * The lab's HA timing. It is shorter than the defaults, so that an outage takes seconds, but long enough for
+ * a busy machine.
+ */
 export const timing = 'renew_ms=500,lease_ms=6000,guard_slack_ms=500,kill_ms=1500,margin_ms=500';
 
 declare const WebAssembly: { Memory: new (pages: { initial: number }) => { buffer: ArrayBuffer } };
@@ -20,7 +23,10 @@ declare const WebAssembly: { Memory: new (pages: { initial: number }) => { buffe
 /** Direct reads need an aligned buffer, and the memory of WebAssembly is one. */
 const aligned = Buffer.from(new WebAssembly.Memory({ initial: 1_024 }).buffer);
 
-/** It bypasses the page cache, as QEMU does. A cached read could leave old data there for the next reader. */
+/**
+ * Reads a file without the page cache, as QEMU does. A cached read could leave stale data in the cache for
+ * the next reader.
+ */
 function readDirectly(path: string, bytes = aligned.length): Buffer {
   const file = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECT);
   try {
@@ -30,7 +36,7 @@ function readDirectly(path: string, bytes = aligned.length): Buffer {
   }
 }
 
-/** Directories come and go while they are listed. */
+/** Lists files recursively. It tolerates directories that vanish while they are listed. */
 function filesIn(dir: string): readonly string[] {
   try {
     return fs
@@ -73,7 +79,7 @@ export function siteOf(lab: Lab, dir: string): Site {
   return {
     nodes: lab.nodes.map(({ name }) => name),
     templates: ['file', 'sharedfile', 'mirror', 'mirror'],
-    // Copies look for holes only beyond the first 16 MiB.
+    // The largest size exceeds 16 MiB, because copies look for holes only beyond that offset.
     sizes: [1, 1, 1, 2, 2, 2, 3, 3, 5, 5, 9, 18],
     most_instances: 3,
     most_disks: 3,

@@ -9,7 +9,7 @@ export const openPaired: OpenSite = async (t, dir) => {
   const prod = await withLab(t, { hypervisor: 'kvm', lease: 'scaled' });
   await cliOk(prod, 'n1', ['cluster', 'modify', '--ha', timing]);
   const dr = await withLab(t, { hypervisor: 'kvm', nodes: 2 });
-  // Projects need it.
+  // Projects require authentication.
   await cliOk(dr, 'n1', ['cluster', 'modify', '--require-authentication', 'yes']);
   await pairLabs(prod, dr);
   return { ...siteOf(prod, dir), most_instances: 2, second: { ...siteOf(dr, dir), targets: [] } };

@@ -13,7 +13,8 @@ const file_dirs = ['/srv/skein/file-storage', '/var/lib/skein/export', '/var/lib
 
 const settings = [
   '--vg-name xenvg --drbd-enabled yes -H kvm:disk_cache=writethrough',
-  // These hosts are slow, and a lease that runs out by itself only costs time.
+  // Use a long lease, because these hosts are slow, and a lease that expires without a fault only wastes
+  // time.
   '--ha lease_ms=20s,drain_after_losses=0',
   '--ipolicy-bounds-specs min:memory-size=1,cpu-count=1,disk-count=0,disk-size=1,nic-count=0,spindle-use=0' +
     '/max:memory-size=1024,cpu-count=8,disk-count=16,disk-size=1024,nic-count=8,spindle-use=12',

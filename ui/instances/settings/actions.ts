@@ -1,4 +1,4 @@
-/** The actions that rename, describe and reinstall an instance. Pure. */
+/** Builds the actions that rename, describe and reinstall an instance. */
 import { os_image_param } from '../../../src/config/instances/os-parameters.ts';
 import { type Action, keyValues, positional } from '../../actions/action.ts';
 import { powerAction } from '../actions.ts';
@@ -52,7 +52,7 @@ export function reinstallAction(instance_name: string, { image, os, stop, start 
   const steps: readonly Pick<Action, 'commands' | 'jobs'>[] = [
     ...(stop ? [powerAction('shutdown', [instance_name])] : []),
     install,
-    // A reinstallation does not record its image.
+    // Store the image in the instance's parameters, because a reinstallation does not do that itself.
     ...(osparams ? [modify(instance_name, ['-O', keyValues(osparams)], { osparams })] : []),
     ...(start ? [powerAction('start', [instance_name])] : []),
   ];

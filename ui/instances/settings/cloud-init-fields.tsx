@@ -45,7 +45,10 @@ export const DnsField = ({ form }: Props) => (
 
 const yaml_check = signal<typeof import('../../../src/text/yaml-problem.ts') | null>(null);
 
-/** It only warns, as the CLI does, because cloud-init accepts some YAML that this parser refuses. */
+/**
+ * Returns a warning about invalid YAML, or null. As in the CLI, it is not an error, because cloud-init
+ * accepts some YAML that this parser refuses.
+ */
 function yamlWarning(text: string): string | null {
   if (!/^\s*#cloud-config\s/.test(text)) return null;
   if (yaml_check.value === null)

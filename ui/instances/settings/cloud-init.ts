@@ -1,4 +1,4 @@
-/** The settings of cloud-init, and the action that changes them. Pure. */
+/** The cloud-init settings of an instance, and the action that changes them. */
 import {
   cloud_init_params,
   max_user_data_bytes,

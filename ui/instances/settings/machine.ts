@@ -1,4 +1,6 @@
-/** The guest type, the firmware and the boot order of a KVM guest, as hypervisor parameters. Pure. */
+/**
+ * Converts the guest type, the firmware and the boot order of a KVM guest to and from hypervisor parameters.
+ */
 import { type Action, keyValues } from '../../actions/action.ts';
 import { modify } from '../hardware-actions.ts';
 
@@ -29,7 +31,10 @@ export const machineOf = (hvparams: Readonly<Record<string, unknown>>): Machine 
   tpm: Boolean(hvparams['tpm']),
 });
 
-/** A new guest type leaves the devices alone, because the installed system may have no drivers for others. */
+/**
+ * Returns the hypervisor parameters that differ. A new guest type does not change the devices, because the
+ * installed system may have no drivers for others.
+ */
 export const machineChanges = (
   before: Machine,
   { guest, firmware, boot_order, tpm }: Machine,

@@ -45,7 +45,7 @@ function settingsOf(instance: Instance, index: number): NicSettings {
   };
 }
 
-/** Without `index`, it adds an interface. */
+/** The dialog that edits a network interface, or adds one if `index` is undefined. */
 export function NicDialog({ instance, index }: { readonly instance: Instance; readonly index?: number }) {
   const before = index === undefined ? blank_nic : settingsOf(instance, index);
   const [network, ip] = [useSignal(before.network), useSignal('')];

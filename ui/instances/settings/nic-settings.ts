@@ -1,4 +1,4 @@
-/** What a form says about a network interface, and the parameters that it stands for. Pure. */
+/** The form values of a network interface, and their conversion to opcode parameters. */
 
 const filter_keys = ['firewall', 'source_check', 'extra_sources', 'max_connections'] as const;
 
@@ -11,7 +11,7 @@ export interface NicSettings extends FilterSettings {
   /** Addresses, joined by `+`. If it is empty, a network assigns one from its pool. */
   readonly ip: string;
   readonly mac: string;
-  /** A network sets the link and the VLAN itself. */
+  /** The link, for a NIC without a network. A network sets the link and the VLAN itself. */
   readonly link: string;
   readonly vlan: string;
 }

@@ -11,7 +11,7 @@ export interface Burnin {
   interrupt(): void;
 }
 
-/** The command's progress goes to the test's log, which then shows where a run has hung. */
+/** Starts the command. Its progress goes to the test's log, which shows where a hung run has stopped. */
 export function startBurnin(socket: string, options: string): Burnin {
   const args = ['--socket', socket, ...`--json cluster burnin --disk-size 8m ${options}`.split(' ')];
   const ended = Promise.withResolvers<{ stdout: string; stderr: string }>();
@@ -71,7 +71,7 @@ const figure_of_step: Readonly<Record<string, keyof Result['figures']>> = {
   'host failure': 'failover_ms',
 };
 
-/** The run has passed exactly these steps, in any order, besides those that every run has. */
+/** Asserts that the run has passed exactly these steps, in any order, plus the steps that every run has. */
 export function assertPassed(report: Report, steps: readonly string[]): void {
   assert.deepEqual(failuresOf(report), []);
   assert.equal(report.passed, true);
@@ -88,7 +88,7 @@ export function assertPassed(report: Report, steps: readonly string[]): void {
   }
 }
 
-/** Exactly these steps have failed, each for its reason. */
+/** Asserts that exactly these steps have failed, each with its expected reason. */
 export function assertFailed(report: Report, reasons: Readonly<Record<string, RegExp>>): void {
   const failures = failuresOf(report);
   assert.deepEqual(failures.map(placeOf), Object.keys(reasons), JSON.stringify(failures));

@@ -31,7 +31,10 @@ export async function contentsOf(lab: Lab): Promise<readonly string[]> {
   ].sort();
 }
 
-/** For a clean-up that goes on after the command has ended. */
+/**
+ * Waits until the lab has exactly these contents, because the clean-up may continue after the command has
+ * ended.
+ */
 export async function awaitContents(lab: Lab, wanted: readonly string[]): Promise<void> {
   const isClean = async (): Promise<boolean> => isDeepStrictEqual(await contentsOf(lab), wanted);
   await waitUntil(isClean, 'the clean-up', undefined, 1_000).catch(async () =>

@@ -1,4 +1,4 @@
-/** A burn-in on two hosts with a kernel of their own. */
+/** Runs a burn-in on two User-Mode Linux hosts, which have their own kernels. */
 import assert from 'node:assert/strict';
 import type { CleanUp } from '../../../cluster/support.ts';
 import { eventually } from '../../../walk/cluster.ts';

@@ -1,4 +1,4 @@
-/** Powers off the host of the guests, and compares what happens with what `ha what-if` said. */
+/** Powers off the guests' host, and compares the outcome with the prediction of `ha what-if`. */
 import assert from 'node:assert/strict';
 import { labPowerOff } from '../../../../cli/lab/faults.ts';
 import type { WhatIf } from '../../../../src/node/services/api/plan-types.ts';
@@ -42,7 +42,10 @@ function outcomeOf(scene: Scene, alerts: Alerts, name: string, is_promised: bool
   );
 }
 
-/** The guest `free` could go to either host, so it must avoid one that cannot serve it. */
+/**
+ * Returns whether the test adds the guest `free`. That guest could fail over to either host, so it must avoid
+ * the faulty one.
+ */
 export const hasFreeGuest = ({ fate, mirrored }: Mistake): boolean => fate !== 'restarts' && !mirrored;
 
 export async function checkFailure(

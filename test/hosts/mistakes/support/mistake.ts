@@ -1,4 +1,6 @@
-/** A row of the table of mistakes, and the ways to make one that several rows share. */
+/**
+ * The type that describes an administrator's mistake for the tests, and helpers that cause common mistakes.
+ */
 import { switchNamespace } from '../../../../cli/lab/network.ts';
 import type { Scene } from './scene.ts';
 
@@ -15,13 +17,13 @@ export interface Mistake {
   /** Further options of `skein instance add`. `$GUEST` stands for the number of the guest. */
   readonly guest?: string;
   /**
-   * The guest `bound` has its secondary replica on the faulty host. Otherwise a placement rule excludes the
-   * healthy host.
+   * If true, the guest `bound` has its secondary replica on the faulty host. Otherwise a placement rule keeps
+   * it off the healthy host.
    */
   readonly mirrored?: true;
   readonly make: Step;
   readonly repair: Step;
-  /** What the problem and its alert must say, besides the name of the faulty host. */
+  /** The text that the problem and its alert must contain, in addition to the name of the faulty host. */
   readonly cause: RegExp;
   /** What happens to the guest `bound`, whose only possible target is the faulty host. */
   readonly fate: Fate;
@@ -34,7 +36,9 @@ export const dropPackets = (match: string): Change => ({
   repair: 'nft delete table inet admin',
 });
 
-/** Like most firewalls, it lets established connections continue. */
+/**
+ * Blocks new TCP connections to these ports. Like most firewalls, it lets established connections continue.
+ */
 export const blockPort = (ports: string): Change => dropPackets(`tcp dport ${ports} tcp flags == syn`);
 
 /** The host sees an empty directory, as it does where a file system is not mounted. */
@@ -43,7 +47,9 @@ export const emptyDirectory = (path: string): Change => ({
   repair: `umount --lazy "${path}"`,
 });
 
-/** The hosts share this machine's files, so the program is covered with a file that cannot be run. */
+/**
+ * Hides a program by mounting a non-executable file over it, because the hosts share this machine's files.
+ */
 export const removeProgram = (path: string): Change => ({
   make: `touch "$LAB/nothing"; mount --bind "$LAB/nothing" ${path}`,
   repair: `umount --lazy ${path}`,

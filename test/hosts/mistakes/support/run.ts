@@ -1,7 +1,7 @@
 /**
- * Tests each mistake on a lab of its own. The mistake must be named and raise an alert, which its repair
- * resolves. It is then made again, and a host dies. Nothing here asks for a probe, so only the background
- * checks can find the mistake.
+ * Tests each mistake in its own lab. Skein must name the mistake and raise an alert, and the repair must
+ * resolve the alert. The mistake is then made again, and a host dies. The test never requests a health check,
+ * so only the background checks can find the mistake.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';

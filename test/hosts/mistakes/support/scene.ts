@@ -33,8 +33,8 @@ export async function createScene(t: TestContext): Promise<Scene> {
   });
   const daemon = ['sh', '-c', with_own_data, 'sh', installed('skeind')];
   const lab = await withLab(t, { hypervisor: 'kvm', namespaces: true, daemon });
-  // On a busy machine an agent may stall for seconds, and its guests must not fail over before the test wants
-  // that.
+  // Use a larger margin, because an agent may stall for seconds on a busy machine, and its guests must not
+  // fail over too early.
   await cliOk(lab, healthy, ['cluster', 'modify', '--ha', 'margin_ms=6000']);
   await allMembers(lab, healthy);
   const enter: Scene['enter'] = (node) => [

@@ -1,4 +1,4 @@
-/** The faults of a round, and the moments at which they strike. */
+/** The faults that the rounds of the two-site test inject, and the moments at which they do so. */
 
 import { readdirSync } from 'node:fs';
 import { labPowerOffAll, labPowerOn } from '../../../../cli/lab/faults.ts';
@@ -64,8 +64,8 @@ export type Moment = keyof typeof moments;
 export const all_moments = Object.keys(moments) as readonly Moment[];
 
 /**
- * Submits a job, and strikes at one of the moments, or else when the job has ended. The fault lasts until it
- * is healed.
+ * Submits a job, and injects a random fault at one of the given moments, or else when the job has ended. The
+ * fault lasts until it is healed.
  */
 export async function strikeDuring(
   world: World,
@@ -91,7 +91,10 @@ export async function strikeDuring(
   return { ended };
 }
 
-/** The longest outage outlasts a lease, and the link's timeout. */
+/**
+ * Heals the fault after a random time, and waits for the job. The longest outage exceeds both a lease and the
+ * link's timeout.
+ */
 export async function healLater(world: World, dice: Dice, ended: Promise<Job>): Promise<void> {
   await Promise.race([ended, sleep(dice.pick([200, 2_000, 12_000]))]);
   await heal(world);

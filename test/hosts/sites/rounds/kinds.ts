@@ -1,5 +1,6 @@
 /**
- * The kinds of rounds. Each begins and ends with running guests at one site, and their standbys at the other.
+ * The kinds of rounds in the two-site test. Each begins and ends with running guests at one site, and their
+ * standbys at the other.
  */
 
 import assert from 'node:assert/strict';
@@ -22,7 +23,7 @@ async function folderOf(lab: Lab, name: string): Promise<string> {
   return join((await lab.node('n1').call('site.list', {}))[0]!.target_location, name);
 }
 
-/** The point's disks as qemu-img reads them. */
+/** Returns the disks of a recovery point, as qemu-img reads them. */
 export async function restored(lab: Lab, name: string, id: string): Promise<Buffer[]> {
   const [folder, raw] = [await folderOf(lab, name), join(lab.dir, 'restored.raw')];
   const { chains }: Manifest = JSON.parse(readFileSync(join(folder, `${id}.json`), 'utf8'));
@@ -32,7 +33,7 @@ export async function restored(lab: Lab, name: string, id: string): Promise<Buff
   });
 }
 
-/** The first guest may be promoted from an older point. */
+/** Promotes the standbys. With `use_older`, the first guest is promoted from an older recovery point. */
 async function promote(world: World, use_older: boolean): Promise<void> {
   const [site_name, site] = [world.primary, other(world.primary)];
   const lab = world[site];
@@ -55,7 +56,10 @@ async function promote(world: World, use_older: boolean): Promise<void> {
   }
 }
 
-/** The primary is lost right after a fault, so no later transfer can repair what that fault has left. */
+/**
+ * A round in which the primary site is lost right after a fault, so that no later transfer can repair what
+ * the fault has left.
+ */
 async function disaster(world: World, dice: Dice): Promise<void> {
   const [lost, survivor] = [world.primary, other(world.primary)];
   const { ended } = await strikeDuring(world, dice, lost, { OP_ID: 'OP_REPLICATION_RUN' }, [
@@ -111,7 +115,10 @@ async function sumsOfReplica(lab: Lab, name: string): Promise<string> {
   return sumsOf([...(await disksOf(lab, name)), ...files.map((file) => readFileSync(join(folder, file)))]);
 }
 
-/** The link is paused, so that nothing but the rehearsal could change the standbys and their points. */
+/**
+ * A round with a rehearsal. The link is paused, so that only the rehearsal could change the standbys and
+ * their recovery points.
+ */
 async function rehearsal(world: World, dice: Dice): Promise<void> {
   const [site_name, site] = [world.primary, other(world.primary)];
   const lab = world[site];

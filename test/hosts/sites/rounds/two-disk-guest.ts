@@ -11,7 +11,7 @@ import { type Lab, rowOf } from '../../../cluster/support.ts';
 import { record, recordGuest, recordOffset, sector_bytes } from '../../../long/record-guest.ts';
 import { skein } from '../../support/record-backups.ts';
 
-/** The records of an hour and a half fit below it. */
+/** The offset of the random data. An hour and a half of records fits before it. */
 const noise_offset = 56 << 20;
 const noise_bytes = 2 << 20;
 
@@ -30,7 +30,7 @@ function bootSector(): Buffer {
   const at = sector.indexOf(one_disk, 0, 'hex');
   sector.writeUInt16LE(patch_offset - at - 3, sector.writeUInt8(0xe9, at));
   sector.write(both_disks.join(''), patch_offset, 'hex');
-  // noise: one sector from 0x9000 to 56 MiB
+  // The BIOS disk address packet `noise`, which writes one sector from address 0x9000 to the offset 56 MiB.
   sector.write('100001000090000000c001', 0x180, 'hex');
   return sector;
 }
@@ -49,8 +49,8 @@ export async function writeAt(path: string, bytes: Buffer, offset: number): Prom
 }
 
 /**
- * @param place its template and its nodes, as options
- * @param unused the data of a third disk, which the guest leaves alone
+ * @param place The options that choose the disk template and the nodes.
+ * @param unused The data of a third disk, which the guest does not touch.
  */
 export async function addTwoDiskGuest(lab: Lab, name: string, place: string, unused?: Buffer): Promise<void> {
   const settings = '--disk 0:size=58 --disk 1:size=58 -B memory=16m -H kvm:disk_cache=writethrough';
@@ -72,11 +72,12 @@ function lastRecord(disk: Buffer): number {
 }
 
 /**
- * Both disks have an unbroken sequence, and are from one instant. Returns the last record that is complete.
+ * Asserts that both disks have an unbroken sequence of records and are from the same instant. Returns the
+ * last complete record.
  */
 export function assertOneInstant(disks: readonly Buffer[]): number {
   assert.equal(disks.length, 2);
-  // In the order in which the guest writes them.
+  // The marks are listed in the order in which the guest writes them.
   const marks = [...disks.map(lastRecord), ...disks.map((disk) => disk.readUInt32LE(sector_bytes))];
   const is_in_order = marks.every((mark, at) => at === 0 || mark <= marks[at - 1]!);
   assert.ok(is_in_order && marks[0]! - marks[3]! <= 1, `the disks are from different instants: ${marks}`);

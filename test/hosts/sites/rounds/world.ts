@@ -1,4 +1,7 @@
-/** Two labs of three nodes that replicate two record guests, and what the rounds ask of them. */
+/**
+ * Sets up two labs of three nodes that replicate two record guests, and has the helpers that the rounds of
+ * the two-site test share.
+ */
 
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -22,16 +25,19 @@ import { addTwoDiskGuest } from './two-disk-guest.ts';
 
 export interface Guest {
   readonly name: string;
-  /** It hears the guest at both sites, so a lost record and a second copy both show as a repeated number. */
+  /**
+   * Checks the guest's console output from both sites, so a lost record and a second running copy both show
+   * as a repeated number.
+   */
   readonly judge: Judge;
-  /** The standby is known to have this record. */
+  /** The number of the latest record that the standby is known to have. */
   replicated: number;
 }
 
 export interface World extends TwoSites {
   readonly guests: readonly Guest[];
   primary: SiteName;
-  /** The guests of a site that has been given up are not heard. */
+  /** The site that has been given up, or null. The output of its guests is ignored. */
   abandoned: SiteName | null;
   say(text: string): void;
 }
@@ -68,7 +74,10 @@ export async function insist(
   await waitUntil(attempt, `${op.OP_ID} to succeed at ${site}`, 90_000, 1_000);
 }
 
-/** Nobody starts the guests for this, so they must have come back by themselves. */
+/**
+ * Waits for new records from every guest. Nothing starts the guests here, so they must have restarted by
+ * themselves.
+ */
 export async function awaitRecords({ guests }: World): Promise<void> {
   for (const [{ name, judge }, before] of guests.map((guest) => [guest, guest.judge.acknowledged] as const)) {
     await waitUntil(
