@@ -1,6 +1,7 @@
 /**
- * Runs a command line: registers only the group of commands that is asked for (start-up time is part of every
- * command), and turns every error into one line what was wrong, one line what to try, and an exit status.
+ * Runs a command line. It loads only the requested command group, because every command pays for start-up
+ * time. It turns each error into a line that says what was wrong, a line that says what to try, and an exit
+ * status.
  */
 
 import { Command, CommanderError } from 'commander';
@@ -19,7 +20,7 @@ import { type GlobalOptions, Session } from './runtime/session.ts';
 import { usageProblem } from './runtime/suggestions.ts';
 import { escaping, type Terminal } from './runtime/terminal.ts';
 
-/** Every first word, with how to load its commands. */
+/** The command groups. Each has the first word of its commands, and a function that loads them. */
 export const groups: readonly Group[] = [
   {
     name: 'instance',
@@ -242,22 +243,28 @@ export const groups: readonly Group[] = [
   { name: '__complete', summary: '', load: async () => (await import('./completion/complete.ts')).register },
 ];
 
-/** Options of every command that take a value. */
+/** The global options that take a value. */
 const valued_globals = new Set(['--socket', '-N', '--on', '--remote']);
-/** These work without a cluster, or choose it themselves, so a damaged remote must not stop them. */
+/**
+ * These command groups work without a cluster, or choose the cluster themselves. A damaged configuration of
+ * remotes must therefore not stop them.
+ */
 const self_contained = new Set(['remote', 'inventory', 'lab', 'sim', 'htools', 'completion', '__complete']);
 
-/** The words that are no options and, as far as the global options go, no values of them. */
+/**
+ * Returns the arguments that are neither options nor the values of global options. The values of other
+ * options are not recognized, and remain.
+ */
 function words(argv: readonly string[]): readonly string[] {
   return argv.filter((word, at) => !word.startsWith('-') && !valued_globals.has(argv[at - 1] ?? ''));
 }
 
-/** The first word that is no global option. */
+/** Returns the first argument that is neither an option nor the value of a global option, or null. */
 export function firstWord(argv: readonly string[]): string | null {
   return words(argv)[0] ?? null;
 }
 
-/** A program with the global options and no commands. */
+/** Creates a program that has the global options but no commands yet. */
 export function createProgram(terminal: Terminal): Command {
   return new Command('skein')
     .description('Manages virtual machines on any number of hosts, without a master.')
@@ -281,7 +288,13 @@ export function createProgram(terminal: Terminal): Command {
     });
 }
 
-/** Registers the groups named, all others as names only. `all` for completion. */
+/**
+ * Loads and registers the command group named `word`. If no group has that name, all groups are registered
+ * with only their names and summaries, for the help and for suggestions.
+ * @param word the first word of the command line, null if there is none, or `all` to load every group for
+ * shell completion
+ * @param asked the second word of the command line, which names the subcommand
+ */
 export async function registerGroups(
   program: Command,
   wrap: Wrap,
@@ -304,7 +317,10 @@ export async function registerGroups(
   }
 }
 
-/** `skein` and then the `gnt-*` programs, with all of their commands, none of which does anything. */
+/**
+ * Returns `skein` and then the `gnt-*` programs, with all of their commands. The actions of the commands do
+ * nothing.
+ */
 export async function allPrograms(terminal: Terminal): Promise<readonly Command[]> {
   const wrap: Wrap = () => async () => undefined;
   const skein = createProgram(terminal);
@@ -318,7 +334,7 @@ export async function allPrograms(terminal: Terminal): Promise<readonly Command[
   return programs;
 }
 
-/** With these, a command line without a command is a question. */
+/** With one of these flags, a command line without a command is not a usage error. */
 const help_flags: ReadonlySet<string> = new Set(['-h', '--help', '--version']);
 
 function report(terminal: Terminal, message: string, next: string): void {
@@ -329,7 +345,7 @@ function commandPath(command: Command): string {
   return command.parent ? `${commandPath(command.parent)} ${command.name()}` : command.name();
 }
 
-/** The command that the words typed lead to: its help says what was expected. */
+/** Returns the deepest subcommand that the typed arguments name. Usage errors refer to its help. */
 function commandOf(program: Command, typed: readonly string[]): Command {
   let found = program;
   for (const word of words(typed)) {
@@ -341,8 +357,8 @@ function commandOf(program: Command, typed: readonly string[]): Command {
 }
 
 /**
- * Runs `argv` (without node and script). Resolves with the exit status; never rejects for anything but a
- * defect.
+ * Runs `argv`, which excludes the paths of Node.js and the script. Resolves with the exit status, and rejects
+ * only because of a bug.
  */
 export async function runCommandLine(argv: readonly string[], raw: Terminal): Promise<number> {
   const terminal = escaping(raw);
@@ -364,7 +380,7 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
         else if (error instanceof CliError) session.troubles.push(infoOf(error));
         throw error;
       } finally {
-        // Scripts compare the output of Ganeti's programs, so those print no links.
+        // Scripts compare the output of the `gnt-*` programs, so only `skein` prints links to runbooks.
         if (session.troubles.length > 0 && called[0] === 'skein')
           runbook_text = await (await import('./output/runbook-links.ts')).runbookText(session);
         await session.disconnect();
@@ -379,7 +395,8 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
       program = await ganetiProgram(called, { program, groups, wrap, asked: firstWord(typed) });
       typed = expandOptionPrefixes(program, typed);
     } else {
-      // Only without a command: commander would take the option from anywhere on the line.
+      // Offer `--version` only if there is no command, because commander would take the option from anywhere
+      // on the line.
       if (firstWord(argv) === null) program.version(`skein ${version}`, '--version', 'print the version');
       await registerGroups(program, wrap, firstWord(argv), words(argv)[1] ?? null);
     }
@@ -393,7 +410,8 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
   } catch (error) {
     const failed = exitOf(error, terminal, program, typed);
     if (program.opts<GlobalOptions>().json) json_error = errorJson(error);
-    // To Ganeti's users it means `ask another node`, and scripts pass over it.
+    // In Ganeti, the status `no_master` means "ask another node", and scripts ignore it. So the `gnt-*`
+    // programs report an ordinary failure instead.
     return failed === exit_status.no_master && program.name() !== 'skein' ? exit_status.failure : failed;
   } finally {
     if (runbook_text !== '') terminal.err(runbook_text);
@@ -413,7 +431,7 @@ function exitOf(error: unknown, terminal: Terminal, program: Command, typed: rea
   }
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return exit_status.ok;
-    // Help printed because a group was given without a command.
+    // Commander has printed the help, because a command group was given without a subcommand.
     if (error.code === 'commander.help') return exit_status.usage;
     const command = commandOf(program, typed);
     const { message, next } = usageProblem(error.message, command);

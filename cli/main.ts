@@ -10,7 +10,7 @@ import { processTerminal, releaseStdin } from './runtime/terminal.ts';
 runCommandLine(process.argv.slice(2), processTerminal()).then(
   (status) => {
     process.exitCode = status;
-    // Standard input, once read, would keep the process alive.
+    // Release standard input, which would keep the process alive once it has been read.
     releaseStdin();
   },
   (error: unknown) => {

@@ -1,21 +1,27 @@
 /**
- * What bin/skein starts: finds the program that has what was typed, and code for it that V8 compiled before.
- * To compile it again would take longer than most commands do. Node's own cache (NODE_COMPILE_CACHE) has only
- * functions that are compiled while a file is loaded; here are all that the same command used last time, in a
- * file for each command, in the same directory. Built as CommonJS, whose `require` and `__dirname` it hands
- * on.
+ * The entry point that bin/skein starts. It chooses the bundle that has the typed command, and loads it with
+ * cached V8 code, because compiling it takes longer than most commands do. Node's own cache
+ * (NODE_COMPILE_CACHE) holds only the functions that are compiled while a file loads. This cache holds all
+ * functions that the command used when it was cached, in one file for each command in the same directory.
+ * This file is built as CommonJS, and passes its `require` and `__dirname` on to the bundle.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Script } from 'node:vm';
 
-/** The next word is one of their commands, or the command line fails: so there are only so many files. */
+/**
+ * The command groups that get a cache file for each subcommand. A file is written only after a command has
+ * succeeded, so mistyped commands cannot add files.
+ */
 const nouns = /^(gnt-[a-z]+|cluster|group|instance|job|network|node)$/;
-/** Characters by which a bundle's first line, a comment, tells it from all others (scripts/build.mjs). */
+/**
+ * The length of the ID in the comment on a bundle's first line, which identifies the build
+ * (scripts/build.mjs).
+ */
 const id_length = 16;
 
-/** undefined: there is none, or it is another bundle's. */
-function compiledBefore(path: string, id: string): Buffer | undefined {
+/** Returns the cached code, or undefined if there is none or it belongs to another build. */
+function readCache(path: string, id: string): Buffer | undefined {
   try {
     const bytes = readFileSync(path);
     return bytes.toString('latin1', 0, id_length) === id ? bytes.subarray(id_length) : undefined;
@@ -24,29 +30,33 @@ function compiledBefore(path: string, id: string): Buffer | undefined {
   }
 }
 
-/** Whole or not at all, even if the power fails: V8 trusts what it is given. */
-function keep(path: string, id: string, code: Buffer): void {
+/**
+ * Writes the cache file atomically, even across a power failure, because V8 does not validate the cached
+ * code.
+ */
+function writeCache(path: string, id: string, code: Buffer): void {
   const temporary = `${path}.${process.pid}`;
   try {
     writeFileSync(temporary, Buffer.concat([Buffer.from(id, 'latin1'), code]), { flush: true });
     renameSync(temporary, path);
   } catch {
-    // Not everybody who may type a command may write there: for them it is compiled each time.
+    // Not every user may write to the cache directory. For those who may not, the bundle is compiled on each
+    // run.
   }
 }
 
 function run(bundle: string, compiled: string): void {
   const source = readFileSync(bundle, 'latin1');
   const id = source.slice(2, 2 + id_length);
-  const cachedData = compiledBefore(compiled, id);
+  const cachedData = readCache(compiled, id);
   const script = new Script(`(function(exports,require,module,__filename,__dirname){${source}\n})`, {
     filename: bundle,
     ...(cachedData === undefined ? {} : { cachedData }),
   });
-  // It is rejected after an update of Node.
+  // Write the cache if it is missing or V8 has rejected it, which happens after an update of Node.js.
   if (cachedData === undefined || script.cachedDataRejected === true)
     process.on('exit', (status) => {
-      if (status === 0) keep(compiled, id, script.createCachedData());
+      if (status === 0) writeCache(compiled, id, script.createCachedData());
     });
   script.runInThisContext()(exports, require, module, bundle, __dirname);
 }

@@ -1,6 +1,6 @@
 /**
- * Disconnects a node that has only test guests, and checks that the cluster brings them back with all their
- * data.
+ * The automatic failover test of a burn-in. It disconnects a node that has only test guests, and checks that
+ * the cluster restarts them on other nodes with all their data.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasDisks, isLocal, isReplicated } from '../../src/config/disk-templates.ts';
@@ -27,7 +27,10 @@ const routesFrom = (routes: readonly Route[], node: string): readonly Route[] =>
     ({ home, next, template }) => home === node && next !== null && hasDisks(template) && !isLocal(template),
   );
 
-/** Refuses an unsuitable node before the burn-in begins, and asks the administrator. */
+/**
+ * Refuses a node that is unsuitable for the failover test, and otherwise asks the administrator to confirm
+ * the test. Call it before the burn-in begins.
+ */
 export async function confirmFailover(run: Run, routes: readonly Route[], node: string): Promise<void> {
   const { session, settings } = run;
   if (routesFrom(routes, node).length === 0)
@@ -48,8 +51,8 @@ export async function confirmFailover(run: Run, routes: readonly Route[], node: 
 }
 
 /**
- * Notes each record that the guest reports until its console breaks. Resolves with the time of its last
- * answer.
+ * Polls the guest for the number of the last record that it has written to its disk, until its console fails.
+ * Resolves with the time of the guest's last answer.
  */
 async function watchUntilSilent(guest: TestGuest, signal: AbortSignal): Promise<number> {
   let answered_ms = performance.now();

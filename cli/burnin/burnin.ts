@@ -1,4 +1,7 @@
-/** `skein cluster burnin`: takes small guests through every host and disk template (docs/guide/burnin.md). */
+/**
+ * `skein cluster burnin`: tests every host and disk template with small temporary guests
+ * (docs/guide/burnin.md).
+ */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +21,7 @@ import { type BurninOptions, readSettings, skippedByOptions } from './settings.t
 import { awaitSupervisor, endSupervisor, needAllHosts, submitSupervisor } from './supervisor.ts';
 
 /** A cluster runs 20 jobs at once by default, and some of those must remain for its users. */
-const most_at_once = 12;
+const max_at_once = 12;
 
 async function readSite(session: Session): Promise<Site> {
   const [[cluster], groups, hosts] = await Promise.all([
@@ -50,7 +53,7 @@ async function runTasks(tasks: readonly (() => Promise<void>)[], at_once: number
 }
 
 async function testAll(run: Run, site: Site, { hosts, routes }: Plan, failing: string | null): Promise<void> {
-  const at_once = Math.min(most_at_once, run.settings.parallel ? hosts.length : Math.ceil(hosts.length / 3));
+  const at_once = Math.min(max_at_once, run.settings.parallel ? hosts.length : Math.ceil(hosts.length / 3));
   await runTasks(
     routes.map((route) => () => testRoute(run, route)),
     at_once,

@@ -8,12 +8,15 @@ import type { Figures } from './report.ts';
 import type { Run } from './run.ts';
 import { TestGuest } from './test-guest.ts';
 
-/** The disk was captured after the first of these records, and before the one that follows the second. */
+/**
+ * When a snapshot or backup was taken, as a range of the numbered records that the guest keeps writing to its
+ * disk. The copy contains record `earliest`, and no record after `latest`.
+ */
 type Moment = readonly [earliest: number, latest: number];
 
 const snapshot = { snapshot_name: 'burnin' };
 
-/** In MiB/s. */
+/** Runs the transfer and returns its speed in MiB/s. */
 function rateOf(
   guest: TestGuest,
   transfer: (client: GuestClient) => Promise<{ bytes: number }>,
@@ -27,8 +30,8 @@ function rateOf(
 }
 
 /**
- * The result of a migration is null, as in Ganeti, so only its log has the time for which the guest was
- * paused.
+ * Reads the downtime of a migration from the job's log. The opcode's result is null, as in Ganeti, so only
+ * the log says how long the guest was paused.
  */
 export function downtimeOf({ ops }: Job): Figures {
   const log = ops.flatMap((op) => op.log.map(([, , , text]) => String(text))).join('\n');
@@ -66,12 +69,13 @@ async function restartElsewhere(guest: TestGuest, id: string): Promise<Figures> 
 }
 
 /**
- * The guest writes further records afterwards, so that a rollback or a restore that does nothing is noticed.
+ * Runs the opcode that takes a snapshot or backup. Then it waits until the guest has written further records,
+ * so that a rollback or a restore that does nothing is noticed.
  */
 async function capture(guest: TestGuest, op: OpInput): Promise<Moment> {
   const earliest = (await guest.needSameBoot()).record;
   await guest.run.job(op);
-  // One more record may have reached the disk before the guest has heard of that.
+  // One more record may have reached the disk before the guest has seen that write complete.
   const latest = (await guest.needSameBoot()).record + 1;
   await guest.awaitRecord(latest + 1);
   return [earliest, latest];
@@ -208,8 +212,8 @@ function stepsOf(guest: TestGuest): readonly Step[] {
 }
 
 /**
- * The data is checked after each step. A guest takes no step after a failed one, whose effect on it is
- * unknown.
+ * Creates a guest, runs all steps on it, and checks its data after each step. It stops at the first failed
+ * step, because the state of the guest is then unknown.
  */
 export async function testRoute(run: Run, route: Route): Promise<void> {
   const guest = new TestGuest(run, route);

@@ -13,7 +13,7 @@ interface Link {
   readonly subject: string;
   readonly nic: object;
   readonly mtu: number;
-  /** What to look at if no frame arrives. */
+  /** What the administrator should check if no frame arrives. */
   readonly advice: string;
 }
 
@@ -21,7 +21,7 @@ const ethernet_header_bytes = 14;
 const small_frame_bytes = 64;
 /** A bridge with STP forwards nothing for 30 s after a port comes up. */
 const link_timeout_ms = 45_000;
-/** The filters drop frames that are not IP. */
+/** These NIC parameters turn off the source check and the firewall, which drop frames that are not IP. */
 const unfiltered = { source_check: false, firewall: 'none' };
 
 async function mtuOf(run: Run, network: string): Promise<number> {
@@ -71,7 +71,10 @@ async function needPath(from: TestGuest, to: TestGuest, { mtu, advice }: Link): 
   });
 }
 
-/** Two guests on neighboring nodes talk, change places, and talk again. */
+/**
+ * Checks that two guests on neighboring nodes reach each other, both before and after they swap nodes by
+ * migration.
+ */
 async function testPair(run: Run, route: Route, link: Link): Promise<void> {
   const here = new TestGuest(run, route);
   const there = new TestGuest(run, { ...route, home: route.next!, next: route.home });
@@ -98,7 +101,8 @@ export async function networkTasks(
   routes: readonly Route[],
 ): Promise<readonly (() => Promise<void>)[]> {
   if (!run.settings.nics) return [];
-  // A fault of one storage should not appear as a fault of the network too.
+  // Prefer the disk templates with the fewest failures, so that a storage fault is not also reported as a
+  // network fault.
   const failuresOf = ({ template }: Route): number =>
     run.results.filter(({ subject, error }) => subject === template && error !== null).length;
   const usable = routes

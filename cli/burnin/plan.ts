@@ -1,7 +1,7 @@
 /**
- * Chooses the guests of a burn-in. The nodes of each group form a ring. Each node gets one guest of each disk
- * template, which visits the next node, so every node is once the source and once the target of each kind of
- * move. Pure.
+ * Plans the guests of a burn-in, without any I/O. The nodes of each group form a ring. Each node gets one
+ * guest of each disk template, and that guest moves to the next node. So every node is once the source and
+ * once the target of each kind of move.
  */
 import {
   fromGanetiTemplate,
@@ -44,7 +44,7 @@ export interface Route {
   readonly template: string;
   readonly group: string;
   readonly home: string;
-  /** Null if the group has no other node. */
+  /** The node to which the guest moves, or null if the group has no other node. */
   readonly next: string | null;
 }
 
@@ -63,7 +63,10 @@ function whyUnusable({ offline, drained, vm_capable }: Host): string | null {
   return vm_capable ? null : 'is not vm_capable';
 }
 
-/** The name may lack its domain, as in other commands. */
+/**
+ * Finds a node by name, and throws unless it can run test guests. The name may lack its domain, as in other
+ * commands.
+ */
 export function needHost(hosts: readonly Host[], name: string): Host {
   const longer = hosts.filter((host) => host.name.startsWith(`${name}.`));
   const host = hosts.find((each) => each.name === name) ?? (longer.length === 1 ? longer[0] : undefined);

@@ -1,4 +1,4 @@
-/** The results of a burn-in, as data for `--json` and as a table. Pure. */
+/** The results of a burn-in, as data for `--json` and as a table. This module does no I/O. */
 import { counted, seconds } from '../../src/text/quantities.ts';
 import { formatTable } from '../output/table.ts';
 
@@ -13,14 +13,14 @@ export interface Place {
   /** A disk template, a kind of network, or `cluster`. */
   readonly subject: string;
   readonly step: string;
-  /** A move has its source and then its target. */
+  /** The nodes on which the step runs. For a move, these are the source and then the target. */
   readonly nodes: readonly string[];
 }
 
 export interface Result extends Place {
   readonly duration_ms: number;
   readonly figures: Figures;
-  /** Null if the step has passed. */
+  /** The reason for the failure, or null if the step has passed. */
   readonly error: string | null;
 }
 

@@ -1,4 +1,7 @@
-/** What the steps of one burn-in share: they submit jobs, wait for conditions, and record results. */
+/**
+ * The shared state of one burn-in, with the methods that its steps use to submit jobs, wait for conditions
+ * and record results.
+ */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { burnin_source } from '../../src/config/burnin/names.ts';
@@ -16,13 +19,13 @@ import { type Figures, type Place, type Result, resultLine } from './report.ts';
 import type { Settings } from './settings.ts';
 
 const poll_ms = 200;
-/** A job gets this long, and one more second for each MiB of the guest's disk and memory. */
+/** The base timeout of a job. One second is added for each MiB of the guest's disk and memory. */
 const job_timeout_ms = 10 * 60_000;
 const longest_timer_ms = 2 ** 31 - 1;
 const agent_timeout_ms = 60_000;
 
-/** Whether asking again would give the same error. */
-const isAnswer = (error: unknown): boolean =>
+/** Returns whether the error is final, so that a retry would fail in the same way. */
+const isFinalError = (error: unknown): boolean =>
   !(
     error instanceof ApiCallError &&
     ['unavailable', 'unknown-outcome', 'no-quorum', 'timeout'].includes(error.code)
@@ -51,7 +54,7 @@ export class Run {
   readonly settings: Settings;
   readonly results: Result[] = [];
   readonly skipped: string[] = [];
-  /** The node that is unreachable on purpose. */
+  /** The node that the failover test has disconnected on purpose, or null. */
   disconnected: string | null = null;
   guest_count = 0;
   private readonly stopper = new AbortController();
@@ -93,7 +96,8 @@ export class Run {
   }
 
   /**
-   * Each use gets its own connection, because a retry closes the connection under all calls that share it.
+   * Runs `use` with a new session. Each use gets its own connection, because a retry closes the connection,
+   * which would break all other calls on it.
    */
   async withSession<T>(use: (session: Session) => Promise<T>, signal: AbortSignal = this.signal): Promise<T> {
     signal.throwIfAborted();
@@ -126,9 +130,12 @@ export class Run {
     }
   }
 
-  /** For calls that may be repeated. It outlasts an election, and a restart of the local agent. */
+  /**
+   * Makes an API call that is safe to repeat. It retries long enough to survive an election or a restart of
+   * the local agent.
+   */
   ask<T>(call: (session: Session) => Promise<T>): Promise<T> {
-    return this.retry(agent_timeout_ms, () => this.withSession(call), isAnswer);
+    return this.retry(agent_timeout_ms, () => this.withSession(call), isFinalError);
   }
 
   query(
@@ -172,7 +179,7 @@ export class Run {
     const job = await this.retry(
       agent_timeout_ms,
       () => this.follow(id, view, this.signal),
-      isAnswer,
+      isFinalError,
     ).finally(() => clearTimeout(timer));
     if (job.status !== 'success') throw jobFailure(job);
     return job;

@@ -5,7 +5,7 @@ import { parseSize } from '../options/sizes.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import { least_disk_mib, least_memory_mib } from './guest/image.ts';
 
-/** Each is false after its `--no-` option. */
+/** Options that are true by default. Each becomes false if its `--no-` option is given. */
 type Switches = Readonly<
   Record<
     'nics' | 'privateNetwork' | 'migrate' | 'failover' | 'move' | 'snapshot' | 'backup' | 'importexport',
@@ -46,8 +46,8 @@ export interface Settings extends BurninOptions {
 export const guest_hypervisor = 'kvm';
 
 /**
- * The test guest needs these, whatever the cluster's defaults are. It inherits all others, such as those of
- * migration.
+ * The test guest needs these hypervisor parameters, whatever the cluster's defaults are. It inherits all
+ * other parameters, such as those of migration.
  */
 const needed_hvparams = {
   boot_order: 'disk',
@@ -103,7 +103,10 @@ export function readSettings(options: BurninOptions): Settings {
   };
 }
 
-/** What the options leave out. The report names it, so that a partial run does not pass for a whole one. */
+/**
+ * Lists the tests that the options exclude. The report shows them, so that a partial run is not mistaken for
+ * a complete run.
+ */
 export function skippedByOptions(settings: Settings): readonly string[] {
   const parts = [
     settings.diskTemplate !== undefined && `disk templates other than ${settings.diskTemplate}`,

@@ -1,4 +1,7 @@
-/** The command's side of the job that supervises a burn-in (src/ops/opcodes/burnin/cluster-burnin.ts). */
+/**
+ * Submits, watches and ends the job that supervises a burn-in and cleans up after it. The job itself is in
+ * src/ops/opcodes/burnin/cluster-burnin.ts.
+ */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { burnin_ready } from '../../src/config/burnin/names.ts';
@@ -7,8 +10,11 @@ import { JobView } from '../output/job-view.ts';
 import { jobReason } from '../runtime/submit.ts';
 import { jobFailure, type Run, withoutStatusLine } from './run.ts';
 
-const look_every_ms = 5_000;
-/** The job ends the run after two minutes without a job of this command. */
+const check_every_ms = 5_000;
+/**
+ * How often the command submits a dummy job. The supervising job ends the burn-in if the command has
+ * submitted no job for two minutes.
+ */
 const keepalive_every_ms = 40_000;
 const clean_up_timeout_ms = 10 * 60_000;
 
@@ -48,7 +54,10 @@ async function repeat(
   }
 }
 
-/** Rejects if a node's condition matches. */
+/**
+ * Rejects if the `condition` field of a node matches `bad`. Offline nodes and the node that the test has
+ * disconnected are ignored.
+ */
 async function refuseCondition(run: Run, bad: RegExp): Promise<void> {
   const nodes = await run.query('node', [], ['name', 'offline', 'condition']);
   const down = nodes.find(
@@ -73,15 +82,18 @@ export function awaitSupervisor(run: Run, id: number): Promise<void> {
     (error: Error) => run.fail('hosts', error.message),
   );
   return ready.promise.then(() => {
-    // A real failure ends the run at once, so that the test guests make room for the repair.
-    void repeat(run, 'hosts', look_every_ms, () => refuseCondition(run, /^lost/));
+    // A real host failure ends the run at once, so that the test guests free their capacity for the repair.
+    void repeat(run, 'hosts', check_every_ms, () => refuseCondition(run, /^lost/));
     void repeat(run, 'jobs', keepalive_every_ms, () =>
       run.job({ OP_ID: 'OP_TEST_DELAY', duration: 0.1, no_locks: true }),
     );
   });
 }
 
-/** Lets the job clean up. It rejects if the job fails, or has to wait for a host. */
+/**
+ * Cancels the supervising job, which then cleans up, and waits for it. Rejects if the job fails or has to
+ * wait for a host.
+ */
 export async function endSupervisor(run: Run, id: number): Promise<void> {
   const waiting = new AbortController();
   const leave = (why: unknown): void => waiting.abort(new Error(`${why}; job ${id} finishes the clean-up`));

@@ -16,12 +16,17 @@ export class TestGuest {
   readonly run: Run;
   readonly route: Route;
   readonly name: string;
-  /** Its data follows from this number, so the data of another guest does not pass for its own. */
+  /**
+   * The guest generates its test data from this number, so another guest's data cannot be mistaken for it.
+   */
   readonly seed: number = randomInt(1, 2 ** 31);
-  /** It is empty until the instance exists. */
+  /** The UUID of the instance, or an empty string until the instance exists. */
   uuid = '';
   macs: readonly string[] = [];
-  /** The last record that it has reported as durable. */
+  /**
+   * The guest keeps writing numbered records to its disk. This is the last number that it has reported as
+   * durable.
+   */
   record = 0;
   node: string;
 
@@ -32,22 +37,27 @@ export class TestGuest {
     this.name = `burnin-${run.uuid.slice(0, 8)}-${route.template}-${++run.guest_count}`;
   }
 
-  /** Without a disk it has no program, and only its firmware runs. */
+  /** A guest without a disk has no test program, and runs only its firmware. */
   get has_disk(): boolean {
     return hasDisks(this.route.template);
   }
 
-  /** The node of its route on which it does not run. */
+  /** Of the two nodes of the route, the node on which the guest does not currently run. */
   get other_node(): string {
     return this.node === this.route.home ? this.route.next! : this.route.home;
   }
 
-  /** It powers off on request, unless only its firmware runs. */
+  /**
+   * In seconds. A guest without a disk runs only its firmware and ignores a shutdown request, so there is no
+   * point in waiting for it.
+   */
   get shutdown_timeout(): number {
     return this.has_disk ? 10 : 0;
   }
 
-  /** An opcode for this guest. Its UUID cannot come to mean another instance, as its name could. */
+  /**
+   * Builds an opcode for this guest. It uses the UUID, because another instance could later take the name.
+   */
   op(id: string, params: object = {}): OpInput {
     return { OP_ID: id, instance_name: this.uuid, ...params };
   }
@@ -83,8 +93,8 @@ export class TestGuest {
       ignore_ipolicy: true,
       name_check: false,
       ip_check: false,
-      // The balancer leaves it alone, no capacity is reserved for it, and a repair starts all other guests
-      // first.
+      // With `auto_balance` off, the balancer does not move the guest and no capacity is reserved for it.
+      // With the low priority tag, a repair starts all other guests first.
       beparams: {
         minmem: memory_mib,
         maxmem: memory_mib,
@@ -102,7 +112,10 @@ export class TestGuest {
     if (has_disk) await this.status();
   }
 
-  /** If this fails, the supervising job tries again and reports what stays. */
+  /**
+   * Removes the instance and ignores errors. After a failure, the supervising job tries again and reports any
+   * leftovers.
+   */
   async remove(): Promise<void> {
     if (this.uuid === '' || this.run.settings.keepInstances) return;
     await this.job('OP_INSTANCE_REMOVE', { shutdown_timeout: 0 }).catch(() => null);
@@ -117,14 +130,17 @@ export class TestGuest {
   }
 
   /** Talks to the guest over one connection to its console. */
-  askOnce<T>(talk: (client: GuestClient) => Promise<T>, patience_ms = silence_ms): Promise<T> {
+  askOnce<T>(talk: (client: GuestClient) => Promise<T>, timeout_ms = silence_ms): Promise<T> {
     return this.run.withSession(async (session) => {
-      const { stream } = await (await session.connect()).attachConsole(this.uuid, patience_ms);
-      return talk(new GuestClient(stream, patience_ms));
+      const { stream } = await (await session.connect()).attachConsole(this.uuid, timeout_ms);
+      return talk(new GuestClient(stream, timeout_ms));
     });
   }
 
-  /** Repeats the conversation while the guest cannot be reached. A fault that the guest reports is final. */
+  /**
+   * Like `askOnce`, but retries while the guest cannot be reached. A fault that the guest reports is not
+   * retried.
+   */
   ask<T>(talk: (client: GuestClient) => Promise<T>): Promise<T> {
     return this.run.retry(
       answer_timeout_ms,
@@ -134,8 +150,8 @@ export class TestGuest {
   }
 
   /**
-   * Checks that it runs where it should, that its whole disk is intact and has every record, and that it
-   * still writes.
+   * Checks that the guest runs on the expected node, that its whole disk is intact and has every record, and
+   * that it still writes.
    */
   async verify(): Promise<void> {
     await this.needRunning();
@@ -146,7 +162,10 @@ export class TestGuest {
     await this.awaitRecord(record + 1);
   }
 
-  /** The guest's mark is only in its memory, so a guest without the mark has booted since the last call. */
+  /**
+   * Returns the guest's status, and throws if durable records were lost. It sets a mark in the guest's
+   * memory, so a guest without the mark has booted since the last call.
+   */
   async status(): Promise<GuestStatus> {
     const status = await this.ask((client) => client.status());
     const has_booted = status.mark !== this.seed;
@@ -160,7 +179,10 @@ export class TestGuest {
     return status;
   }
 
-  /** The cluster restarts a guest that has crashed, which must not hide the crash. */
+  /**
+   * Returns the guest's status, and throws if the guest has rebooted. The cluster restarts a guest that has
+   * crashed, and that restart must not hide the crash.
+   */
   async needSameBoot(): Promise<GuestStatus> {
     const status = await this.status();
     if (status.mark !== this.seed) throw new Error('the guest has restarted, and has lost its memory');

@@ -1,16 +1,17 @@
-/** The tree of commands as plain data, read from commander: what completion is made from. */
+/** Converts commander's tree of commands into plain data, from which the completion scripts are generated. */
 import type { Command } from 'commander';
 
 export interface CommandWords {
-  /** `instance list`; '' for the program. */
+  /** The words of the command, such as `instance list`, or '' for the program itself. */
   readonly path: string;
   readonly subcommands: readonly string[];
   readonly options: readonly string[];
   /**
-   * What a positional argument names: `instance`, `node`, `network`, `job`, `os`, `labnode`, `file` or ''.
+   * The kind of name that completes the positional argument, such as `instance`, `node`, `network`, `job`,
+   * `os` or `labnode` (see `name_kinds`). It is '' if there is no completion.
    */
   readonly argument: string;
-  /** Options with a value, and what it names. */
+  /** The options that take a value, each with the kind of name that completes the value. */
   readonly values: readonly { readonly option: string; readonly kind: string }[];
 }
 
@@ -77,8 +78,8 @@ function describe(command: Command, path: string): CommandWords[] {
 }
 
 /**
- * Every command of the program, aliases as commands of their own; and those of Ganeti's programs,
- * `gnt-instance list`.
+ * Returns every command of the programs. Each alias is listed as a command of its own. The paths of Ganeti's
+ * commands include the program's name, as in `gnt-instance list`.
  */
 export function commandTree(programs: readonly Command[]): readonly CommandWords[] {
   return programs.flatMap((program) => describe(program, program.name() === 'skein' ? '' : program.name()));

@@ -1,7 +1,7 @@
 /**
- * `skein __complete KIND`: the names of a kind, one a line, for shell completion. Quick or nothing: a shell
- * that waits for completion is worse than one that does not complete, and an error message has no place in
- * it.
+ * `skein __complete KIND`: prints the names of all objects of a kind, one per line, for shell completion. It
+ * answers quickly or prints nothing, because a shell that hangs is worse than a missing completion. It prints
+ * no error messages.
  */
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { isPlainWord, oneLine } from '../../src/text/escape.ts';
@@ -12,7 +12,7 @@ import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 import { type NameKind, name_kinds } from './command-tree.ts';
 
-const patience_ms = 1_500;
+const timeout_ms = 1_500;
 
 async function namesOf(session: Session, kind: NameKind): Promise<readonly string[]> {
   if (kind === 'labnode') return labNodeNames(session.terminal.cwd, session.terminal.env);
@@ -20,7 +20,7 @@ async function namesOf(session: Session, kind: NameKind): Promise<readonly strin
   const answer = await client.call(
     'query',
     { resource: kind, names: [], stale: true },
-    { timeout_ms: patience_ms },
+    { timeout_ms: timeout_ms },
   );
   return answer.rows.flatMap((row) =>
     kind === 'os' ? osNames(row) : [String(kind === 'job' ? row.id : row.name)],
@@ -40,7 +40,8 @@ export const register: Register = (program, wrap) => {
           const names = await namesOf(session, known);
           session.printLines(names.filter((name) => (all ? name === oneLine(name) : isPlainWord(name))));
         } catch (error) {
-          // No agent, no names: the user sees no completion, and the command itself will say why.
+          // Without an agent, no names are printed. The user gets no completion, and the real command will
+          // report the reason.
           if (!(error instanceof ApiCallError || error instanceof CliError)) throw error;
         }
       }),

@@ -1,6 +1,7 @@
 /**
- * `skein completion bash|zsh|fish`: a completion script made from the tree of commands. Words are in the
- * script; names of instances, nodes and so on are asked for when they are needed.
+ * `skein completion bash|zsh|fish`: prints a completion script that is generated from the tree of commands.
+ * The script contains the commands and options. It fetches the names of instances, nodes and other objects
+ * when they are needed.
  */
 
 import type { Command } from 'commander';
@@ -11,15 +12,18 @@ import type { Register } from '../runtime/register.ts';
 import type { Terminal } from '../runtime/terminal.ts';
 import { type CommandWords, commandTree } from './command-tree.ts';
 
-/** Whose words are completed. */
+/** The programs for which the script registers completion. */
 const program_names = ['skein', ...ganeti_nouns.map((noun) => `gnt-${noun}`)];
 
-/** In single quotes, for any of the three shells. */
+/** Wraps the text in single quotes, in a way that works in all three shells. */
 function quote(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** One `case` branch a command: its words, what its argument names, its options with values. */
+/**
+ * Returns a shell `case` branch for each command. The branch sets the command's subcommands, its options, the
+ * kind of its argument, and the options that take values.
+ */
 function cases(tree: readonly CommandWords[]): string {
   return tree
     .map(({ path, subcommands, options, argument, values }) => {
@@ -32,7 +36,7 @@ function cases(tree: readonly CommandWords[]): string {
 const first_lines = (shell: string): string =>
   `# ${shell} completion for skein, made by: skein completion ${shell}\n`;
 
-/** The part that bash and zsh (through bashcompinit) share. */
+/** Returns the script for bash. The script for zsh reuses it through bashcompinit. */
 export function bashScript(tree: readonly CommandWords[]): string {
   return `${first_lines('bash')}
 _skein_words() {
@@ -165,7 +169,10 @@ ${program_names.map((name) => `complete -c ${name} -f -a '(__skein_complete)'`).
 `;
 }
 
-/** @param allPrograms is passed in because its programs include this command */
+/**
+ * @param allPrograms is passed in rather than imported, because the programs that it builds include this
+ * command
+ */
 export const registerWith =
   (allPrograms: (terminal: Terminal) => Promise<readonly Command[]>): Register =>
   (program, wrap) => {

@@ -1,4 +1,7 @@
-/** `gnt-debug iallocator`. */
+/**
+ * `gnt-debug iallocator`: prints an allocator request for this cluster, or the answer of the allocator
+ * `hail`.
+ */
 import type { Command } from 'commander';
 import type { OpInput } from '../../src/config/model.ts';
 import { parseWhole } from '../options/key-values.ts';
@@ -36,7 +39,7 @@ function opOf(names: readonly string[], options: Options): OpInput {
   };
 }
 
-/** To `gnt-debug`. */
+/** Adds the `iallocator` command to the `gnt-debug` program. */
 export function addAllocatorCommand(debug: Command, wrap: Wrap): void {
   addSubmitOptions(debug.command('iallocator'))
     .alias('allocator')

@@ -1,4 +1,4 @@
-/** What `gnt-cluster` has beside `skein cluster`. */
+/** The commands that `gnt-cluster` has in addition to those of `skein cluster`. */
 import type { Command } from 'commander';
 import type { Job } from '../../src/config/model.ts';
 import { searchTags } from '../commands/cluster/tag.ts';
@@ -10,7 +10,7 @@ import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../
 import { ctime } from './ctime.ts';
 import { addEpo } from './epo.ts';
 
-/** The name of the node that leads, as the cluster agrees now. */
+/** Returns the name of the current leader, and throws if there is none. */
 async function leaderOf(session: Session): Promise<string> {
   const [row] = await session.query('cluster', [], false, ['master']);
   if (typeof row?.master === 'string') return row.master;
@@ -24,7 +24,10 @@ interface FailoverOptions {
   readonly voting: boolean;
 }
 
-/** Ganeti's way to make this node the master. Here it is only a wish: nothing waits for it. */
+/**
+ * Runs `gnt-cluster master-failover`, which transfers leadership to this node. Unlike in Ganeti, recovery
+ * from a failed leader never depends on this command.
+ */
 async function masterFailover(session: Session, { voting }: FailoverOptions): Promise<ExitStatus> {
   if (!voting)
     throw new CliError(
@@ -40,7 +43,7 @@ async function masterFailover(session: Session, { voting }: FailoverOptions): Pr
   return exit_status.ok;
 }
 
-/** Unix seconds; null: it is not paused. */
+/** Returns the time until which the watcher is paused, in Unix seconds, or null if it is not paused. */
 async function pausedUntil(session: Session): Promise<number | null> {
   const [row] = await session.query('cluster', [], false, ['watcher_pause']);
   return (row?.watcher_pause ?? null) as number | null;
@@ -85,7 +88,10 @@ type Missing = readonly [
   missing: Readonly<Record<string, readonly (readonly [node: string, disk: string])[]>>,
 ];
 
-/** Copies that are behind are brought up to date by themselves: this only tells. */
+/**
+ * Runs `gnt-cluster verify-disks`. It only reports problems, because replicas that are out of sync are
+ * resynced automatically.
+ */
 async function verifyDisks(
   session: Session,
   options: SubmitOptions & { readonly nodeGroup?: string },

@@ -1,4 +1,4 @@
-/** What Ganeti's programs have beside the commands of Skein's nouns. */
+/** Adds the commands and options that the `gnt-*` programs have in addition to those of `skein`. */
 import { Command } from 'commander';
 import { registerTags } from '../commands/cluster/tag.ts';
 import { CliError } from '../runtime/exit-status.ts';
@@ -26,7 +26,8 @@ const has = (program: Command, name: string): boolean =>
   program.commands.some((command) => command.name() === name || command.aliases().includes(name));
 
 /**
- * Adds what is made by `make`, but for commands that the program has already: Skein's are the better ones.
+ * Adds the commands that `make` creates, except those that the program already has. Skein's own commands take
+ * precedence.
  */
 function addLacking(program: Command, make: (noun: Command) => void): void {
   const made = new Command().copyInheritedSettings(program);

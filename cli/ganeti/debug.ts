@@ -1,4 +1,4 @@
-/** `gnt-debug`: what of it means anything here. */
+/** `gnt-debug`: those of Ganeti's debugging commands that make sense for Skein. */
 import type { Command } from 'commander';
 import type { OpInput } from '../../src/config/model.ts';
 import { collect } from '../options/collect.ts';

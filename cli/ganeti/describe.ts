@@ -1,4 +1,7 @@
-/** What Ganeti's `info` commands tell of an object, under the words that scripts look for. Pure. */
+/**
+ * Builds the content of Ganeti's `info` commands, with Ganeti's labels, which scripts search for. This module
+ * does no I/O.
+ */
 
 import { poolOf, templateOf } from '../../src/config/disk-templates.ts';
 import { conditionText } from '../../src/text/terms.ts';
@@ -12,7 +15,10 @@ const list = (value: unknown): readonly unknown[] => (value ?? []) as readonly u
 
 const joined = (value: unknown): string => list(value).join(', ');
 
-/** The path of a logical volume is /dev/GROUP/NAME. */
+/**
+ * Formats a disk's `logical_id` as Ganeti does. For a logical volume, the path /dev/GROUP/NAME becomes
+ * GROUP/NAME.
+ */
 function logicalIdText(template: string, path: string): string {
   if (template === 'rbd') return `['rbd', '${path}']`;
   if (template === 'ext') return `['${path.replace(':', "', '")}']`;
@@ -30,7 +36,7 @@ function sorted(value: unknown): unknown {
   return Object.fromEntries(entries.map(([key, item]) => [key, sorted(item)]));
 }
 
-/** All parameters; those that were not set here as `default (64)`. */
+/** Returns all parameters. A parameter that is not set in `custom` is shown in the form `default (64)`. */
 const withDefaults = (filled: unknown, custom: unknown): Dict =>
   Object.fromEntries(
     Object.entries(dict(sorted(filled))).map(([key, value]) => [
@@ -66,7 +72,7 @@ function describeInstance(row: Row): Dict {
     'Hypervisor parameters': withDefaults(row.hvparams, row.custom_hvparams),
     'Back-end parameters': sorted({
       ...withDefaults(row.beparams, row.custom_beparams),
-      // Its name before there were two.
+      // `memory` is Ganeti's old parameter, from before it was split into `minmem` and `maxmem`.
       memory: withDefaults(row.beparams, {}).maxmem,
     }),
     NICs: list(row['nic.macs']).map((mac, at) => {
@@ -118,7 +124,10 @@ function describeNode(row: Row): Dict {
   };
 }
 
-/** Between two moments of a job; `N/A` while there is no end. */
+/**
+ * Formats the time between two job timestamps of the form [seconds, microseconds], or returns `N/A` if either
+ * is missing.
+ */
 function secondsBetween(from: unknown, to: unknown): string {
   const [a, b] = [from, to].map((moment) => list(moment).map(Number));
   if (a!.length < 2 || b!.length < 2) return 'N/A';
@@ -198,7 +207,10 @@ export function describeCluster(info: Dict): Dict {
   };
 }
 
-/** Bounds and ratios; where `custom` is given, what is not of it counts as inherited. */
+/**
+ * Describes the bounds and ratios of an instance policy. If `custom` is given, the values that it lacks are
+ * shown as inherited defaults.
+ */
 function describePolicy(filled: unknown, custom: unknown = filled): Dict {
   const { minmax, std, 'disk-templates': templates, ...ratios } = withDefaults(filled, custom);
   const bounds = Array.isArray(minmax) ? minmax : list(dict(filled).minmax);
@@ -228,7 +240,7 @@ function describeGroup(row: Row): Dict {
   };
 }
 
-/** By the program's noun. */
+/** The describing function for each program, keyed by the word after `gnt-`. */
 export const described = {
   instance: describeInstance,
   node: describeNode,

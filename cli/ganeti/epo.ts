@@ -1,7 +1,8 @@
 /**
- * `gnt-cluster epo`: hosts go down in order and are switched off; with --on they are switched on, and start
- * what was stopped by themselves. Never so many at once that the rest could not take the command that
- * switches them on again.
+ * `gnt-cluster epo` (emergency power-off): shuts down the instances of the selected hosts, and then powers
+ * the hosts off. With `--on`, it powers them on, and the stopped instances start again automatically. It
+ * refuses to power off so many voters that the cluster would lose its quorum, because it could then not power
+ * them on again.
  */
 import type { Command } from 'commander';
 import { type PowerOptions, powerCommand } from '../commands/node/node-power.ts';
@@ -25,7 +26,7 @@ interface EpoOptions extends SubmitOptions {
 
 const fields = ['name', 'group', 'master', 'voter', 'offline', 'ndparams', 'bmc'];
 
-/** Nodes named, or those of groups, or all. */
+/** Returns the selected nodes: the named nodes, the nodes of the named groups, or all nodes. */
 async function chosen(
   session: Session,
   names: readonly string[],
@@ -38,7 +39,10 @@ async function chosen(
   return (await session.query('node', [], false, fields)).filter(({ group }) => found.includes(group));
 }
 
-/** @throws CliError when some of them cannot be switched, or could not be switched on again */
+/**
+ * @throws CliError if a node has no power control, or if too few voters would be left to power the nodes on
+ * again
+ */
 async function checkOff(session: Session, off: readonly Row[]): Promise<void> {
   const voters = (await session.query('node', [], false, fields)).filter(({ voter }) => voter === true);
   const left = voters.filter(({ name }) => !off.some((node) => node.name === name));
@@ -68,7 +72,8 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
   };
   const namesOf = (rows: readonly Row[]) => rows.map(({ name }) => String(name));
   if (options.on) {
-    // What is marked offline was taken out by somebody, who may be working on it.
+    // Skip nodes that are marked offline. An administrator has taken them out of service, and may be working
+    // on them.
     const on = namesOf(nodes.filter(({ offline }) => offline !== true));
     if (on.length === 0)
       throw new CliError('all selected nodes are marked offline', 'gnt-node power on NODE');

@@ -1,6 +1,6 @@
 /**
- * `gnt-group evacuate`: every instance of a node group into another, each by a job of its own, while it runs
- * if it can.
+ * `gnt-group evacuate`: moves every instance of a node group to another group, by live migration if possible.
+ * Each instance gets its own job.
  */
 import type { Command } from 'commander';
 import { collect } from '../options/collect.ts';

@@ -1,4 +1,7 @@
-/** The `info` commands of Ganeti's programs: what Skein's say, under the words that scripts look for. */
+/**
+ * The `info` commands of the `gnt-*` programs. They show Skein's data with Ganeti's labels, which scripts
+ * search for.
+ */
 import type { Command } from 'commander';
 import type { Row } from '../output/fields.ts';
 import { printInfo } from '../output/info.ts';
@@ -15,8 +18,8 @@ async function clusterInfo(session: Session): Promise<void> {
   else session.printLines(layoutLines(describeCluster(info)));
 }
 
-/** Without names they tell of all. */
-const tell_of_all: ReadonlySet<string> = new Set(['group', 'network', 'node', 'os']);
+/** The programs whose `info` command shows all objects if no name is given. */
+const all_by_default: ReadonlySet<string> = new Set(['group', 'network', 'node', 'os']);
 
 type Lines = (row: Row) => readonly string[];
 
@@ -31,14 +34,17 @@ type Described = keyof typeof described | 'network' | 'os';
 const isDescribed = (noun: string): noun is Described =>
   noun === 'network' || noun === 'os' || Object.hasOwn(described, noun);
 
-/** Gives the `info` of a program, if it has one, Ganeti's words; options and arguments stay. */
+/**
+ * Makes the program's `info` command, if it has one, print Ganeti's format. Its options and arguments stay
+ * the same.
+ */
 export function speakGaneti(program: Command, noun: GanetiNoun, wrap: Wrap): void {
   const info = program.commands.find((command) => command.name() === 'info');
   if (noun === 'cluster') info?.action(wrap((session) => clusterInfo(session)));
   if (!isDescribed(noun)) return;
   info?.action(
     wrap(async (session, names: string[], options: { readonly all?: boolean; readonly stale?: boolean }) => {
-      const all = tell_of_all.has(noun) || options.all === true;
+      const all = all_by_default.has(noun) || options.all === true;
       await printInfo(session, noun, names, all, options.stale === true, await linesFor(session, noun), []);
     }),
   );

@@ -1,4 +1,7 @@
-/** `gnt-cluster init NAME`: addresses that were not given are those of the names, as Ganeti has it. */
+/**
+ * Adapts `gnt-cluster init NAME` to Ganeti's behaviour. If the primary IP or the master IP is not given, it
+ * is resolved from the host's name or the cluster's name.
+ */
 
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
@@ -11,7 +14,7 @@ async function addressOf(name: string, option: string): Promise<string> {
   const found = await lookup(name).catch((error: Error) => {
     throw new CliError(`cannot resolve ${name}: ${error.message}`, `${option} ADDRESS`);
   });
-  // Debian's installer gives the host's own name to 127.0.1.1.
+  // Refuse loopback addresses. Debian's installer maps the host's own name to 127.0.1.1.
   if (!/^(127\.|::1$)/.test(found.address)) return found.address;
   throw new CliError(
     `${name} resolves to ${found.address}, which other hosts cannot reach`,
@@ -19,7 +22,10 @@ async function addressOf(name: string, option: string): Promise<string> {
   );
 }
 
-/** There is no cluster to ask yet, so only this command's options say what `drbd` means. */
+/**
+ * Translates Ganeti's names in `--enabled-disk-templates` to Skein's. There is no cluster to ask yet, so only
+ * `--drbd-enabled` decides whether `drbd` means real DRBD.
+ */
 function translateTemplates(init: Command): void {
   const { drbdEnabled, enabledDiskTemplates } = init.opts();
   if (typeof enabledDiskTemplates !== 'string') return;

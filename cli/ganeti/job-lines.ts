@@ -1,19 +1,25 @@
 /**
- * What Ganeti's programs print on standard output around the jobs of a command. Scripts look for these lines.
- * Pure.
+ * The lines that Ganeti's programs print on standard output before and after the jobs of a command. Scripts
+ * search for these lines. This module does no I/O.
  */
 import type { Job, OpInput } from '../../src/config/model.ts';
 
 export interface JobLines {
-  /** With --submit, for each job. Absent: its number. */
+  /** The line for each job with `--submit`. If this is undefined, the job's ID is printed. */
   readonly submitted?: (id: number, at: number) => string;
-  /** Before the jobs of the command, or the jobs that one of them has left, are waited for. */
+  /**
+   * The lines printed before waiting for the command's jobs. It is called again, with `are_left` set, before
+   * waiting for the child jobs that those jobs have submitted.
+   */
   readonly begun?: (ids: readonly number[], are_left: boolean) => readonly string[];
-  /** Before each job is waited for. `at` counts the command's own jobs first. */
+  /**
+   * The lines printed before waiting for each job. `at` is the job's position; the command's own jobs come
+   * before child jobs.
+   */
   readonly waiting?: (id: number, at: number) => readonly string[];
-  /** Prints the result of a job that succeeded, in place of what `skein` prints. */
+  /** The lines for the result of a successful job, which replace the output of `skein`. */
   readonly result?: (job: Job) => readonly string[];
-  /** When all have ended. */
+  /** The lines printed after all jobs have ended. */
   readonly closing?: (ended: readonly Job[]) => readonly string[];
 }
 
@@ -22,7 +28,7 @@ const submittedJobs = (ids: readonly number[]): readonly string[] =>
 
 const failures = (jobs: readonly Job[]): number => jobs.filter(({ status }) => status !== 'success').length;
 
-/** One job for each instance. */
+/** The lines for a command that submits one job for each instance. */
 function oneForEach(ops: readonly OpInput[], announced = ops.length > 1): JobLines {
   return {
     submitted: (id, at) => `${id}: ${ops[at]?.instance_name}`,
@@ -31,16 +37,19 @@ function oneForEach(ops: readonly OpInput[], announced = ops.length > 1): JobLin
   };
 }
 
-/** One job, which leaves others to do the work. */
-const leaving: JobLines = {
+/** The lines for a command with a single job that submits child jobs to do the work. */
+const with_child_jobs: JobLines = {
   begun: (ids, are_left) => (are_left ? submittedJobs(ids) : []),
   waiting: (id, at) => (at === 0 ? [] : [`Waiting for job ${id} ...`]),
 };
 
-/** The same with a closing line, which Ganeti omits when the first job fails. */
+/**
+ * Returns the lines for a job with child jobs, plus a closing summary. Ganeti omits the summary if the first
+ * job fails.
+ */
 function closedBy(good: string, during: string): JobLines {
   return {
-    ...leaving,
+    ...with_child_jobs,
     closing([first, ...left]) {
       if (first?.status !== 'success') return [];
       return [failures(left) === 0 ? good : `There were ${failures(left)} errors ${during}.`];
@@ -48,7 +57,7 @@ function closedBy(good: string, during: string): JobLines {
   };
 }
 
-/** Ganeti is written in Python, and so are its yes, no and nothing. */
+/** Formats a value as Ganeti's Python code prints it, with `True`, `False` and `None`. */
 export function pythonText(value: unknown): string {
   if (value === null || value === undefined) return 'None';
   if (typeof value === 'boolean') return value ? 'True' : 'False';
@@ -71,14 +80,17 @@ const next_start =
 
 const evacuated = closedBy('All instances evacuated successfully.', 'during the evacuation');
 
-/** @param called the program and the words of its command */
+/**
+ * Returns the lines that Ganeti prints for a command. The first argument holds the program's name and the
+ * words of the command.
+ */
 export function jobLines(
   [program, command]: readonly string[],
   jobs: readonly (readonly OpInput[])[],
 ): JobLines {
   const ops = jobs.flatMap((job) => job.slice(0, 1));
   const [op] = ops;
-  // These begin with the opcode of `modify`.
+  // `power` and `add` may begin with the same opcode as `modify`, but must not print its lines.
   if (op === undefined || command === 'power' || command === 'add') return {};
   switch (`${program} ${op.OP_ID}`) {
     case 'gnt-instance OP_INSTANCE_STARTUP':
@@ -118,7 +130,7 @@ export function jobLines(
     case 'gnt-group OP_GROUP_SET_PARAMS':
       return modified(`node group ${op.group_name}`);
     case 'gnt-cluster OP_CLUSTER_VERIFY_DISKS':
-      return leaving;
+      return with_child_jobs;
     default:
       return {};
   }

@@ -1,4 +1,4 @@
-/** Files that are a JSON list of objects. */
+/** Reads files that contain a JSON list of objects. */
 
 import { parseJson } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';

@@ -1,4 +1,7 @@
-/** Commands of Ganeti that are not there (yet), and why: they are known by name, and fail with the reason. */
+/**
+ * The Ganeti commands that Skein does not support. They are still recognized, and fail with a reason and an
+ * alternative.
+ */
 import type { GanetiNoun } from './nouns.ts';
 
 type Reasons = Readonly<Record<string, readonly [why: string, next: string]>>;

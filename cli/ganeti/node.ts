@@ -1,4 +1,4 @@
-/** What `gnt-node` has beside `skein node`. */
+/** The commands that `gnt-node` has in addition to those of `skein node`. */
 import type { Command } from 'commander';
 import { type FailoverOptions, failoverOp } from '../commands/instance/instance-change.ts';
 import { confirm } from '../runtime/confirm.ts';
@@ -7,7 +7,7 @@ import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 import { addSubmitOptions, submitJobs } from '../runtime/submit.ts';
 
-/** One job for each instance that the node owns. */
+/** Fails over every instance whose primary node this is, with one job for each instance. */
 async function failover(session: Session, name: string, options: FailoverOptions): Promise<ExitStatus> {
   const node = await session.queryOne('node', name);
   const rows = await session.query('instance', [], false, ['name', 'pnode']);

@@ -1,4 +1,6 @@
-/** Ganeti's programs, by what follows `gnt-` in their names. */
+/**
+ * Ganeti's programs, identified by the word after `gnt-` in their names. The code calls that word the noun.
+ */
 export const ganeti_nouns = [
   'backup',
   'cluster',

@@ -1,5 +1,6 @@
 /**
- * Ganeti's programs take any unambiguous prefix of a long option, as Python's optparse does: `--no-header`.
+ * Expands abbreviated options. Like Python's optparse, Ganeti's programs accept any unambiguous prefix of a
+ * long option, such as `--no-header` for `--no-headers`.
  */
 import type { Command, Option } from 'commander';
 import { usageError } from '../runtime/exit-status.ts';
@@ -22,7 +23,7 @@ function longOption(typed: string, options: readonly Option[]): Option | undefin
   return found[0];
 }
 
-/** The command line with every long option written in full. Values and arguments stay as they are. */
+/** Returns the command line with every long option written in full. Values and arguments are unchanged. */
 export function expandOptionPrefixes(program: Command, typed: readonly string[]): readonly string[] {
   const words = [...typed];
   let command = program;

@@ -1,6 +1,7 @@
 /**
- * Options of Ganeti that Skein's commands do not have. Each is handed to the job's opcode as the parameter
- * that Ganeti makes of it: the opcode takes it, or says why not, as it does for any other client.
+ * The options that the `gnt-*` programs accept in addition to those of `skein`. Most of them set the same
+ * opcode parameter as in Ganeti. The opcode then accepts or rejects that parameter, as it does for any other
+ * client.
  */
 
 import { type Command, Option } from 'commander';
@@ -15,12 +16,15 @@ import { diskParams, parseBackendParams } from '../options/param-types.ts';
 import { CliError } from '../runtime/exit-status.ts';
 import type { GanetiNoun } from './nouns.ts';
 
-/** What an option does: sets a parameter; nothing, since it holds anyway; or nothing can be done for it. */
+/**
+ * What an option does. It sets an opcode parameter, or has no effect because Skein already behaves that way
+ * (`nothing`), or is refused with a reason.
+ */
 type Effect =
   | {
       readonly param: string;
       readonly read: (text: string, option: string, before: unknown) => unknown;
-      /** Further parameters that the same text gives. */
+      /** Returns further opcode parameters that are derived from the same option value. */
       readonly more?: (text: string, option: string) => object;
     }
   | 'nothing'
@@ -35,7 +39,7 @@ const list = (param: string): Effect => ({
   param,
   read: (value) => value.split(',').filter((word) => word !== ''),
 });
-/** `4000-4019,4100`, as pairs. */
+/** An option with UID ranges such as `4000-4019,4100`, which are parsed into [first, last] pairs. */
 const uids = (param: string): Effect => ({
   param,
   read: (value, option) =>
@@ -44,7 +48,10 @@ const uids = (param: string): Effect => ({
       return ends.length === 1 ? [...ends, ...ends] : ends;
     }),
 });
-/** `kvm:key=value`, or `plain/xenvg:key=value` with a name below the kind. May be repeated. */
+/**
+ * An option with values such as `kvm:key=value`, or `plain/xenvg:key=value` for a named object of that kind.
+ * It may be repeated, and the values are merged.
+ */
 const sets = (param: string): Effect => ({
   param,
   read: (value, option, before) => {
@@ -69,7 +76,7 @@ const create: Effects = {
   ...allocator,
   '--ip-check': flag('ip_check'),
   '--name-check': flag('name_check'),
-  // Since Ganeti 3.1 the default.
+  // Skipping these checks has been the default since Ganeti 3.1.
   '--no-ip-check': 'nothing',
   '--no-name-check': 'nothing',
   '--opportunistic-locking': flag('opportunistic_locking'),
@@ -79,7 +86,7 @@ const create: Effects = {
   '--helper-startup-timeout <seconds>': whole('helper_startup_timeout'),
   '--helper-shutdown-timeout <seconds>': whole('helper_shutdown_timeout'),
 };
-/** Of `gnt-cluster init` and `modify`. */
+/** The options that `gnt-cluster init` and `gnt-cluster modify` share. */
 const cluster_settings: Effects = {
   ...states,
   '--vg-name <vg>': text('vg_name'),
@@ -99,7 +106,7 @@ const own_keys = refused(
   'to replace a node’s key, remove the node and add it again (gnt-node remove, gnt-node add)',
 );
 
-/** By program, command and option. */
+/** The additional options, keyed by program, then by command, and then by the option's flags. */
 const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = {
   backup: {
     export: {
@@ -249,10 +256,10 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
   },
 };
 
-/** Short names that are global options of `skein`, and free in Ganeti's programs. */
+/** Short names that only the `gnt-*` programs offer, because `skein` uses them for global options. */
 const short_names: Readonly<Record<string, string>> = { '--nic-parameters': '-N' };
 
-/** Gives a command the options of Ganeti's that it lacks. */
+/** Adds those of Ganeti's options that the command does not already have. */
 export function addGanetiOptions(command: Command, noun: GanetiNoun): void {
   command.on('option:submit', () => command.setOptionValue('sayJobId', true));
   for (const option of command.options) {

@@ -4,15 +4,18 @@ import { type ExitStatus, exit_status } from '../runtime/exit-status.ts';
 import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 
-/** @param told what the node says: path, valid, why not, variants, parameters, API versions, trusted */
-function statusOn(valid: boolean, told: readonly unknown[] | undefined): string {
-  if (told === undefined) return valid ? 'valid' : 'OS not found';
-  const [path, , why, , , versions] = told;
+/**
+ * @param report the node's report on the definition: [path, valid, reason if invalid, variants, parameters,
+ * API versions, trusted]
+ */
+function statusOn(valid: boolean, report: readonly unknown[] | undefined): string {
+  if (report === undefined) return valid ? 'valid' : 'OS not found';
+  const [path, , why, , , versions] = report;
   const api = Array.isArray(versions) && versions.length > 0 ? ` [API versions: ${versions.join(', ')}]` : '';
   return `${valid ? 'valid' : `invalid - ${why}`} (path: ${path})${api}`;
 }
 
-/** Which nodes have each definition; the exit status says whether all are valid. */
+/** Prints which nodes have each OS definition. The exit status is a failure if any definition is invalid. */
 async function diagnose(session: Session): Promise<ExitStatus> {
   const definitions = await session.query('os', [], false, [
     'name',
@@ -32,8 +35,8 @@ async function diagnose(session: Session): Promise<ExitStatus> {
       session.print(`  Variants: [${(variants as readonly string[]).join(', ')}]`);
     for (const node of asked) {
       const found = (having as readonly unknown[]).includes(node.name);
-      const told = (node_status as Record<string, unknown[][]> | null)?.[String(node.uuid)];
-      session.print(`  Node: ${node.name}, status: ${statusOn(found, told?.[0])}`);
+      const report = (node_status as Record<string, unknown[][]> | null)?.[String(node.uuid)];
+      session.print(`  Node: ${node.name}, status: ${statusOn(found, report?.[0])}`);
     }
     session.print('');
   }

@@ -1,14 +1,21 @@
-/** `gnt-network info` and `gnt-os info`, which have layouts of their own in Ganeti. Pure. */
+/**
+ * Formats `gnt-network info` and `gnt-os info`, whose layouts differ from those of Ganeti's other `info`
+ * commands. This module does no I/O.
+ */
 import type { Row } from '../output/fields.ts';
 import { pythonText } from './job-lines.ts';
 
 const list = (value: unknown): readonly unknown[] => (value ?? []) as readonly unknown[];
 
-/** Addresses in a line of the map of a network, and characters in a line of its reserved addresses. */
+/**
+ * The number of addresses in each line of a network's usage map, and the width at which its reserved
+ * addresses are wrapped.
+ */
 const width = 64;
 
 function poolLines(row: Row): readonly string[] {
-  // Only IPv4 addresses are counted: `Free: 0` would say that an IPv6 network is full.
+  // Only IPv4 addresses are counted. For an IPv6-only network, `Free: 0` would wrongly suggest that it is
+  // full.
   if (row.network === null) return [];
   const [free, size] = [Number(row.free_count), Number(row.free_count) + Number(row.reserved_count)];
   const parts = String(row.map ?? '').match(new RegExp(`.{1,${width}}`, 'g')) ?? [];
@@ -23,7 +30,7 @@ function poolLines(row: Row): readonly string[] {
   ];
 }
 
-/** A heading with its items below it; without items, the lines `none`. */
+/** Returns a heading with its items below it, or the lines in `none` if there are no items. */
 function section(heading: string, items: readonly string[], ...none: readonly string[]): readonly string[] {
   return items.length === 0 ? none : [`  ${heading}:`, ...items.map((item) => `    ${item}`)];
 }
@@ -31,7 +38,7 @@ function section(heading: string, items: readonly string[], ...none: readonly st
 const wrapped = (text: string): readonly string[] =>
   text.match(new RegExp(`\\S.{0,${width - 1}}(?= |$)`, 'g')) ?? [];
 
-/** @param instances with their addresses and networks */
+/** @param instances all instances, with the fields `name`, `nic.ips` and `nic.networks` */
 export function networkLines(row: Row, instances: readonly Row[]): readonly string[] {
   const by_name = new Map(instances.map((instance) => [instance.name, instance]));
   const users = list(row.inst_list).map((name) => {

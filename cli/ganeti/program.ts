@@ -1,7 +1,7 @@
 /**
- * `gnt-instance`, `gnt-node` and so on: Ganeti's programs, by links of these names to `bin/skein`. Each is
- * the commands of `skein instance`, `skein node`, … under its own name, and beside them what Ganeti has and
- * Skein calls otherwise.
+ * Builds Ganeti's programs `gnt-instance`, `gnt-node` and so on, which are links to `bin/skein`. Each program
+ * has the commands of the matching group, such as `skein instance`, plus the Ganeti commands that Skein lacks
+ * or names differently.
  */
 import { type Command, Option } from 'commander';
 import { ganeti_version } from '../../src/node/base/api/api-data.ts';
@@ -13,15 +13,18 @@ import { ganeti_nouns } from './nouns.ts';
 export { expandOptionPrefixes } from './option-prefixes.ts';
 
 interface Called {
-  /** Without commands yet. */
+  /** The root program, which has no commands yet. */
   readonly program: Command;
   readonly groups: readonly Group[];
   readonly wrap: Wrap;
-  /** The command that was typed; null: all are wanted. */
+  /** The command that was typed, or null to load all commands. */
   readonly asked: string | null;
 }
 
-/** Scripts give these to any command, also to those that make no job here, where they change nothing. */
+/**
+ * Makes every command accept Ganeti's common options, because scripts pass them to any command. They have no
+ * effect on commands that submit no job.
+ */
 function addCommonOptions(command: Command): void {
   for (const flags of ['-d, --debug', '--reason <text>', '--priority <priority>']) {
     const option = new Option(flags).hideHelp();
@@ -30,7 +33,11 @@ function addCommonOptions(command: Command): void {
   for (const below of command.commands) addCommonOptions(below);
 }
 
-/** @param name `gnt-instance`. @throws CliError for a name that is none of Ganeti's */
+/**
+ * Builds one of Ganeti's programs.
+ * @param name the program's name, such as `gnt-instance`
+ * @throws CliError if Ganeti has no program of that name
+ */
 export async function ganetiProgram(name: string, called: Called): Promise<Command> {
   const { program, groups, wrap, asked } = called;
   const noun = ganeti_nouns.find((known) => name === `gnt-${known}`);
@@ -55,7 +62,8 @@ export async function ganetiProgram(name: string, called: Called): Promise<Comma
       '--version',
       'print the compatible Ganeti version',
     );
-  // What every script calls most has nothing beside it, but for an option of gnt-job's.
+  // Scripts call `list` most often, so it skips loading the additions for Ganeti, which it does not need. The
+  // exception is `gnt-job`, whose `list` is always loaded with them.
   if (asked !== 'list' || noun === 'job' || !group) {
     const { addGanetiCommands } = await import('./commands.ts');
     addGanetiCommands(own, noun, wrap);

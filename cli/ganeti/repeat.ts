@@ -1,20 +1,23 @@
-/** `--interval`: the same listing again and again. */
+/** Implements `--interval`, which repeats a listing periodically. */
 import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 
-const most_s = 86_400;
+const max_interval_s = 86_400;
 const clear_screen = Buffer.from('\u001b[H\u001b[2J');
 
-/** Until Ctrl-C, or until `print` fails. On a terminal each takes the place of the last. */
+/**
+ * Repeats `print` until Ctrl-C is pressed or `print` fails. On a terminal, the screen is cleared between
+ * listings.
+ */
 export async function repeatEvery(
   { terminal }: Session,
   seconds: string,
   print: () => Promise<ExitStatus>,
 ): Promise<ExitStatus> {
   const interval_s = Number(seconds);
-  if (!(interval_s > 0 && interval_s <= most_s))
+  if (!(interval_s > 0 && interval_s <= max_interval_s))
     throw usageError(
-      `--interval is "${seconds}": expected seconds, more than 0 and at most ${most_s}`,
+      `--interval is "${seconds}": expected seconds, more than 0 and at most ${max_interval_s}`,
       '--interval 2',
     );
   for (;;) {

@@ -1,6 +1,6 @@
 /**
- * `gnt-debug test-jobqueue`: whether the queue of a real cluster does what is promised of it. Changes nothing
- * but the queue.
+ * `gnt-debug test-jobqueue`: tests that the job queue of a real cluster keeps its guarantees. It submits test
+ * jobs and changes nothing else.
  */
 
 import type { Job, OpInput, OpStatus } from '../../src/config/model.ts';
@@ -19,12 +19,18 @@ const says = (log_messages: readonly string[], fail = false): OpInput => ({
 
 const statuses = ({ status, ops }: Job): string => [status, ...ops.map((op) => op.status)].join(' ');
 
-/** Each rejects, or answers what was found instead of what is promised; null: all is well. */
+/**
+ * The checks, keyed by the guarantee that they test. Each resolves with null if it passes. Otherwise it
+ * resolves with a description of what it found, or rejects.
+ */
 const checks: Readonly<Record<string, (queue: Queue) => Promise<string | null>>> = {
   async 'opcodes run one after the other, and their messages are kept'({ run }) {
     const [job] = await run([{ ops: [says(['one', 'two']), says([]), says(['three'])] }]);
-    const told = job!.ops.map(({ log }) => log.map(([, , , text]) => text).join(','));
-    return differs(`${statuses(job!)}: ${told.join(' ')}`, 'success success success success: one,two  three');
+    const messages = job!.ops.map(({ log }) => log.map(([, , , text]) => text).join(','));
+    return differs(
+      `${statuses(job!)}: ${messages.join(' ')}`,
+      'success success success success: one,two  three',
+    );
   },
   async 'a failed opcode fails the later ones'({ run }) {
     const [job] = await run([{ ops: [says([]), says([], true), says(['never'])] }]);
@@ -66,7 +72,7 @@ interface Queue {
   submit(jobs: readonly Wanted[]): Promise<readonly number[]>;
   watch(job: number): Promise<Job>;
   cancel(job: number): Promise<unknown>;
-  /** To how they have ended. */
+  /** Submits the jobs, waits for them, and resolves with their final states. */
   run(jobs: readonly Wanted[]): Promise<readonly Job[]>;
 }
 

@@ -1,6 +1,7 @@
 /**
- * What an htool has of a running cluster: the agent of its host, behind the few things that are asked of it.
- * Whoever starts the htool hands it in ({@link World.openAgent}); nothing here knows sockets.
+ * The interface through which the htools (Ganeti's placement tools) use the agent of a running cluster. The
+ * caller of a tool supplies the implementation ({@link World.openAgent}), so the tools do not deal with
+ * sockets.
  */
 import type { OpInput } from '../../src/config/model.ts';
 import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
@@ -8,30 +9,33 @@ import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 export interface AgentJob {
   readonly ops: readonly OpInput[];
   readonly priority: number;
-  /** Recorded with it. */
+  /** The reason that is recorded with the job. */
   readonly reason: string;
 }
 
 export interface EndedJob {
   readonly id: number;
   readonly status: 'success' | 'error' | 'canceled';
-  /** null: it ended well. */
+  /** The error message, or null if the job succeeded. */
   readonly problem: string | null;
 }
 
-/** All of these reject with {@link AgentError}. */
+/** All methods reject with {@link AgentError} on failure. */
 export interface Agent {
-  /** As it is now; nodes and instances by name. */
+  /** Returns the current state of the cluster, with nodes and instances sorted by name. */
   cluster(): Promise<PlacementCluster>;
-  /** Never makes a job twice, whatever becomes of the connection. To their ids. */
+  /**
+   * Submits the jobs and resolves with their IDs. It never creates a job twice, even if the connection
+   * breaks.
+   */
   submit(jobs: readonly AgentJob[]): Promise<readonly number[]>;
   /** Resolves with a job when it has ended. */
   ended(id: number): Promise<EndedJob>;
-  /** Ends the connection; whoever waits for something is told, or never hears. */
+  /** Closes the connection. Pending calls either reject or never settle. */
   close(): Promise<void>;
 }
 
-/** What the agent, or the way to it, says no with; the text says what to try, too. */
+/** An error from the agent or from the connection to it. The message also says what to try. */
 export class AgentError extends Error {
   override readonly name = 'AgentError';
 }

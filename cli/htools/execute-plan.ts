@@ -1,10 +1,10 @@
 /**
- * `hbal -X`: carries a plan out, by jobs of the cluster that it was made for. A set of jobs is submitted at
- * once, and the next one only when all jobs of it have ended well. Interrupted (SIGINT) it ends after the set
- * that runs; at SIGTERM, or interrupted again, at once, and the jobs go on.
+ * `hbal -X`: executes a balancing plan as jobs on the cluster for which it was made. The jobs of one job set
+ * are submitted together, and the next set only after all of them have succeeded. After SIGINT, it exits when
+ * the current set has ended. After SIGTERM or a second SIGINT, it exits at once, and the jobs keep running.
  *
- * Never: a first job when any move of the plan has none. The jobs and what is printed are Ganeti's: what runs
- * is migrated; what is down, or cannot be migrated, fails over.
+ * No job is submitted if any move of the plan cannot be run as a job. The jobs and the output match Ganeti's:
+ * running instances are migrated, and instances that are stopped or cannot be migrated are failed over.
  */
 import type { OpInput } from '../../src/config/model.ts';
 import type { Step } from '../../src/placement/balance/balance.ts';
@@ -23,10 +23,10 @@ import { type Agent, AgentError, type EndedJob } from './agent.ts';
 import type { CommonOptions } from './options.ts';
 import { Failure, skein_version, type World } from './program.ts';
 
-/** Of a move. */
+/** The job for one move. */
 interface Planned {
   readonly instance: string;
-  /** null: there is no such job, and `problem` says why. */
+  /** Null if the move cannot be run as a job. `problem` then gives the reason. */
   readonly ops: readonly OpInput[] | null;
   readonly problem: string;
 }
@@ -35,7 +35,7 @@ type JobSet = readonly Planned[];
 
 const priorities: Readonly<Record<string, number>> = { low: 10, normal: 0, high: -10 };
 
-/** To the exit status; throws {@link Failure}. */
+/** Executes the plan and resolves with the exit status. Throws {@link Failure} if it cannot be completed. */
 export async function executePlan(
   options: CommonOptions,
   socket: string,
@@ -87,14 +87,14 @@ export async function executePlan(
 }
 
 /**
- * A job for a move: its steps in Ganeti's order. A copy that is made is waited for before anything else is
- * done.
+ * Builds the job for a move, with its opcodes in Ganeti's order. After a replica is replaced, the job waits
+ * for the resync before it continues.
  */
 function planned(step: Step, { instances, nodes }: PlacementCluster): Planned {
   const { name, uuid, status } = instances[step.instance]!;
   const named = { instance_name: name, instance_uuid: uuid };
   const to = (node: number) => ({ name: nodes[node]!.name, uuid: nodes[node]!.uuid });
-  const over = (node: number): OpInput => ({
+  const migrateTo = (node: number): OpInput => ({
     OP_ID: 'OP_INSTANCE_MIGRATE',
     ...named,
     target_node: to(node).name,
@@ -120,15 +120,15 @@ function planned(step: Step, { instances, nodes }: PlacementCluster): Planned {
     switch (kind) {
       case FAILOVER:
       case FAILOVER_TO_ANY:
-        return [over(primary)];
+        return [migrateTo(primary)];
       case REPLACE_PRIMARY:
-        return [over(old_secondary), ...copy(target), over(target)];
+        return [migrateTo(old_secondary), ...copy(target), migrateTo(target)];
       case REPLACE_SECONDARY:
         return copy(target);
       case REPLACE_AND_FAILOVER:
-        return [...copy(target), over(target)];
+        return [...copy(target), migrateTo(target)];
       case FAILOVER_AND_REPLACE:
-        return [over(old_secondary), ...copy(target)];
+        return [migrateTo(old_secondary), ...copy(target)];
       default:
         return kind satisfies never;
     }
@@ -140,9 +140,9 @@ interface Run {
   readonly options: CommonOptions;
   readonly world: World;
   readonly sets: readonly JobSet[];
-  /** After the set that runs. */
+  /** Whether to stop after the current job set. */
   stop: boolean;
-  /** Jobs of that set. */
+  /** The IDs of the jobs of the current set. */
   running: readonly number[];
 }
 

@@ -1,20 +1,21 @@
 /**
- * Command lines as the htools take them: options before, between and after arguments, short ones in bundles,
- * long ones by any beginning that fits only one. Messages and exit codes are the htools' own: 2 for what is
- * no option, 1 for a value that makes no sense. Every program says what its options do to its settings;
- * `--version`, `--help` and `--help-completion` come with it.
+ * Parses command lines as Ganeti's htools do. Options may come before, between and after the arguments. Short
+ * options may be bundled, and long options may be abbreviated to any unambiguous prefix. The messages and
+ * exit codes match those of the htools: 2 for an unknown or misused option, and 1 for an invalid value. Each
+ * program defines how its options change its settings. `--version`, `--help` and `--help-completion` are
+ * added to every program.
  */
 
-/** What a value is not; the text is for the operator. */
+/** Thrown for an invalid option value. The message is shown to the user. */
 export class BadValue extends Error {}
 
 interface OptionCommon {
   readonly short?: string;
   readonly long: string;
-  /** Taken too, if given in full; in no help. */
+  /** Another long name. It is accepted only when written in full, and does not appear in the help. */
   readonly alias?: string;
   readonly help: string;
-  /** For `--help-completion`. */
+  /** The kind of value, as `--help-completion` prints it. */
   readonly completion: string;
 }
 
@@ -38,11 +39,11 @@ export interface Program<Settings> {
   readonly version: string;
   readonly options: readonly OptionSpec<Settings>[];
   readonly defaults: Settings;
-  /** For `--help-completion`, e.g. `file 1 1`. */
+  /** The lines that `--help-completion` prints for the positional arguments, such as `file 1 1`. */
   readonly argument_completion: readonly string[];
 }
 
-/** `done`: there is nothing more to do than to print. */
+/** If `done` is true, the program only has to print `output` and `error`, and exit with the status `exit`. */
 export type ParsedCommandLine<Settings> =
   | { readonly done: false; readonly settings: Settings; readonly arguments: readonly string[] }
   | { readonly done: true; readonly output: string; readonly error: string; readonly exit: number };
@@ -135,7 +136,9 @@ function standardOptions<Settings>(): readonly OptionSpec<Settings>[] {
   ];
 }
 
-/** Whether the next word was its value. */
+/**
+ * Parses one long option into `found` or `errors`. Returns whether it consumed the next word as its value.
+ */
 function longOption<Settings>(
   options: readonly OptionSpec<Settings>[],
   word: string,
@@ -224,7 +227,7 @@ function usage<Settings>(program: Program<Settings>, options: readonly OptionSpe
   );
 }
 
-/** Three columns, each as wide as its widest. */
+/** Formats the options in three aligned columns: short form, long form and help. */
 function optionTable<Settings>(options: readonly OptionSpec<Settings>[]): readonly string[] {
   const rows = options.map((option) => {
     const { short, long, help } = option;

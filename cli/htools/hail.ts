@@ -1,6 +1,6 @@
 /**
- * hail: reads an IAllocator request and prints the answer. The exit status is 0 also where nothing was found:
- * the answer says so; 1 where the request or the cluster makes no sense.
+ * `hail`: reads an IAllocator request and prints the answer. If no placement is found, the answer says so and
+ * the exit status is still 0. The exit status is 1 if the request or the cluster data is invalid.
  */
 import { goesByLostAllocations, runAllocator } from '../../src/placement/allocate/allocator.ts';
 import { formatAnswer } from '../../src/placement/formats/iallocator-answer.ts';
@@ -59,13 +59,14 @@ async function run(options: HailOptions, world: World, files: readonly string[])
   if (more.length > 0) throw new Failure('Only one argument is accepted (the input file)');
   const input = await readInput(options, world, file);
   const { cluster } = input;
-  // A cluster may have it among its allocator's parameters: not a reason to place nothing.
+  // A cluster may have `--mond` among its allocator parameters. Only warn, so that instances can still be
+  // placed.
   if (options.mond) world.err("Skein has no monitoring daemons: cpu-avg-load's data will be ignored.\n");
   describe(options, world, input);
   const nodes = [...cluster.nodes.keys()];
   const show = (title: string, table: Table, lists: NodeLists): void =>
     printNodes(world, title, table, nodes, lists, aliasesOf(cluster).nodes, options.print_nodes);
-  // It runs many times a minute: what nobody has asked to see is not made.
+  // Build the table only if it will be printed, because hail runs many times a minute.
   if (options.print_nodes !== null) {
     const before = buildTable(cluster);
     show('Initial cluster', before, nodeLists(before));
@@ -85,7 +86,9 @@ async function run(options: HailOptions, world: World, files: readonly string[])
   return 0;
 }
 
-/** The request; and the cluster that it brings, or that of another source if the command line names one. */
+/**
+ * Reads the request. It uses the cluster data in the request, unless the command line names another source.
+ */
 async function readInput(options: HailOptions, world: World, file: string): Promise<AllocatorInput> {
   let text: string;
   try {
@@ -117,7 +120,10 @@ function describe(options: HailOptions, world: World, { cluster, request }: Allo
   }
 }
 
-/** In the words of the original, so far as anybody looks for them. */
+/**
+ * Describes the cluster in the format of Ganeti's hail, but only with the parts that other programs search
+ * for.
+ */
 function clusterText({ groups, nodes, instances }: PlacementCluster): string {
   const shown = instances.map(({ name, status, memory_mib }) => {
     const state =

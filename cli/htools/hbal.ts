@@ -1,4 +1,4 @@
-/** hbal: which moves would balance a group of nodes. */
+/** `hbal`: computes the moves that would balance a node group, like Ganeti's tool of that name. */
 import {
   type BalanceOptions,
   balance,
@@ -75,7 +75,7 @@ export const hbal: Program<CommonOptions> = {
   run,
 };
 
-/** A group of nodes with its instances, by index. */
+/** A node group, with the indexes of its nodes and instances. */
 interface Group {
   readonly name: string;
   readonly nodes: readonly number[];
@@ -118,7 +118,7 @@ async function run(options: CommonOptions, world: World): Promise<number> {
     return 0;
   }
   world.out('Trying to minimize the CV...\n');
-  const steps = balanceAloud(options, world, table, group, loaded, aliases);
+  const steps = balanceAndPrint(options, world, table, group, loaded, aliases);
   const final = steps.at(-1)?.score ?? initial;
   if (steps.length === 0) world.out('No solution found\n');
   else if (options.verbosity > 2) describeScore(options, world, table, group, 'Final', final);
@@ -246,15 +246,18 @@ function describeScore(
   }
 }
 
-/** What no instance has, of all nodes. */
+/** Formats the total unallocated memory and free disk space of the nodes. */
 function resources(table: Table, nodes: readonly number[]): string {
   const memory = nodes.reduce((sum, node) => sum + unallocatedMemory(table, node), 0);
   const disk = nodes.reduce((sum, node) => sum + table.state[node * STRIDE + FREE_DISK]!, 0);
   return `mem=${memory} disk=${disk}`;
 }
 
-/** Balances, and prints each step when it is found; after a search, when all are. */
-function balanceAloud(
+/**
+ * Computes the balancing steps and prints each as soon as it is found. With `--search`, they are all printed
+ * at the end.
+ */
+function balanceAndPrint(
   options: CommonOptions,
   world: World,
   table: Table,
@@ -296,7 +299,7 @@ function stepsOf(
   return steps;
 }
 
-/** What a command line says of how to balance. */
+/** Converts the command-line options into the options of the balancer. */
 export function balanceOptions(options: CommonOptions, { fixed: stay }: Loaded): BalanceOptions {
   return {
     disk_moves: options.disk_moves,
@@ -312,7 +315,7 @@ export function balanceOptions(options: CommonOptions, { fixed: stay }: Loaded):
   };
 }
 
-/** What the file of commands begins with. */
+/** The header of the generated shell script. */
 const script_head = `#!/bin/sh
 
 # Auto-generated script for executing cluster rebalancing
@@ -379,7 +382,10 @@ function saveCluster(
   world.err(`The cluster state ${when} has been written to file '${path}'\n`);
 }
 
-/** With six digits after the point; with an exponent below 0.1 and from 10,000,000 on. */
+/**
+ * Formats a number with six decimals. It uses an exponent if the magnitude is below 0.1, or 10,000,000 or
+ * more.
+ */
 function general(value: number): string {
   const size = Math.abs(value);
   if (value === 0 || (size >= 0.1 && size < 1e7)) return fixed(value, 6);

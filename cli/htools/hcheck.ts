@@ -1,4 +1,4 @@
-/** hcheck: is a cluster well, and what would be left after balancing? */
+/** `hcheck`: checks the health of a cluster, and shows which problems would remain after balancing. */
 import { balance, instancesOn, nodesOfGroup } from '../../src/placement/balance/balance.ts';
 import { fixed } from '../../src/placement/formats/decimal.ts';
 import { clusterScore } from '../../src/placement/model/score.ts';
@@ -48,7 +48,7 @@ export const hcheck: Program<CommonOptions> = {
   run,
 };
 
-/** What is counted, for scripts and for people. */
+/** The name of a counter: a key for machine-readable output, and a text for human-readable output. */
 type Title = readonly [key: string, text: string];
 
 function titles(options: CommonOptions): readonly Title[] {
@@ -61,7 +61,7 @@ function titles(options: CommonOptions): readonly Title[] {
   ];
 }
 
-/** The counts of a group, in that order, and its score. */
+/** The counts of a group, in the order of `titles`, and the group's score. */
 interface Health {
   readonly group: number;
   readonly counts: readonly number[];
@@ -110,7 +110,7 @@ function healthOf(options: CommonOptions, table: Table, group: number): Health {
       nodesFailingN1(table, nodes).length,
       conflicting.length,
       offline.reduce((sum, node) => sum + figure(node, PRIMARIES), 0),
-      // As in the htools: the nodes, whatever the title says.
+      // Like Ganeti's hcheck, this counts the offline nodes, although the title speaks of instances.
       offline.length,
       ...(options.capacity_checks ? [lostNodes(table, nodes)] : []),
     ],
@@ -124,7 +124,7 @@ function lostNodes(table: Table, nodes: readonly number[]): number {
   return nodes.filter((node) => !survives(redundancy, node)).length;
 }
 
-/** Of all groups; none if there is no group with nodes. */
+/** Sums each count over all groups. The result is empty if no group has nodes. */
 function totals(healths: readonly Health[]): readonly number[] {
   const [first] = healths;
   return (first?.counts ?? []).map((_, at) => healths.reduce((sum, { counts }) => sum + counts[at]!, 0));
@@ -137,9 +137,9 @@ function simulate(options: CommonOptions, loaded: Loaded, table: Table, group: n
 }
 
 /**
- * Titles and values side by side, as far as there are values: where no group has nodes, the verdict goes with
- * the first title, as in the htools.
- * @param needed whether the cluster needed balancing when it was read; that is what both phases show
+ * Prints the statistics of one phase. Titles are paired with values by position. If no group has nodes, there
+ * are no counts, so the verdict is printed under the first title, as in Ganeti's hcheck.
+ * @param needed whether the cluster needed balancing when it was loaded. Both phases show this value.
  */
 function show(
   options: CommonOptions,

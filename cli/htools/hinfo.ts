@@ -1,4 +1,4 @@
-/** hinfo: what a cluster is like. */
+/** `hinfo`: prints a summary of a cluster, like Ganeti's tool of that name. */
 
 import { instancesOn, nodesOfGroup } from '../../src/placement/balance/balance.ts';
 import { fixed } from '../../src/placement/formats/decimal.ts';

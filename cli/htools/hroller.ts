@@ -1,4 +1,4 @@
-/** hroller: which nodes can be rebooted together, and where their instances go meanwhile. */
+/** `hroller`: computes which nodes can be rebooted together, and where their instances move meanwhile. */
 
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import { colourClasses, colourCount } from '../../src/placement/maintenance/graph-colour.ts';
@@ -162,7 +162,10 @@ function shownGroup(
   return `${head}\n${options.print_moves ? moves.join('') : ''}`;
 }
 
-/** As a Haskell array of lists, the latest edge first. */
+/**
+ * Formats the graph as Haskell prints an array of adjacency lists. Each list starts with the edge that was
+ * added last.
+ */
 function shownGraph({ graph, first }: RebootGraph): string {
   const rows = Array.from({ length: graph.size }, (_, vertex) => {
     const edges = graph.neighbours.subarray(graph.start[vertex]!, graph.start[vertex + 1]!);
@@ -173,7 +176,10 @@ function shownGraph({ graph, first }: RebootGraph): string {
   return `array (${first},${first + graph.size - 1}) [${rows.join(',')}]`;
 }
 
-/** The best first, and of those with as many colours the last tried first. */
+/**
+ * Formats the graph colourings, those with the fewest colours first. On a tie, the colouring that was tried
+ * last comes first.
+ */
 function shownColourings(colourings: readonly NamedColouring[]): string {
   const best_first = colourings.toSorted((a, b) => colourCount(b.colours) - colourCount(a.colours)).reverse();
   let text = '';

@@ -1,4 +1,7 @@
-/** What hspace says of a cluster and of what it placed there: for people, and as HTS_ keys for programs. */
+/**
+ * Formats the reports of `hspace` about a cluster and the instances that fit into it, either as
+ * human-readable text or as `HTS_` keys for programs.
+ */
 import { failure_order } from '../../src/placement/allocate/allocate.ts';
 import type { InstanceSize, PlacedSize } from '../../src/placement/capacity/capacity.ts';
 import type { CapacityResult } from '../../src/placement/capacity/cluster-capacity.ts';
@@ -16,7 +19,10 @@ import {
 } from '../../src/placement/model/cluster.ts';
 import { type KeyValue, keyLines } from './print.ts';
 
-/** Which of the two ways of placing. */
+/**
+ * The two allocation modes of hspace: `tiered` starts with a large instance size and shrinks it, and
+ * `standard` uses one fixed size.
+ */
 export type Way = 'tiered' | 'standard';
 
 const way_words: { readonly [way in Way]: { readonly prefix: string; readonly description: string } } = {
@@ -91,7 +97,7 @@ function prefixed(prefix: string, keys: readonly Key[]): readonly Key[] {
 
 export interface ReportStyle {
   readonly machine: boolean;
-  /** Some node's storage is exclusive. */
+  /** Whether any node uses exclusive storage. Spindles are then also reported. */
   readonly exclusive: boolean;
 }
 
@@ -126,7 +132,7 @@ export function reportSize(style: ReportStyle, way: Way, size: InstanceSize, tem
   return `${description} instance spec is:\n  ${shown}, using disk template '${template}'.\n`;
 }
 
-/** Runs of one size, in order. */
+/** Groups consecutive instances of the same size, and counts each group. */
 function sizeCounts(placed: readonly PlacedSize[]): readonly { size: InstanceSize; count: number }[] {
   const runs: { size: InstanceSize; count: number }[] = [];
   for (const { size } of placed) {
@@ -211,14 +217,17 @@ export function reportStandard(
   ]);
 }
 
-/** The most frequent first; a run that was not begun names only its reason. */
+/**
+ * Returns the failure reasons with their counts, the most frequent first. If nothing was tried (`stopped`),
+ * reasons with a count of zero are left out.
+ */
 function byFrequency({
   failures,
   stopped,
 }: CapacityResult): readonly (readonly [PlacementFailure, number])[] {
   const counts = failure_order
     .map((failure) => [failure, failures.get(failure) ?? 0] as const)
-    // The htools have no rules: where nobody failed for one, nobody is to notice.
+    // Ganeti's htools have no placement rules, so this reason is listed only if it has occurred.
     .filter(([failure, count]) => failure !== 'rules' || count > 0);
   return (stopped ? counts.filter(([, count]) => count > 0) : counts).sort((a, b) => b[1] - a[1]);
 }

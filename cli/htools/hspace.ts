@@ -1,6 +1,6 @@
 /**
- * hspace: how many more instances a cluster holds, for people or (`--machine-readable`) as a shell fragment
- * of HTS_ keys whose last one is HTS_OK; without it the figures are not to be relied on.
+ * `hspace`: computes how many more instances fit into a cluster. With `--machine-readable`, it prints shell
+ * assignments of `HTS_` keys. The last key is `HTS_OK`, and the figures are unreliable if it is missing.
  */
 import type { InstanceSize } from '../../src/placement/capacity/capacity.ts';
 import {
@@ -136,7 +136,10 @@ function parseSpindleUse(text: string): number {
   return value;
 }
 
-/** Spindles do not matter where storage is not exclusive, so they may be left out. */
+/**
+ * Parses an instance size of the form `disk,ram,cpu[,spindles]`. The spindles are optional, because they
+ * matter only with exclusive storage.
+ */
 function parseSpec(what: string, text: string): InstanceSize {
   const [disk = '', memory = '', cpus = '', spindles = '1', ...more] = text.split(',');
   if (cpus === '' || more.length > 0) {
@@ -238,7 +241,7 @@ function explainResult(
   });
 }
 
-/** A table without a head. */
+/** Formats the placed instances and their nodes as a table without a header. */
 function placementMap({ cluster }: Table, placed: readonly PlacementInstance[]): string {
   const exclusive = cluster.nodes.some((node) => node.exclusive_storage);
   const [first, ...others] = placed.map(
@@ -257,7 +260,7 @@ function placementMap({ cluster }: Table, placed: readonly PlacementInstance[]):
     : formatTable('', first, others, [false, false, false, true, true, true, true]);
 }
 
-/** As they are shown and saved. */
+/** Converts the placements into instances named `new-N`, so that they can be printed and saved. */
 function placedInstances(
   { placed, spindle_use }: CapacityResult,
   template: DiskTemplate,

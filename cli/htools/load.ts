@@ -1,7 +1,8 @@
 /**
- * The cluster that a command line names: from a file (`-t`), a remote API (`-m`), an agent of a Skein cluster
- * (`-L`), an allocator's request (`-I`) or a description (`--simulate`); with what was measured of instances
- * (`-U`, `--mond`); as a table with the nodes that are to count as offline (`-O`) and the limits asked for.
+ * Loads the cluster that an htool's command line names. The source is a file (`-t`), a remote API (`-m`), the
+ * agent of a Skein cluster (`-L`), an allocator request (`-I`) or a description (`--simulate`). It adds the
+ * measured load of the instances (`-U`, `--mond`), and builds the placement table with the offline nodes
+ * (`-O`) and the requested limits.
  */
 
 import { InputError } from '../../src/placement/formats/input-error.ts';
@@ -33,7 +34,10 @@ export interface Loaded {
   readonly fixed: ReadonlySet<number>;
 }
 
-/** Reads a cluster, and warns of what does not add up in it. Throws {@link Failure}. */
+/**
+ * Reads a cluster, and warns about inconsistencies in its data. Throws {@link Failure} if it cannot be
+ * loaded.
+ */
 export async function loadCluster(options: CommonOptions, world: World): Promise<Loaded> {
   const sources = [options.rapi, options.luxi, options.text_file].filter((source) => source !== null);
   if (sources.length > 1) {
@@ -74,18 +78,24 @@ async function readCluster(options: CommonOptions, world: World): Promise<Placem
   throw new Failure('failed to load data, aborting: No backend selected! Exiting.');
 }
 
-/** Whoever wrote the file wants to know which lines contradict each other. */
+/**
+ * Parses a cluster in the text format. Errors in its placement rules name the lines concerned, so that the
+ * author of the file can fix them.
+ */
 function readText(text: string): PlacementCluster {
   const cluster = parseTextCluster(text);
   const rules = readRules(cluster);
   if (!('errors' in rules)) return cluster;
-  const told = rules.errors.map((error) =>
+  const messages = rules.errors.map((error) =>
     [ruleLines(text, error), error.text].filter((part) => part !== ''),
   );
-  throw new Failure(`failed to load data, aborting: ${told.map((parts) => parts.join(': ')).join('\n')}`);
+  throw new Failure(`failed to load data, aborting: ${messages.map((parts) => parts.join(': ')).join('\n')}`);
 }
 
-/** Only hail and `-I` need that format: it is not loaded otherwise. */
+/**
+ * Reads the cluster from an allocator request. The parser is imported only here, because only hail and `-I`
+ * need it.
+ */
 async function readRequest(options: CommonOptions, world: World, path: string): Promise<PlacementCluster> {
   const { parseAllocatorInput } = await import('../../src/placement/formats/iallocator-format.ts');
   return parseAllocatorInput(read(world, path), {
@@ -127,7 +137,10 @@ async function readRapi(address: string, options: CommonOptions, world: World): 
   );
 }
 
-/** An address without a colon is a host. */
+/**
+ * Fetches the cluster data from a remote API. An address without a colon is a host name, and any other
+ * address is a URL.
+ */
 async function askRapi(address: string, world: World): Promise<readonly unknown[]> {
   const base = address.includes(':') ? address : `https://${address}:${default_rapi_port}`;
   const paths = [
@@ -172,7 +185,10 @@ function readUtilisation(options: CommonOptions, world: World): ReadonlyMap<stri
   }
 }
 
-/** A name, or the beginning of one up to a dot, if only one begins so; -1: none, or several. */
+/**
+ * Returns the index of a name, which may be given without its domain if that is unambiguous. Returns -1 if no
+ * name or several names match.
+ */
 function lookUp(names: readonly string[], wanted: string): number {
   const exact = names.indexOf(wanted);
   if (exact !== -1) return exact;
@@ -203,8 +219,8 @@ function fixedInstances(options: CommonOptions, cluster: PlacementCluster): Read
 }
 
 /**
- * Skein's own rules, of which clusters of others have none; warns of tags that nobody knows. Throws
- * {@link Failure}.
+ * Reads Skein's placement rules from the tags, and warns about unknown tags. Returns null if there are no
+ * rules, as in a Ganeti cluster. Throws {@link Failure} if the rules are invalid.
  */
 export function rulesOf(world: World, cluster: PlacementCluster): PlacementRules | null {
   const read = readRules(cluster);
@@ -214,8 +230,9 @@ export function rulesOf(world: World, cluster: PlacementCluster): PlacementRules
 }
 
 /**
- * The table of a cluster, with the nodes and limits of the command line. Throws {@link Failure}.
- * @param rules what its moves are to keep to; null: Ganeti's alone
+ * Builds the placement table of a cluster, with the offline nodes and the limits from the command line.
+ * Throws {@link Failure} for an unknown node name.
+ * @param rules the placement rules that moves must obey, or null for only Ganeti's constraints
  */
 export function openTable(
   cluster: PlacementCluster,
@@ -238,7 +255,7 @@ export function openTable(
   });
 }
 
-/** That a cluster does not add up. */
+/** Prints a warning about inconsistent cluster data, unless `texts` is empty. */
 export function warn(world: World, texts: readonly string[]): void {
   if (texts.length === 0) return;
   world.err(`Warning: cluster has inconsistent data:\n${texts.map((text) => `  - ${text}\n`).join('')}\n`);

@@ -1,6 +1,7 @@
 /**
- * The htools under one roof: `node main.ts hbal …`, or under a name of their own (a link to this file, or the
- * variable HTOOLS, as with Ganeti's). `skein htools` is the other door (cli/commands/ganeti/htools.ts).
+ * The common entry point of the htools, which are Ganeti's placement tools. The first argument selects the
+ * tool, as in `node main.ts hbal …`. As in Ganeti, the name of a link to this file or the variable HTOOLS can
+ * select it instead. The tools are also available as `skein htools` (cli/commands/ganeti/htools.ts).
  */
 import { basename } from 'node:path';
 import { programs } from './programs.ts';
@@ -15,7 +16,7 @@ function chosen(argv: readonly string[]): { readonly name: string; readonly args
 
 const { name, args } = chosen(process.argv);
 if (Object.hasOwn(programs, name)) {
-  // No wait at the top: this is bundled as CommonJS, which starts faster.
+  // Top-level await is not available, because this file is bundled as CommonJS, which starts faster.
   void programs[name]!(args, real_world).then((status) => {
     process.exitCode = status;
   });

@@ -1,6 +1,6 @@
 /**
- * The CPU load that Ganeti's monitoring daemons measured (`--mond`): from each node's daemon, or from a file
- * (`--mond-data`). What is missing is told, and nothing is then used of what was there.
+ * Reads the CPU load that Ganeti's monitoring daemons have measured (`--mond`), from each node's daemon or
+ * from a file (`--mond-data`). If any data is missing, that is reported and none of the data is used.
  */
 
 import { InputError } from '../../src/placement/formats/input-error.ts';
@@ -17,7 +17,10 @@ import { Failure, fileReason, type World } from './program.ts';
 
 const mond_port = 1815;
 
-/** Throws {@link Failure} for a file that is none, and, if that was asked for, where anything is missing. */
+/**
+ * Returns the cluster with the measured load. Throws {@link Failure} if the file is unreadable or invalid, or
+ * if data is missing and `--exit-on-missing-mond-data` was given.
+ */
 export async function addMeasuredLoad(
   cluster: PlacementCluster,
   options: CommonOptions,
@@ -51,7 +54,7 @@ function readFile(path: string, collector: Collector, world: World): Reports {
   }
 }
 
-/** All at once: one that does not answer is not waited for by the others. */
+/** Queries all nodes in parallel, so that a node that does not answer does not delay the others. */
 async function askNodes(cluster: PlacementCluster, collector: Collector, world: World): Promise<Reports> {
   const answers = await Promise.all(
     cluster.nodes.map(async ({ name }) => {

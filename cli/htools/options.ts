@@ -1,21 +1,21 @@
 /**
- * The options that several htools have in common, with Ganeti's names, texts and defaults. A program lists
- * those that it has, in the order of its help ({@link optionsOf}); one that needs more extends
- * {@link CommonOptions} and adds its own.
+ * The options that several htools share, with Ganeti's names, help texts and defaults. Each program lists the
+ * options that it accepts, in the order of its help ({@link optionsOf}). A program that needs more extends
+ * {@link CommonOptions}.
  */
 import { BadValue, type OptionSpec } from './getopt.ts';
 
-/** What the command line said. */
+/** The settings from the command line. */
 export interface CommonOptions {
-  // Where the cluster is read from.
+  // The source of the cluster data.
   text_file: string | null;
   rapi: string | null;
-  /** The socket of an agent; empty: of this host's. */
+  /** The path of an agent's socket, '' for this host's agent, or null if `-L` was not given. */
   luxi: string | null;
   iallocator_file: string | null;
-  /** In the order given. */
+  /** The values of `--simulate`, in the order given. */
   simulate: readonly string[];
-  // How it is seen.
+  // Adjustments to the loaded cluster.
   utilisation_file: string | null;
   ignore_utilisation: boolean;
   mond: boolean;
@@ -31,7 +31,7 @@ export interface CommonOptions {
   static_kvm_node_memory_mib: number;
   group: string | null;
   capacity_checks: boolean;
-  // How it is balanced.
+  // Settings of the balancer.
   disk_moves: boolean;
   instance_moves: boolean;
   evacuate: boolean;
@@ -41,19 +41,22 @@ export interface CommonOptions {
   min_score: number;
   min_gain: number;
   min_gain_limit: number;
-  /** Seconds that are searched for something better than the greedy solution; null: none. Skein's own. */
+  /**
+   * How many seconds to search for a better solution than the greedy one, or null for no search. Ganeti does
+   * not have this option.
+   */
   search_s: number | null;
   simulation: boolean;
-  // What is shown and written.
-  /** null: nothing; without fields: the usual ones. */
+  // Settings of the output.
+  /** The fields of the node table. Null prints no table, and an empty list prints the default fields. */
   print_nodes: readonly string[] | null;
   print_instances: boolean;
-  /** `-`: to the terminal. */
+  /** The file to write the commands to, `-` for standard output, or null if they are not wanted. */
   print_commands: string | null;
   save: string | null;
   machine_readable: boolean;
   verbosity: number;
-  // What is done.
+  // Settings for executing the plan.
   execute: boolean;
   first_job_group: boolean;
   reason: string | null;
@@ -104,20 +107,20 @@ export const common_defaults: CommonOptions = {
   priority: null,
 };
 
-/** One that many programs have, whatever else they have. */
+/** The definition of an option that several programs share. */
 export interface CommonOption {
   readonly short: string;
   readonly long: string;
   readonly alias?: string;
-  /** Of its value; null if it has none. */
+  /** Describes the option's value, or is null if the option takes no value. */
   readonly value: { readonly name: string; readonly optional: boolean } | null;
   readonly help: string;
   readonly completion: string;
-  /** Into a copy of the program's options. */
+  /** Applies the option. `options` is a copy, so it may be modified. */
   set(options: CommonOptions, value: string | null): void;
 }
 
-/** The same for a program that may have further options. */
+/** Converts shared options into option specs for a program whose settings extend {@link CommonOptions}. */
 export function optionsOf<O extends CommonOptions>(
   options: readonly CommonOption[],
 ): readonly OptionSpec<O>[] {
@@ -176,7 +179,7 @@ function optional(
   return { short, long, value: { name, optional: true }, help, completion, set };
 }
 
-/** @param what begins the message, as the htools have it, e.g. `min gain` */
+/** @param what the prefix of the error message, as Ganeti's htools word it, such as `min gain` */
 export function numberOf(what: string, text: string): number {
   return parsed(what, text, /^\s*-?(\d+(\.\d+)?([eE][-+]?\d+)?|Infinity)/);
 }
@@ -201,7 +204,7 @@ function yesOrNo(value: string | null): boolean {
   throw new BadValue(`Invalid choice '${value}', pass one of 'yes' or 'no'`);
 }
 
-/** Nothing is no item. */
+/** Splits a comma-separated list. An empty text gives an empty list. */
 export function listOf(text: string): string[] {
   return text === '' ? [] : text.split(',');
 }
@@ -367,7 +370,7 @@ export const max_length: CommonOption = valued(
   },
 );
 
-/** None of the htools has it. */
+/** This option is Skein's own. Ganeti's htools do not have it. */
 export const search: CommonOption = valued(
   '',
   'search',

@@ -1,6 +1,6 @@
 /**
- * The tables that several htools print: nodes, instances, metrics; and warnings. All byte for byte as
- * Ganeti's.
+ * The output that several htools share: tables of nodes, instances and metrics, and keys for scripts. It
+ * matches Ganeti's output byte for byte.
  */
 import type { Step } from '../../src/placement/balance/balance.ts';
 import { fixed, shortestDecimal } from '../../src/placement/formats/decimal.ts';
@@ -32,7 +32,8 @@ import {
 import type { World } from './program.ts';
 
 /**
- * Aligned columns, numbers to the right; each line begins with `prefix` and a blank, and ends with a newline.
+ * Formats aligned columns, with the numeric columns right-aligned. Each line begins with `prefix` and a
+ * space, and ends with a newline.
  */
 export function formatTable(
   prefix: string,
@@ -52,18 +53,24 @@ export function formatTable(
     .join('');
 }
 
-/** Which instances are on which node, the latest first; only for the fields that list them. */
+/**
+ * The indexes of the instances on each node, the most recently added first. Only the fields `plist` and
+ * `slist` need them.
+ */
 export interface NodeLists {
   readonly primaries: readonly (readonly number[])[];
   readonly secondaries: readonly (readonly number[])[];
 }
 
-/** As they are listed when read. */
+/** Returns the lists for the cluster as it was loaded. */
 export function nodeLists(table: Table): NodeLists {
   return listsOf(table.cluster.nodes.length, table.cluster.instances);
 }
 
-/** Of instances by their place, each new one first. */
+/**
+ * Builds the lists from the instances' nodes. Later instances come first, and forthcoming instances are left
+ * out.
+ */
 export function listsOf(
   node_count: number,
   instances: readonly Pick<PlacementInstance, 'primary' | 'secondary' | 'forthcoming'>[],
@@ -79,7 +86,7 @@ export function listsOf(
   return { primaries, secondaries };
 }
 
-/** As they are listed after a move. */
+/** Returns the lists after a move. */
 export function nodeListsAfter(table: Table, lists: NodeLists, step: Step): NodeLists {
   if (table.demands[step.instance]!.forthcoming) return lists;
   const without = (list: readonly number[]): readonly number[] => list.filter((at) => at !== step.instance);
@@ -96,7 +103,7 @@ export function nodeListsAfter(table: Table, lists: NodeLists, step: Step): Node
   };
 }
 
-/** What fields are made of. */
+/** The data from which the fields of one node's row are computed. */
 interface NodeView {
   readonly table: Table;
   readonly lists: NodeLists;
@@ -188,7 +195,7 @@ const fields: ReadonlyMap<string, Field> = new Map([
 
 const unknown: Field = { title: '<unknown field>', numeric: false, show: () => '<unknown field>' };
 
-const usual_fields = [
+const default_fields = [
   'status',
   'name',
   'tmem',
@@ -238,8 +245,9 @@ function peersOf(table: Table, node: number): string {
 }
 
 /**
- * A table of nodes.
- * @param wanted names of fields; none: the usual ones; `+` first: those and more
+ * Formats a table of nodes.
+ * @param wanted the names of the fields. An empty list means the default fields. If the first item is `+`,
+ * the others are added to the defaults.
  */
 export function nodeTable(
   table: Table,
@@ -249,7 +257,11 @@ export function nodeTable(
   wanted: readonly string[],
 ): string {
   const names =
-    wanted.length === 0 ? usual_fields : wanted[0] === '+' ? [...usual_fields, ...wanted.slice(1)] : wanted;
+    wanted.length === 0
+      ? default_fields
+      : wanted[0] === '+'
+        ? [...default_fields, ...wanted.slice(1)]
+        : wanted;
   const columns = names.map((name) => fields.get(name) ?? unknown);
   return formatTable(
     '',
@@ -274,7 +286,7 @@ const instance_titles = [
   'lNet',
 ];
 
-/** A table of instances, where they are now. */
+/** Formats a table of instances with their current nodes. */
 export function instanceTable(table: Table, instances: readonly number[]): string {
   const rows = instances.map((at) => {
     const instance = table.cluster.instances[at]!;
@@ -314,7 +326,7 @@ export function metricTable(table: Table, nodes: readonly number[]): string {
   );
 }
 
-/** To standard error, if fields were asked for. */
+/** Prints the node table to standard error, unless `wanted` is null. */
 export function printNodes(
   world: World,
   title: string,
@@ -328,7 +340,7 @@ export function printNodes(
   world.err(`\n${title} status:\n${nodeTable(table, nodes, lists, aliases, wanted)}\n`);
 }
 
-/** To standard error, if they were asked for. */
+/** Prints the instance table to standard error, if `wanted` is true. */
 export function printInstances(
   world: World,
   wanted: boolean,
@@ -345,7 +357,10 @@ export function printKeys(world: World, prefix: string, pairs: readonly KeyValue
 
 export type KeyValue = readonly [key: string, value: string];
 
-/** `PREFIX_KEY=value` for scripts; values with anything but letters, digits and `.` in them are quoted. */
+/**
+ * Formats `PREFIX_KEY=value` lines for scripts. A value is quoted if it has characters other than letters,
+ * digits and `.`.
+ */
 export function keyLines(prefix: string, pairs: readonly KeyValue[]): string {
   return pairs
     .map(([key, value]) => {
@@ -356,8 +371,8 @@ export function keyLines(prefix: string, pairs: readonly KeyValue[]): string {
 }
 
 /**
- * Into a file of its own, if saving was asked for.
- * @param when told in the message, e.g. `before balancing`
+ * Writes the cluster to the file `SAVE.EXTENSION`, unless `save` is null.
+ * @param when the words for the message, such as `before balancing`
  */
 export function saveCluster(
   world: World,

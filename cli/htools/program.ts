@@ -1,39 +1,42 @@
 /**
- * How an htool starts and ends: its command line, its exit status (0 well, 1 failed, 2 command line), and the
- * world that it may touch, handed in so that tests can do without one.
+ * Runs an htool: parses its command line and returns its exit status, which is 0 for success, 1 for a failure
+ * and 2 for a usage error. All I/O goes through a `World` object, which tests can replace.
  */
 import { version } from '../../src/node/base/host/version.ts';
 import type { Agent } from './agent.ts';
 import { type Program as CommandLine, parseCommandLine } from './getopt.ts';
 
 export interface World {
-  /** To standard output and standard error; newlines are in the text. */
+  /** `out` writes to standard output, and `err` to standard error. Neither adds a newline. */
   out(text: string): void;
   err(text: string): void;
-  /** Throws what `fs` throws. */
+  /** Throws the errors of `fs`. */
   readFile(path: string): string;
   writeFile(path: string, text: string): void;
-  /** The body of a successful answer; otherwise throws with the reason. */
+  /** Fetches a URL and resolves with the response body. Rejects with the reason if the request fails. */
   get(url: string): Promise<string>;
   /**
-   * The agent of this host, or the one at a socket; rejects, as all that it is asked does, with an
-   * `AgentError`.
+   * Connects to the agent at `socket`, or to this host's agent if it is null. This and all calls to the agent
+   * reject with an `AgentError` on failure.
    */
   openAgent(socket: string | null): Promise<Agent>;
-  /** Calls `handler` at a signal instead of ending; returns what takes it back. */
+  /**
+   * Calls `handler` on the signal, instead of ending the process. Returns a function that removes the
+   * handler.
+   */
   onSignal(signal: 'SIGINT' | 'SIGTERM', handler: () => void): () => void;
-  /** Milliseconds, from any beginning; never backwards. */
+  /** A monotonic clock in milliseconds, with an arbitrary origin. */
   now_ms(): number;
 }
 
 export interface Program<O> extends Omit<CommandLine<O>, 'version'> {
-  /** How many arguments it takes that are no options, at most. */
+  /** The maximum number of positional arguments. */
   readonly arguments: number;
-  /** To the exit status. Throws {@link Failure} to end with a message. */
+  /** Resolves with the exit status. Throws {@link Failure} to exit with a message. */
   run(options: O, world: World, args: readonly string[]): Promise<number>;
 }
 
-/** Ends a program: `Error: …` on standard error. */
+/** An error that ends the program. It is printed as `Error: …` on standard error. */
 export class Failure extends Error {
   readonly status: number;
   constructor(message: string, status = 1) {
@@ -43,7 +46,7 @@ export class Failure extends Error {
   }
 }
 
-/** Why a file could not be read, in the htools' words. */
+/** Returns the reason why a file could not be read, worded as in Ganeti's htools. */
 export function fileReason(error: unknown): string {
   if (error instanceof Error && 'code' in error && error.code === 'ENOENT') {
     return 'openFile: does not exist (No such file or directory)';
@@ -53,10 +56,10 @@ export function fileReason(error: unknown): string {
 
 export { version };
 
-/** As it is shown: behind a program's name. */
+/** The version text that is printed after a program's name. */
 export const skein_version = `(skein) version ${version}`;
 
-/** Runs a program, to its exit status. */
+/** Runs a program and resolves with its exit status. */
 export async function runProgram<O>(
   program: Program<O>,
   argv: readonly string[],

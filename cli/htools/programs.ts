@@ -1,7 +1,10 @@
-/** The htools by name. Each is loaded when it is asked for: hail starts many times a minute. */
+/**
+ * The htools by name. Each is loaded only when it is run, because hail is started many times a minute and
+ * must start quickly.
+ */
 import { runProgram, type World } from './program.ts';
 
-/** Runs a program with its arguments, to its exit status. */
+/** Runs a program with its arguments, and resolves with its exit status. */
 export type Start = (argv: readonly string[], world: World) => Promise<number>;
 
 export const programs: { readonly [name: string]: Start } = {

@@ -1,6 +1,4 @@
-/**
- * An instance policy in the words of the program that the htools are written in: what `-v -v` prints of it.
- */
+/** Formats an instance policy in Haskell syntax, as Ganeti's htools print it with `-v -v`. */
 
 import { shortestDecimal } from '../../src/placement/formats/decimal.ts';
 import type { DiskTemplate, InstancePolicy, Spec } from '../../src/placement/model/cluster.ts';

@@ -1,4 +1,4 @@
-/** The world as it is, for an htool: files, the terminal, and the remote API over HTTP or HTTPS. */
+/** The real I/O of the htools: files, the terminal, and the remote API over HTTP or HTTPS. */
 import { writeFileSync } from 'node:fs';
 import { decodeStream } from '../../src/text/decode.ts';
 import { printable } from '../../src/text/escape.ts';
@@ -13,7 +13,7 @@ const answer_timeout_ms = 60_000;
 export const real_world: World = {
   out: (text) => writeOut(printable(text)),
   err: (text) => writeErr(printable(text)),
-  // `-`: the standard input.
+  // The path `-` means standard input.
   readFile: (path) => readTextFileSync(path === '-' ? 0 : path, input_limits.cluster_file),
   writeFile: (path, text) => {
     try {
@@ -23,7 +23,7 @@ export const real_world: World = {
     }
   },
   get,
-  // Loaded when it is needed: most runs ask no agent.
+  // This is imported only when needed, because most runs contact no agent.
   openAgent: async (socket) => (await import('../runtime/htools-agent.ts')).openAgent(socket),
   onSignal: (signal, handler) => {
     process.on(signal, handler);
@@ -33,12 +33,12 @@ export const real_world: World = {
 };
 
 /**
- * As the htools do, takes any certificate: clusters sign their own. A user and a password may be in the
- * address.
+ * Fetches a URL, which may include a user and a password. Like Ganeti's htools, it accepts any certificate,
+ * because clusters sign their own.
  */
 async function get(url: string): Promise<string> {
   const { protocol, username, password } = new URL(url);
-  // Loaded when it is needed: most runs read a file.
+  // This is imported only when needed, because most runs only read a file.
   const { request } = protocol === 'http:' ? await import('node:http') : await import('node:https');
   const auth =
     username === '' ? undefined : `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;

@@ -1,4 +1,4 @@
-/** `skein lab`: its commands. */
+/** `skein lab`: runs a test cluster on one machine, and injects faults into it. */
 
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -58,7 +58,8 @@ async function up(session: Session, options: UpOptions): Promise<void> {
     ...(options.namespaces ? {} : { namespaces: false }),
     log: (line) => session.terminal.err(`${line}\n`),
   });
-  // A lab without namespaces must also start on a machine that has no `ss`.
+  // Errors are ignored, because the check needs `ss`, and a lab without namespaces must also start on a
+  // machine that lacks it.
   if (options.init && !already && !(await awaitRemoteApi(lab).catch(() => false)))
     session.terminal.err('The remote API may not be ready on every node yet.\n');
   if (session.globals.json) {
@@ -72,7 +73,7 @@ async function up(session: Session, options: UpOptions): Promise<void> {
   session.print(`Next: skein -N n1 node list, skein lab status, skein lab cut n1, skein lab down`);
 }
 
-/** Runs a command on a host, or on the client's; its exit status. */
+/** Runs a command on a lab host or on the client host, and resolves with its exit status. */
 function execute(lab: Lab, name: string, argv: readonly string[]): Promise<number> {
   const client = name === 'client' || name === 'cl';
   if (client && !lab.client)
@@ -89,7 +90,7 @@ function execute(lab: Lab, name: string, argv: readonly string[]): Promise<numbe
   };
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: 'inherit', env });
-    // Ctrl-C is for the command; this process ends when that does.
+    // Ctrl-C is meant for the child command. This process ignores it, and ends when the child does.
     const ignore = (): undefined => undefined;
     process.on('SIGINT', ignore);
     child.on('error', (error) =>
@@ -138,7 +139,10 @@ async function follow(session: Session, path: string): Promise<void> {
   }
 }
 
-/** A command on one host of a lab that exists. */
+/**
+ * Creates the action for a command that works on one host of an existing lab, and prints the text that `act`
+ * returns.
+ */
 function onHost<O extends DirOptions>(
   wrap: Wrap,
   act: (lab: Lab, name: string, options: O, session: Session) => Promise<string> | string,

@@ -1,6 +1,7 @@
 /**
- * Ends a lab and removes every trace: processes, mounts, control groups, namespaces, files. Works on what it
- * finds, not only on what was recorded: after an interrupted `up`, after a reboot, and twice.
+ * Stops a lab and removes its processes, mounts, control groups, namespaces and files. It removes what it
+ * finds, and not only what was recorded. It therefore also works after an interrupted `up`, after a reboot,
+ * and when it is run twice.
  */
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +11,7 @@ import { canonicalDir, labHash, type NodeLayout, nodeLayout } from './layout.ts'
 import { labNamespaces, removeNetwork } from './network.ts';
 import { runTool } from './run-tool.ts';
 
-/** Hosts by the record, by their directories and by their namespaces: whichever is left. */
+/** Finds the lab's hosts from whichever of their directories and network namespaces still exist. */
 function hostsLeft(dir: string, hash: string): readonly NodeLayout[] {
   const indices = new Set<number>();
   const add = (name: string): void => {
@@ -35,8 +36,8 @@ function mountsBelow(dir: string): readonly string[] {
 }
 
 /**
- * An installation that was killed may have left its target mounted: deleting through a mount would go too
- * far.
+ * Unmounts everything below a directory. An OS installation that was killed may have left its target mounted,
+ * and deleting the directory would then also delete the mounted data.
  */
 export async function unmountBelow(dir: string): Promise<void> {
   for (const path of mountsBelow(dir)) await runTool(['umount', '--lazy', path]);
@@ -55,7 +56,10 @@ async function detachLoops(dir: string): Promise<void> {
   }
 }
 
-/** Deletes what a lab makes; a file that somebody else put there stays, and so does the directory then. */
+/**
+ * Deletes the files that a lab creates, and returns the names of any other files. Those files are kept, and
+ * so is the directory in that case.
+ */
 function removeFiles(dir: string): readonly string[] {
   if (!existsSync(dir)) return [];
   for (const name of readdirSync(dir)) {
@@ -63,13 +67,13 @@ function removeFiles(dir: string): readonly string[] {
       rmSync(join(dir, name), { recursive: true, force: true });
   }
   const left = readdirSync(dir).filter((name) => !/^lab\.json(\.[0-9a-f]{8})?$/.test(name));
-  // Last, so that an interrupted `down` still knows that this is a lab.
+  // Delete lab.json last, so that the directory is still recognized as a lab after an interrupted `down`.
   for (const name of readdirSync(dir)) if (!left.includes(name)) rmSync(join(dir, name), { force: true });
   if (left.length === 0) rmdirSync(dir);
   return left;
 }
 
-/** Resolves with whether there was anything. */
+/** Removes the lab, and resolves with whether there was one. */
 export async function labDown(
   options: { readonly dir?: string; readonly log?: (line: string) => void } = {},
 ): Promise<boolean> {

@@ -1,11 +1,11 @@
-/** Work on many hosts of a lab, which share the processors of one machine. */
+/** Limits the load of work on many lab hosts, which all share the processors of one machine. */
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 
 /**
- * Runs `act` for every item, `width` at a time. After a failure it begins no more, and rejects once the
- * others have ended.
+ * Runs `act` for every item, `width` at a time. After a failure it starts no further items, and rejects once
+ * the running ones have ended.
  */
 export async function forEachLimited<T>(
   items: readonly T[],
@@ -23,9 +23,9 @@ export async function forEachLimited<T>(
 }
 
 const sample_every_ms = 100;
-/** Together they span one heartbeat of the non-voters, which all wake at the same moment. */
+/** The samples span one heartbeat interval of the non-voting nodes, which all wake up at the same moment. */
 const samples = 15;
-const least_idle_share = 0.2;
+const min_idle_share = 0.2;
 
 interface Load {
   /** Clock ticks of all processors since the boot. */
@@ -39,7 +39,7 @@ function readLoad(): Load {
   const ticks = text.split('\n', 1)[0]!.split(/ +/).slice(1, 9).map(Number);
   return {
     ticks: ticks.reduce((sum, count) => sum + count, 0),
-    // Time of programs with a low priority, idle time, and time waiting for disks.
+    // Count as idle: the time of low-priority programs, idle time, and time spent waiting for I/O.
     idle_ticks: ticks[1]! + ticks[3]! + ticks[4]!,
     runnable: Number(/^procs_running (\d+)/m.exec(text)?.[1] ?? 0),
   };
@@ -55,7 +55,7 @@ export async function untilMachineIsCalm(timeout_ms: number): Promise<void> {
     recent = [...recent.slice(-samples), now];
     if (recent.length <= samples) continue;
     const first = recent[0]!;
-    if (now.idle_ticks - first.idle_ticks >= least_idle_share * (now.ticks - first.ticks)) return;
+    if (now.idle_ticks - first.idle_ticks >= min_idle_share * (now.ticks - first.ticks)) return;
     if (recent.every(({ runnable }) => runnable <= 2 * availableParallelism())) return;
   }
 }

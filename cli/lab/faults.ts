@@ -1,6 +1,7 @@
 /**
- * Hurting a host of a lab: power, cable, freeze. Each act is recorded first, so that `up` and `down` know of
- * it, and can be repeated.
+ * Injects faults into the hosts of a lab: power loss, network cuts, freezes and full disks. A change of a
+ * host's state is recorded before it is made, so that `up` and `down` know about it. Each operation can be
+ * repeated.
  */
 
 import { rmSync } from 'node:fs';
@@ -23,7 +24,8 @@ import { isAlive } from './proc.ts';
 import { type Cut, loadState, machineBootId, newBootId, saveState } from './record.ts';
 
 /**
- * Power off: the cable first, so that no dying process says goodbye; then every process of the host, at once.
+ * Simulates a power loss. It disconnects the network first, so that no dying process can notify its peers.
+ * Then it kills all processes of the host at once.
  */
 export function labPowerOff(lab: Lab, name: string): Promise<void> {
   return labPowerOffAll(lab, [name]);
@@ -38,7 +40,7 @@ export async function labPowerOffAll(lab: Lab, names: readonly string[]): Promis
   for (const node of nodes) {
     await resetHostNetwork(node);
     await removeGroups(node);
-    // What a real host has in memory only.
+    // A real host keeps its run directory in memory, so a power loss erases it.
     await unmountBelow(node.run_dir);
     rmSync(node.run_dir, { recursive: true, force: true });
     newBootId(node);
@@ -46,7 +48,7 @@ export async function labPowerOffAll(lab: Lab, names: readonly string[]): Promis
   }
 }
 
-/** Power on, or a new keeper where only that died; resolves when the agent answers. */
+/** Powers a host on, or starts a new keeper if only the keeper has died. Resolves when the agent answers. */
 export async function labPowerOn(lab: Lab, name: string, daemon?: readonly string[]): Promise<void> {
   const node = lab.node(name);
   const state = loadState(node);
@@ -73,7 +75,10 @@ async function changeCut(lab: Lab, node: NodeLayout, cut: Cut): Promise<void> {
   await setCut(lab.record, node, cut, state.power === 'on');
 }
 
-/** `in`: nothing reaches the host; `out`: nothing it sends arrives; `both`: its cable is out. */
+/**
+ * Cuts a host's network. With `in`, no packet reaches the host. With `out`, no packet leaves it. `both`
+ * simulates a pulled cable.
+ */
 export async function labCut(lab: Lab, name: string, cut: Exclude<Cut, 'none'> = 'both'): Promise<void> {
   needsNetwork(lab, 'cut');
   await changeCut(lab, lab.node(name), cut);
@@ -84,17 +89,20 @@ export async function labHeal(lab: Lab, name: string): Promise<void> {
   await changeCut(lab, lab.node(name), 'none');
 }
 
-/** The host's own disks are full; only in a lab with `disk_mib`. */
+/** Fills the host's local disks. This works only in a lab that was created with `disk_mib`. */
 export function labFull(lab: Lab, name: string): Promise<void> {
   return fillOwnDisks(lab.record, lab.node(name));
 }
 
-/** There is room on them again. */
+/** Frees the space that `labFull` has filled. */
 export function labRoom(lab: Lab, name: string): Promise<void> {
   return freeOwnDisks(lab.record, lab.node(name));
 }
 
-/** Stops every process of the host; its kernel goes on answering. Answers how many processes. */
+/**
+ * Suspends every process of the host, and returns their number. The host's kernel keeps answering on the
+ * network.
+ */
 export function labFreeze(lab: Lab, name: string): number {
   const node = lab.node(name);
   saveState(node, { ...loadState(node), frozen: true });

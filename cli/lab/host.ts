@@ -1,6 +1,6 @@
 /**
- * One host of a lab as a set of processes: started like on a real host (bin/skeind), found, frozen and killed
- * from outside. Only processes that belong to the host are ever signalled.
+ * Manages one host of a lab as a set of processes. They are started as on a real host (bin/skeind), and are
+ * found, frozen and killed from outside. Only processes that belong to the host are ever signalled.
  */
 import { spawn } from 'node:child_process';
 import {
@@ -35,7 +35,7 @@ import {
 import { isAlive, type ProcessId, processesOfEach, signalProcess, statOf } from './proc.ts';
 import { ensureMachineId, machineIdFile } from './record.ts';
 
-/** For a host that boots while this machine has ten times as much to do as it can. */
+/** This is long enough for a host that boots while this machine is overloaded tenfold. */
 const start_timeout_ms = 120_000;
 const kill_timeout_ms = 15_000;
 const highest_priority = -20;
@@ -45,7 +45,7 @@ function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** The package that this file belongs to, as source or in a bundle. */
+/** Returns the root directory of the Skein package, whether this code runs from source or from a bundle. */
 export function packageRoot(): string {
   let dir = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(dir, 'bin', 'skeind'))) {
@@ -58,36 +58,48 @@ export function packageRoot(): string {
 }
 
 /**
- * A program for the lab's hosts. Tests name an installation, so that a host cannot use the sources of a
- * checkout.
+ * Returns the path of a program that the lab's hosts run. Tests set SKEIN_TEST_INSTALLATION to an installed
+ * copy, so that a host cannot use the sources of a checkout.
  */
 export function labProgram(name: 'skein' | 'skeind'): string {
   return join(process.env['SKEIN_TEST_INSTALLATION'] ?? packageRoot(), 'bin', name);
 }
 
-/** Where keeper and agent write what they have to say. */
+/** Returns the path of the log file of the host's keeper and agent. */
 export function logFile(node: NodeLayout): string {
   return join(node.log_dir, 'skeind.log');
 }
 
-/** Mounts a directory over another, where only what is started with it sees that. */
+/**
+ * A shell script that bind-mounts $1 over $2, and then runs its remaining arguments. It runs in a private
+ * mount namespace, so only that command and its children see the mount.
+ */
 const with_mount = 'mount --bind -- "$1" "$2" && shift 2 && exec "$@"';
 
-/** With a file system of its own where hosts keep their disks. */
+/**
+ * Wraps a command so that it sees the host's own disk directory in place of the file storage directory, whose
+ * path is the same on all hosts.
+ */
 function withOwnDisks(node: NodeLayout, argv: readonly string[]): readonly string[] {
   if (!node.disk_dir) return argv;
   const own = ['unshare', '--mount', '--propagation', 'private', '--', '/bin/sh', '-c', with_mount, 'sh'];
   return [...own, node.disk_dir, fileDir(dirname(node.dir)), ...argv];
 }
 
-/** In the host's namespace, or as it is without one. */
+/**
+ * Wraps a command so that it runs in the host's network namespace. Without a namespace, the command is
+ * unchanged.
+ */
 export function hostArgv(node: Pick<NodeLayout, 'namespace'>, argv: readonly string[]): readonly string[] {
   if (node.namespace === null) return argv;
-  // nsenter, not `ip netns exec`: that one mounts another /sys, without the control groups.
+  // Use nsenter, because `ip netns exec` mounts another /sys, which lacks the control groups.
   return ['nsenter', `--net=${namespaceFile(node.namespace)}`, '--', ...argv];
 }
 
-/** Environment of a host's processes: this one's, without what speaks of this process. */
+/**
+ * Returns the environment for a host's processes. It is based on this process's environment, without the
+ * variables that are specific to this process.
+ */
 export function hostEnvironment(node: NodeLayout): NodeJS.ProcessEnv {
   const {
     SKEIN_SOCKET: _socket,
@@ -103,7 +115,7 @@ export function hostEnvironment(node: NodeLayout): NodeJS.ProcessEnv {
     SKEIN_REBOOT_PROGRAM: rebootProgram(node),
     SKEIN_POWEROFF_PROGRAM: poweroffProgram(node),
     SKEIN_HEALTH_PROGRAM: healthProgram(node),
-    // The machine's own is no business of a lab.
+    // A lab must never use the real watchdog of this machine.
     SKEIN_WATCHDOG: 'none',
     // Only the lab can reach this address.
     SKEIN_MOND_LISTEN: node.address,
@@ -117,7 +129,10 @@ function logTail(node: NodeLayout): string {
   return existsSync(path) ? readFileSync(path, 'utf8').trimEnd().split('\n').slice(-5).join('\n') : '';
 }
 
-/** Only ours to use: a directory in /tmp of somebody else's making is refused. */
+/**
+ * Creates the run directory. It may be in /tmp, so an existing directory that belongs to another user is
+ * refused.
+ */
 function makeRunDir(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
   const stats = lstatSync(path);
@@ -127,8 +142,8 @@ function makeRunDir(path: string): void {
 }
 
 /**
- * Starts keeper and agent; resolves with the keeper once it is running. `daemon`: bin/skeind, or a stand-in
- * in tests.
+ * Starts the host's keeper, which starts the agent. Resolves with the keeper's process once it is running.
+ * @param daemon the command to run: bin/skeind, or a stand-in in tests
  */
 export async function startHost(node: NodeLayout, daemon: readonly string[]): Promise<ProcessId> {
   ensureMachineId(node);
@@ -143,7 +158,8 @@ export async function startHost(node: NodeLayout, daemon: readonly string[]): Pr
     node.run_dir,
     '--log',
     node.log_dir,
-    // Without a namespace, the default of all addresses would open the agent to this machine's networks.
+    // By default the agent listens on all addresses. Without a namespace, that would expose it to this
+    // machine's networks.
     ...(node.namespace === null || node.own_address_only
       ? ['--listen', `/ip4/${node.address}/tcp/${mesh_port}`]
       : []),
@@ -178,8 +194,8 @@ export async function startHost(node: NodeLayout, daemon: readonly string[]): Pr
 
 /**
  * Waits until the host's agent answers on its socket.
- * @param favored it gets precedence on the processors from its start, because all other hosts may be dialling
- * it
+ * @param favored whether the agent gets a high CPU priority from its start, because all other hosts may be
+ * connecting to it
  */
 export async function waitForAgent(
   node: NodeLayout,
@@ -217,8 +233,8 @@ function childrenOf({ pid }: ProcessId): readonly number[] {
 }
 
 /**
- * Gives an agent precedence on the processors, if this user may. Where Linux schedules sessions as groups,
- * the priority of the group counts and not that of the process.
+ * Gives an agent the highest CPU priority, if this user is permitted to. It also sets the priority of the
+ * session's autogroup, because that is what counts where Linux schedules sessions as groups.
  */
 export function favorAgent(pid: number): void {
   try {
@@ -226,13 +242,13 @@ export function favorAgent(pid: number): void {
     for (const thread of readdirSync(`/proc/${pid}/task`)) setPriority(Number(thread), highest_priority);
     writeFileSync(`/proc/${pid}/autogroup`, String(highest_priority));
   } catch {
-    // The lab also works without it, as long as the processors are not saturated.
+    // The lab also works without the higher priority, as long as the processors are not saturated.
   }
 }
 
 /**
- * Lets the kernel's threads and the voters run before this process's session. Hundreds of sessions would
- * crowd them out.
+ * Lowers the CPU priority of the process's session, so that kernel threads and the voters run first. Hundreds
+ * of sessions would otherwise starve them.
  */
 export function deferSession(pid: number): void {
   try {
@@ -254,7 +270,7 @@ export async function agentStatus(
   }
 }
 
-/** All processes of the host that run now. */
+/** Returns all running processes of the host. */
 export function hostProcesses(node: NodeLayout): readonly ProcessId[] {
   return processesOfHosts([node])[0]!;
 }
@@ -269,7 +285,7 @@ export function processesOfHosts(nodes: readonly NodeLayout[]): readonly (readon
   );
 }
 
-/** A process in a frozen group of version 1 does not even die. */
+/** Thaws the host's control groups. A process in a frozen cgroup v1 does not exit even on SIGKILL. */
 function thawGroups(node: NodeLayout): void {
   for (const base of cgroupDirs(node)) {
     if (!existsSync(base)) continue;
@@ -285,7 +301,7 @@ function thawGroups(node: NodeLayout): void {
   }
 }
 
-/** SIGKILL to everything until nothing is left. */
+/** Sends SIGKILL to all processes of the host, repeatedly, until none is left. */
 export function killHost(node: NodeLayout): Promise<void> {
   return killHosts([node]);
 }
@@ -313,7 +329,10 @@ export async function killHosts(nodes: readonly NodeLayout[]): Promise<void> {
   }
 }
 
-/** SIGSTOP to everything, again until none that came meanwhile is missed. Answers how many. */
+/**
+ * Sends SIGSTOP to all processes of the host, and repeats that until no new process has appeared. Returns the
+ * number of stopped processes.
+ */
 export function stopHost(node: NodeLayout): number {
   const stopped = new Set<number>();
   for (let round = 0; round < 20; round++) {
@@ -337,8 +356,8 @@ export function continueHost(node: NodeLayout): number {
 }
 
 /**
- * Control groups that the keeper made, once nothing runs in them. They stay busy while the kernel buries the
- * dead.
+ * Removes the control groups that the keeper created. Call it when nothing runs in them. It retries, because
+ * they stay busy while the kernel cleans up exited processes.
  */
 export async function removeGroups(node: NodeLayout): Promise<void> {
   for (const base of cgroupDirs(node)) {

@@ -1,7 +1,7 @@
 /**
- * A lab: a cluster of several agents on this one machine, to try and to hurt. As root each host is a network
- * namespace; otherwise a loopback address. The library form of `skein lab`, for tests, benchmarks and
- * demonstrations.
+ * Creates and opens a lab, which is a cluster of several agents on one machine, for trials and fault
+ * injection. When run as root, each host gets a network namespace, and otherwise a loopback address. This is
+ * the library behind `skein lab`, which tests, benchmarks and demonstrations also use.
  */
 
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
@@ -44,26 +44,26 @@ export { crowdedLease, initParams };
 export type LabLog = (line: string) => void;
 
 export interface LabOptions {
-  /** Default `./.lab`. */
+  /** The lab's directory. The default is `./.lab`. */
   readonly dir?: string;
   readonly nodes?: number;
-  /** `scaled`: short leases for tests. */
+  /** The lease timing. `scaled` gives short leases for tests. */
   readonly lease?: 'scaled' | 'default';
   readonly hypervisor?: 'kvm' | 'fake';
   /** Keeps the instance policy and the other defaults that a lab would relax. */
   readonly real_defaults?: boolean;
   readonly master_ip?: string;
-  /** Gives each host a file system of that size for its own disks, in memory, which can be full. */
+  /** Gives each host an in-memory file system of this size for its local disks, so that tests can fill it. */
   readonly disk_mib?: number;
-  /** false: the hosts are up but in no cluster. */
+  /** If false, the hosts are started but no cluster is created. */
   readonly init?: boolean;
-  /** false: loopback addresses even as root. */
+  /** If false, the hosts use loopback addresses even when the lab is run as root. */
   readonly namespaces?: boolean;
-  /** Instead of bin/skeind (tests). */
+  /** The command that tests run instead of bin/skeind. */
   readonly daemon?: readonly string[];
   /**
-   * Gives each agent its address with `--listen`. That is the default for another `daemon`, which may be a
-   * release that needs it.
+   * Passes each agent its address with `--listen`. This is the default with a custom `daemon`, which may be
+   * an older release that needs it.
    */
   readonly own_address_only?: boolean;
   readonly log?: LabLog;
@@ -71,7 +71,7 @@ export interface LabOptions {
 
 /** A host of the lab. */
 export interface LabNode extends NodeLayout {
-  /** One call on its agent's API, over a connection of its own. */
+  /** Makes one call to the API of the host's agent, over a new connection. */
   call<M extends keyof ApiMethods>(
     method: M,
     params: ApiMethods[M]['params'],
@@ -83,10 +83,12 @@ export interface Lab {
   readonly dir: string;
   readonly record: LabRecord;
   readonly nodes: readonly LabNode[];
-  /** Namespace of a host that is no member. */
+  /**
+   * The client host, which is on the lab's network but not in the cluster. Null in a lab without namespaces.
+   */
   readonly client: { readonly namespace: string; readonly address: string } | null;
   readonly master_ip: string;
-  /** By name (`n1`). Throws when there is none. */
+  /** Returns the host with this name, such as `n1`. Throws if there is none. */
   node(name: string): LabNode;
 }
 
@@ -123,7 +125,7 @@ function asLab(record: LabRecord): Lab {
   };
 }
 
-/** The lab in a directory, running or not. Throws when there is none. */
+/** Opens the lab in a directory, whether or not it is running. Throws if there is none. */
 export function openLab(dir = '.lab'): Lab {
   const path = canonicalDir(dir);
   const record = loadRecord(path);
@@ -205,35 +207,38 @@ function recordFor(dir: string, options: LabOptions): LabRecord {
   }
   const record = makeRecord(dir, options);
   mkdirSync(dir, { recursive: true, mode: 0o755 });
-  // First of all, so that `down` knows of whatever is made from here on.
+  // Save the record before anything else is created, so that `down` can clean up whatever follows.
   saveRecord(record);
   return record;
 }
 
-const most_voters = 5;
-/** Such a lab can saturate the processors by itself. */
+const max_voters = 5;
+/** A large lab can saturate the processors by itself. */
 const isLarge = (record: Pick<LabRecord, 'nodes'>): boolean => record.nodes.length > 32;
-const most_hosts_with_health_program = 64;
+const max_hosts_with_health_program = 64;
 /**
- * Hosts that start at a time. With more, those that already run would get too little CPU time to keep their
- * leases.
+ * The number of hosts that start in parallel. With more, the running hosts would get too little CPU time to
+ * keep their leases.
  */
 const starts_at_once = 8;
 const joins_in_turn = 8;
 const longest_rest_ms = 60_000;
-/** Shorter, because a cluster that restarts its guests keeps the machine busy until the last one runs. */
-const longest_rest_after_start_ms = 15_000;
-/** As many as a node admits at a time. */
-const most_joins_at_once = 4;
 /**
- * Each join takes every member about 15 ms. All that work must be done well before the members' links time
- * out.
+ * The longest wait for an idle machine after a host has started. It is shorter than the wait after a join,
+ * because a cluster that restarts its guests keeps the machine busy until the last guest runs.
  */
-const most_join_work_per_processor = 150;
+const longest_rest_after_start_ms = 15_000;
+/** This matches the number of joins that a node admits at a time. */
+const max_joins_at_once = 4;
+/**
+ * Limits the parallel joins times the members, per processor. Each join costs every member about 15 ms, and
+ * all that work must end well before the members' connections time out.
+ */
+const max_join_work_per_processor = 150;
 
 function joinsAtOnce(members: number): number {
-  const affordable = Math.floor((most_join_work_per_processor * availableParallelism()) / members);
-  return Math.max(1, Math.min(most_joins_at_once, affordable));
+  const affordable = Math.floor((max_join_work_per_processor * availableParallelism()) / members);
+  return Math.max(1, Math.min(max_joins_at_once, affordable));
 }
 
 /** A list for a progress message, without its middle if it is long. */
@@ -242,30 +247,31 @@ function listed(names: readonly string[]): string {
 }
 
 interface StartPlan {
-  /** A stage begins when all agents of the one before it answer. */
+  /** The hosts to start, in stages. A stage begins when all agents of the previous stage answer. */
   readonly stages: readonly (readonly NodeLayout[])[];
-  /** Whether the machine must calm down after the start of a non-voter. */
+  /** Whether to wait for the machine's load to drop after each non-voter has started. */
   readonly rests: boolean;
 }
 
 /**
- * Real hosts boot side by side. In a large lab the voters wait for all others, because a leader's repairs
- * would starve the hosts that have yet to start, until it declares them lost.
+ * Plans the order in which the hosts start. In a small lab they start in parallel, like real hosts. In a
+ * large lab the voters start last. Otherwise a leader's repairs would take the CPU from the hosts that have
+ * yet to start, until it declares them lost.
  */
 export function startPlan(
   record: Pick<LabRecord, 'nodes' | 'lease'>,
   down: readonly NodeLayout[],
 ): StartPlan {
   if (!isLarge(record)) return { stages: [down], rests: false };
-  const voters = down.filter(({ index }) => index <= most_voters);
-  const others = down.filter(({ index }) => index > most_voters);
-  // The rests protect the leases of running hosts, and a cold start has none. A crowded lab always needs
-  // them.
+  const voters = down.filter(({ index }) => index <= max_voters);
+  const others = down.filter(({ index }) => index > max_voters);
+  // The waits protect the leases of running hosts, and there are no such hosts at a cold start. A lab with
+  // very many hosts per processor always needs the waits.
   const rests = down.length < record.nodes.length || crowdedLease(record) !== null;
   return { stages: [others.toReversed(), voters.toReversed()], rests };
 }
 
-/** Starts the hosts that should run and do not. Answers whether there were any. */
+/** Starts the hosts that are powered on but not running. Returns whether there were any. */
 async function startHosts(record: LabRecord, daemon: readonly string[], log: LabLog): Promise<boolean> {
   const boot_id = machineBootId();
   const down = record.nodes.filter((node) => {
@@ -281,25 +287,26 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     if (record.namespaces) await setCut(record, node, state.cut, true);
     await mountOwnDisks(record, node);
     writePowerPrograms(node);
-    // Every host would start it every few seconds.
-    if (record.nodes.length <= most_hosts_with_health_program) writeHealthProgram(node);
+    // Large labs get no health program, because every host would run it every few seconds.
+    if (record.nodes.length <= max_hosts_with_health_program) writeHealthProgram(node);
     const keeper = await startHost(node, daemon);
     saveState(node, { ...state, keeper, frozen: false, machine_boot_id: boot_id });
-    // The first hosts become the voters. A leader with one share of the processors among hundreds would lose
-    // its quorum.
-    const is_favored = isLarge(record) && node.index <= most_voters;
+    // The first hosts become the voters, and get a high CPU priority. A leader that shared the processors
+    // equally with hundreds of hosts would lose its quorum.
+    const is_favored = isLarge(record) && node.index <= max_voters;
     const { pid, in_cluster } = await waitForAgent(node, keeper, is_favored);
     if (!is_favored && crowdedLease(record)) [keeper.pid, pid].forEach(deferSession);
     if (is_favored) favorAgent(pid);
-    // A member has most of its work still ahead: it dials its peers and applies the log.
+    // A member that has just started still has to connect to its peers and apply the Raft log, so wait for
+    // that.
     else if (rests && in_cluster) await untilMachineIsCalm(longest_rest_after_start_ms);
   }
   for (const stage of stages) await forEachLimited(stage, starts_at_once, start);
   return down.length > 0;
 }
 
-/** Repeats while the cluster has no leader yet. */
-async function whenLed<T>(act: () => Promise<T>): Promise<T> {
+/** Retries `act` for up to 20 s while the cluster has no leader yet. */
+async function retryUntilLeader<T>(act: () => Promise<T>): Promise<T> {
   const deadline = Date.now() + 20_000;
   for (;;) {
     try {
@@ -313,12 +320,14 @@ async function whenLed<T>(act: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Until as many nodes vote as will: a host that is hurt before that may be the only voter. */
+/** Waits until the cluster has its final number of voters. Before that, a fault might hit the only voter. */
 async function whenVoting(member: LabNode, nodes: number): Promise<void> {
-  const wanted = Math.min(most_voters, nodes % 2 === 1 ? nodes : nodes - 1);
+  const wanted = Math.min(max_voters, nodes % 2 === 1 ? nodes : nodes - 1);
   const deadline = Date.now() + 30_000;
   for (;;) {
-    const { rows } = await whenLed(() => member.call('query', { resource: 'node', fields: ['voter'] }));
+    const { rows } = await retryUntilLeader(() =>
+      member.call('query', { resource: 'node', fields: ['voter'] }),
+    );
     if (rows.filter((row) => row.voter === true).length >= wanted) return;
     if (Date.now() > deadline)
       throw new CliError(`fewer than ${wanted} of ${nodes} nodes are voters after 30 s`, 'skein lab status');
@@ -348,9 +357,9 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
   const timeout_ms = isLarge(lab.record) ? 240_000 : 60_000;
   async function admit(node: LabNode): Promise<void> {
     log(`${node.name} joins`);
-    // The leader records the age of a short-lived token every minute, and the state of an idle lab would then
-    // change.
-    const { token } = await whenLed(() =>
+    // Use a long-lived token. The leader records the age of a short-lived token every minute, which would
+    // change the state of an idle lab.
+    const { token } = await retryUntilLeader(() =>
       from.call('token.create', { expires_s: 36_000, master_capable: true, vm_capable: true }),
     );
     await node.call(
@@ -361,12 +370,13 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
     formed = true;
   }
   const joining = status.flatMap(({ node, status }) => (status.in_cluster || node === from ? [] : [node]));
-  // The first hosts join in turn, so that their member numbers are the same in every lab.
+  // The first hosts join one at a time, so that their member numbers are the same in every lab.
   await forEachLimited(joining.splice(0, joins_in_turn), 1, admit);
   while (joining.length > 0) {
     const width = joinsAtOnce(on.length - joining.length);
     await forEachLimited(joining.splice(0, width), width, admit);
-    // Every member works while hosts join. Without a rest, those of a large lab would fall behind for good.
+    // Each join causes work on every member. Without a pause, the members of a large lab would fall further
+    // and further behind.
     if (isLarge(lab.record)) await untilMachineIsCalm(longest_rest_ms);
   }
   if (formed) await whenVoting(member, on.length);
@@ -374,8 +384,8 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
 }
 
 /**
- * Brings a lab up, or what is missing of one that is up in part (after an interrupted `up`, a reboot of the
- * machine, a dead keeper); hosts that were powered off stay off.
+ * Starts a lab, or the missing parts of a lab that is partly up, such as after an interrupted `up`, a reboot
+ * of the machine or the death of a keeper. Hosts that were powered off stay off.
  */
 export async function labUp(
   options: LabOptions = {},

@@ -1,6 +1,6 @@
 /**
- * Names and places of a lab: all derived from its directory, so that nothing has to be remembered to find its
- * traces.
+ * The names, addresses and paths of a lab. All are derived from its directory, so its leftovers can be found
+ * without any saved record.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, realpathSync } from 'node:fs';
@@ -9,26 +9,35 @@ import { basename, dirname, join, resolve } from 'node:path';
 export const mesh_port = 1820;
 /** All hosts are in one /24, whose last addresses belong to the client and the master IP. */
 export const most_nodes = 240;
-/** Linux takes 107 bytes; guests' sockets below the run directory need room too. */
+/**
+ * Linux allows 107 bytes for a socket's path. This limit is lower, because the guests' sockets below the run
+ * directory have longer paths.
+ */
 const longest_run_socket_bytes = 70;
 
 export interface NodeLayout {
   readonly name: string;
   readonly index: number;
   readonly address: string;
-  /** '' without namespaces. */
+  /** The IPv6 address, or '' in a lab without namespaces. */
   readonly address6: string;
-  /** Its agent listens only on `address`, although it has a namespace of its own. */
+  /** If set, the host's agent listens only on `address`, although it has a namespace of its own. */
   readonly own_address_only?: true;
-  /** null without namespaces. */
+  /** The name of the host's network namespace, or null in a lab without namespaces. */
   readonly namespace: string | null;
-  /** Of its bridge; fixed, so that it does not change when guests' interfaces join. */
+  /**
+   * The MAC address of the host's bridge. It is fixed, so that it does not change when guests' interfaces are
+   * added.
+   */
   readonly mac: string;
-  /** Its port on the switch. */
+  /** The name of the host's port on the lab's switch. */
   readonly port: string;
   readonly dir: string;
   readonly data_dir: string;
-  /** What this host sees where the lab's hosts keep their own disks; null: the same as all others do. */
+  /**
+   * The directory that this host sees in place of the file storage directory. Null if all hosts share the
+   * same directory.
+   */
   readonly disk_dir: string | null;
   readonly run_dir: string;
   readonly log_dir: string;
@@ -36,7 +45,7 @@ export interface NodeLayout {
   readonly socket: string;
 }
 
-/** The directory as the kernel knows it, also when it does not exist yet or any more. */
+/** Returns the absolute path with symbolic links resolved, even if the directory itself does not exist. */
 export function canonicalDir(dir: string): string {
   const path = resolve(dir);
   if (existsSync(path)) return realpathSync(path);
@@ -44,7 +53,7 @@ export function canonicalDir(dir: string): string {
   return existsSync(parent) ? join(realpathSync(parent), basename(path)) : path;
 }
 
-/** Four hex digits of the canonical directory. */
+/** Returns the first four hex digits of the hash of the canonical directory. */
 export function labHash(dir: string): string {
   return createHash('sha256').update(dir).digest('hex').slice(0, 4);
 }
@@ -58,7 +67,8 @@ export function namespaceFile(namespace: string): string {
 }
 
 /**
- * Host `index` (from 1) of the lab in `dir`. Without namespaces each lab has its own part of 127.77.0.0/16.
+ * Returns the layout of host `index` (from 1) of the lab in `dir`. Without namespaces, each lab uses its own
+ * part of 127.77.0.0/16.
  */
 export function nodeLayout(dir: string, index: number, namespaces: boolean): NodeLayout {
   const hash = labHash(dir);
@@ -91,12 +101,12 @@ export function defaultMasterIp(nodes: number): string {
   return nodes < 100 ? '10.77.0.100' : '10.77.0.251';
 }
 
-/** Where hosts keep disks of their own. */
+/** Returns the cluster's file storage directory, in which the hosts keep their local disks. */
 export function fileDir(lab_dir: string): string {
   return join(lab_dir, 'file');
 }
 
-/** What reboots a host when its agent is asked to. */
+/** Returns the path of the script that the agent runs to reboot its host. */
 export function rebootProgram(node: Pick<NodeLayout, 'dir'>): string {
   return join(node.dir, 'reboot-node');
 }
@@ -106,24 +116,27 @@ export function poweroffProgram(node: Pick<NodeLayout, 'dir'>): string {
 }
 
 /**
- * What asks a host whether it is well: it is not while there is a file `ailing` beside this, whose first line
- * says why.
+ * Returns the path of the host's health check script. The check fails while a file named `ailing` (degraded)
+ * exists in the same directory, and the first line of that file gives the reason.
  */
 export function healthProgram(node: Pick<NodeLayout, 'dir'>): string {
   return join(node.dir, 'health');
 }
 
-/** Ganeti's out-of-band program, for every host of the lab. */
+/**
+ * Returns the path of the out-of-band power script, which has Ganeti's interface and serves all hosts of the
+ * lab.
+ */
 export function oobProgram(dir: string): string {
   return join(dir, 'oob');
 }
 
-/** What every process of a host has in its environment. */
+/** Returns the environment entry that marks a process as belonging to this host. */
 export function hostVariable(node: NodeLayout): string {
   return `SKEIN_BOOT_ID_FILE=${node.boot_id_file}`;
 }
 
-/** Directories of a host's control groups, wherever the keeper may have made them. */
+/** Returns all directories in which the keeper may have created the host's control groups. */
 export function cgroupDirs(node: NodeLayout): readonly string[] {
   const name = `skein-${createHash('sha256').update(node.data_dir).digest('hex').slice(0, 12)}`;
   return ['/sys/fs/cgroup', '/sys/fs/cgroup/unified', '/sys/fs/cgroup/freezer'].map((root) =>

@@ -1,7 +1,7 @@
 /**
- * The lab's network: one namespace with a bridge for the switch, one for each host with its own bridge br0
- * joined to the switch by a pair of veths, one for a client. Touches nothing outside namespaces of this lab's
- * name.
+ * Builds the lab's network from network namespaces. One namespace holds a bridge that acts as the switch.
+ * Each host has a namespace with its own bridge br0, which a veth pair connects to the switch. One more
+ * namespace is for a client. Nothing outside this lab's namespaces is changed.
  */
 
 import { existsSync, readdirSync } from 'node:fs';
@@ -13,7 +13,10 @@ import type { Cut, LabRecord } from './record.ts';
 import { runTool, ToolError } from './run-tool.ts';
 
 const table = 'bridge skein_lab';
-/** Each host mostly waits for the kernel, which may take a second to notice that a link is up. */
+/**
+ * Many hosts are set up in parallel, because each mostly waits for the kernel, which may take a second to
+ * notice that a link is up.
+ */
 const hosts_at_once = 32;
 
 function inNamespace(namespace: string, lines: readonly string[]): Promise<string> {
@@ -24,7 +27,7 @@ export function switchNamespace(record: Pick<LabRecord, 'hash'>): string {
   return namespaceName(record.hash, 'sw');
 }
 
-/** Namespaces of a lab, also of one that was made in part only. */
+/** Returns the existing namespaces of a lab, even if the lab was only partly created. */
 export function labNamespaces(hash: string): readonly string[] {
   if (!existsSync('/run/netns')) return [];
   return readdirSync('/run/netns').filter((name) => name.startsWith(`sk${hash}-`));
@@ -49,7 +52,7 @@ async function links(namespace: string): Promise<readonly string[]> {
   return (JSON.parse(text) as { ifname: string }[]).map(({ ifname }) => ifname);
 }
 
-/** Makes what is missing; namespaces that are whole stay as they are. */
+/** Creates the missing parts of the network. Namespaces that are complete are left unchanged. */
 export async function ensureNetwork(record: LabRecord): Promise<void> {
   const sw = switchNamespace(record);
   await addNamespace(sw);
@@ -99,7 +102,10 @@ function addressLines(node: NodeLayout): readonly string[] {
   return [`addr add ${node.address}/24 dev br0`, `addr add ${node.address6}/64 dev br0 nodad`];
 }
 
-/** As after a reboot: guests' interfaces and added addresses (the master IP) are gone. */
+/**
+ * Resets the host's network as a reboot would. It removes the guests' interfaces and any added addresses,
+ * such as the master IP.
+ */
 export async function resetHostNetwork(node: NodeLayout): Promise<void> {
   if (node.namespace === null) return;
   for (const link of await links(node.namespace)) {
@@ -109,8 +115,8 @@ export async function resetHostNetwork(node: NodeLayout): Promise<void> {
 }
 
 /**
- * The host's port on the switch. Up: resolves when both ends forward, which the kernel may put off for a
- * second.
+ * Sets the host's port on the switch up or down. When setting it up, it waits until both ends forward
+ * packets, which may take the kernel a second.
  */
 export async function setPort(record: LabRecord, node: NodeLayout, up: boolean): Promise<void> {
   if (node.namespace === null) return;
@@ -149,7 +155,10 @@ async function untilForwarding(namespace: string, port: string): Promise<void> {
   }
 }
 
-/** Our own table with one set for each direction: rules that others made in the switch stay as they are. */
+/**
+ * The nftables rules for one-way cuts, with one set of ports for each direction. They have their own table,
+ * so other rules in the switch's namespace are not affected.
+ */
 const rules = [
   `add table ${table}`,
   `add set ${table} cut_in { type ifname; }`,
@@ -164,7 +173,10 @@ function element(verb: 'add' | 'delete', set: 'cut_in' | 'cut_out', port: string
   return `${verb} element ${table} ${set} { "${port}" }`;
 }
 
-/** `in`: nothing reaches the host; `out`: nothing it sends gets anywhere; `both`: its port is down. */
+/**
+ * Applies a network cut. With `in`, no packet reaches the host. With `out`, no packet leaves it. With `both`,
+ * its port is down.
+ */
 export async function setCut(record: LabRecord, node: NodeLayout, cut: Cut, powered: boolean): Promise<void> {
   const sw = switchNamespace(record);
   const one_way = cut === 'in' || cut === 'out';
@@ -188,7 +200,10 @@ function existsTable(text: string): boolean {
   return text.split('\n').includes(`table ${table}`);
 }
 
-/** '' when there is no nft: then no one-way cut was ever made. */
+/**
+ * Lists the nftables tables. Returns '' if nft is not installed, in which case no one-way cut can have been
+ * made.
+ */
 async function listTables(namespace: string): Promise<string> {
   try {
     return await nft(namespace, ['list', 'tables']);
@@ -198,7 +213,7 @@ async function listTables(namespace: string): Promise<string> {
   }
 }
 
-/** Removes every namespace of the lab; interfaces go with them. */
+/** Removes every namespace of the lab, which also deletes their interfaces. */
 export async function removeNetwork(hash: string): Promise<void> {
   const lines = labNamespaces(hash).map((namespace) => `netns del ${namespace}\n`);
   await runTool(['ip', '-batch', '-'], { input: lines.join(''), timeout_ms: 120_000 });

@@ -1,7 +1,7 @@
 /**
- * A file system of its own for what a host keeps on its disks, in memory, so that it can be full without this
- * machine's being so. It lies below the lab's directory: `down` unmounts it as whatever else is mounted
- * there.
+ * Gives each lab host its own in-memory file system for its local disks, so that it can be filled without
+ * filling this machine's disk. It is mounted below the lab's directory, so `down` unmounts it along with any
+ * other mounts there.
  */
 import { mkdirSync, readFileSync, statfsSync } from 'node:fs';
 import { CliError } from '../runtime/exit-status.ts';
@@ -18,8 +18,8 @@ function isMounted(dir: string): boolean {
 }
 
 /**
- * Before the host's processes start: they see what is mounted by then. Its content outlives their power, not
- * this machine's.
+ * Call this before the host's processes start, because they see only the mounts that exist by then. The
+ * content survives a simulated power loss of the host, but not a reboot of this machine.
  */
 export async function mountOwnDisks({ disk_mib = 0 }: LabRecord, { disk_dir }: NodeLayout): Promise<void> {
   if (disk_mib === 0 || disk_dir === null || isMounted(disk_dir)) return;
@@ -35,24 +35,24 @@ function ownDisks({ disk_mib = 0 }: LabRecord, { name, disk_dir }: NodeLayout) {
   );
 }
 
-/** From here on nothing that needs another block can be written to the host's disks. */
+/** Shrinks the host's file system to its used size, so that any write that needs another block fails. */
 export async function fillOwnDisks(record: LabRecord, node: NodeLayout): Promise<void> {
   const { disk_dir } = ownDisks(record, node);
   for (let attempt = 1; ; attempt += 1) {
     const { blocks, bfree, bsize } = statfsSync(disk_dir);
-    // 0 would be no limit.
+    // A size of 0 would mean no limit.
     const used_bytes = Math.max(1, blocks - bfree) * bsize;
     try {
       await runTool(['mount', '-o', `remount,size=${used_bytes}`, disk_dir]);
       return;
     } catch (error) {
-      // Somebody has written between the two.
+      // Retry, because the remount fails if more data was written after the size was measured.
       if (attempt === attempts) throw error;
     }
   }
 }
 
-/** As much room as in the beginning. */
+/** Restores the original size of the host's file system. */
 export async function freeOwnDisks(record: LabRecord, node: NodeLayout): Promise<void> {
   const { disk_dir, disk_mib } = ownDisks(record, node);
   await runTool(['mount', '-o', `remount,size=${disk_mib}m`, disk_dir]);

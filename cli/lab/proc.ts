@@ -1,7 +1,7 @@
 /**
- * Processes as /proc shows them. A process is known by its id *and* start time; membership of a lab host by
- * network namespace, or, without namespaces, by an environment variable that every process of the host
- * inherits.
+ * Finds and signals processes through /proc. A process is identified by its PID and its start time. It
+ * belongs to a lab host if it is in the host's network namespace, or if it has an environment variable that
+ * all processes of the host inherit.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 
@@ -16,7 +16,10 @@ interface Stat extends ProcessId {
   readonly state: string;
 }
 
-/** Processes come and go while they are looked at. */
+/**
+ * Returns null if the process has exited or may not be inspected. Processes can exit at any time during a
+ * scan.
+ */
 function unlessGone<T>(read: () => T): T | null {
   try {
     return read();
@@ -30,12 +33,14 @@ function unlessGone<T>(read: () => T): T | null {
 export function statOf(pid: number): Stat | null {
   const text = unlessGone(() => readFileSync(`/proc/${pid}/stat`, 'latin1'));
   if (text === null) return null;
-  // The second field is the name in parentheses, which may hold anything.
+  // The second field is the process name in parentheses, which may contain any character.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return { pid, state: fields[0] ?? '', parent: Number(fields[1]), start_ticks: Number(fields[19]) };
 }
 
-/** Runs and is still the same process; a zombie does not run. */
+/**
+ * Returns whether the process still runs and its PID has not been reused. A zombie does not count as running.
+ */
 export function isAlive(id: ProcessId): boolean {
   const stat = statOf(id.pid);
   return stat !== null && stat.start_ticks === id.start_ticks && stat.state !== 'Z' && stat.state !== 'X';
@@ -47,7 +52,7 @@ function allPids(): readonly number[] {
     .map(Number);
 }
 
-function ownLine(): ReadonlySet<number> {
+function selfAndAncestors(): ReadonlySet<number> {
   const line = new Set<number>();
   for (let stat = statOf(process.pid); stat !== null && !line.has(stat.pid); stat = statOf(stat.parent))
     line.add(stat.pid);
@@ -62,8 +67,8 @@ export interface Membership {
 }
 
 /**
- * Living processes of a host: of its namespace, with its variable, and all descendants of these. Never this
- * one or its parents.
+ * Returns the running processes of a host: those in its namespace, those with its environment variable, and
+ * all their descendants. This process and its ancestors are never included.
  */
 export function processesOf(membership: Membership): readonly ProcessId[] {
   return processesOfEach([membership])[0]!;
@@ -71,7 +76,7 @@ export function processesOf(membership: Membership): readonly ProcessId[] {
 
 /** {@link processesOf} for several hosts, with one pass over /proc. */
 export function processesOfEach(hosts: readonly Membership[]): readonly (readonly ProcessId[])[] {
-  const own = ownLine();
+  const own = selfAndAncestors();
   const living = allPids().flatMap((pid) => {
     const stat = statOf(pid);
     if (stat === null || stat.state === 'Z' || stat.state === 'X' || own.has(pid)) return [];
@@ -87,13 +92,13 @@ export function processesOfEach(hosts: readonly Membership[]): readonly (readonl
         ({ namespace, variables }) => (inode !== null && namespace === inode) || variables.has(environment),
       ),
     );
-    // The loop also visits what it adds.
+    // Iterating over a Set also visits the items added meanwhile, so this finds all descendants.
     for (const { pid } of members) for (const child of children.get(pid) ?? []) members.add(child);
     return living.filter((one) => members.has(one)).map(({ pid, start_ticks }) => ({ pid, start_ticks }));
   });
 }
 
-/** Sends a signal unless the process is gone or its id belongs to another by now. */
+/** Sends a signal, unless the process has exited or its PID has been reused. */
 export function signalProcess(id: ProcessId, signal: NodeJS.Signals): void {
   if (!isAlive(id)) return;
   try {

@@ -1,7 +1,8 @@
 /**
- * The programs that reboot a host of a lab, as an operator's would a real one: its own, which
- * `skein maintenance run` runs on the host, and Ganeti's out-of-band program, which runs on another. Both
- * start `skein lab power` outside of the hosts, since everything inside of one ends.
+ * Writes the scripts that reboot and power off lab hosts, in place of those that an administrator would
+ * provide. A host's own reboot script is run on that host by `skein maintenance run`. Ganeti's out-of-band
+ * script is run on another host. Both start `skein lab power` outside the hosts, because it kills every
+ * process inside the target host.
  */
 
 import { chmodSync, readlinkSync, writeFileSync } from 'node:fs';
@@ -10,19 +11,26 @@ import { shellWord } from '../../src/text/escape.ts';
 import { labProgram } from './host.ts';
 import { healthProgram, type NodeLayout, oobProgram, poweroffProgram, rebootProgram } from './layout.ts';
 
-/** Where processes of the lab's maker run: the network namespace that is no host's. */
+/**
+ * Returns the command prefix that leaves a host's network namespace for that of PID 1, in which the lab was
+ * created. It is empty if the lab was created in another namespace.
+ */
 function outside(): readonly string[] {
   const namespace = '/proc/1/ns/net';
   try {
     const same = readlinkSync(namespace) === readlinkSync('/proc/self/ns/net');
     return same ? ['nsenter', `--net=${namespace}`, '--'] : [];
   } catch {
-    // Not permitted to look: then the lab has no namespaces either.
+    // A user who may not read PID 1's namespace cannot have created a lab with namespaces, so no prefix is
+    // needed.
     return [];
   }
 }
 
-/** What the next boot needs and programs of an agent are not given. */
+/**
+ * Returns `export` lines for the SKEIN_ variables. The host's next boot needs them, and the agent does not
+ * pass them to the scripts that it runs.
+ */
 function exports(): readonly string[] {
   return Object.entries(process.env)
     .filter(
@@ -32,8 +40,9 @@ function exports(): readonly string[] {
 }
 
 /**
- * `oob power-status|power-on|power-off|power-cycle NODE`. A host is off once all its processes have ended;
- * the first word of its record says that it is to be.
+ * Writes the script `oob power-status|power-on|power-off|power-cycle NODE`. It reports a host as off only
+ * when all of its processes have ended (`"keeper":null`). `"power":"off"` in the host's record alone means
+ * that the power-off has begun.
  */
 export function writeOobProgram(dir: string, namespaces: boolean): void {
   const skein = labProgram('skein');
@@ -59,7 +68,10 @@ export function writeOobProgram(dir: string, namespaces: boolean): void {
   chmodSync(path, 0o700);
 }
 
-/** Overwrites the scripts. They also work in a lab without namespaces. */
+/**
+ * Writes the host's reboot and power-off scripts, and overwrites existing ones. They also work in a lab
+ * without namespaces.
+ */
 export function writePowerPrograms(node: NodeLayout): void {
   writePowerProgram(node, rebootProgram(node), 'cycle');
   writePowerProgram(node, poweroffProgram(node), 'off');
@@ -80,7 +92,10 @@ function writePowerProgram(node: NodeLayout, path: string, action: 'cycle' | 'of
   chmodSync(path, 0o700);
 }
 
-/** As an operator's would be: status 2 and a line that says why. */
+/**
+ * Writes the host's health check script. Like an administrator's script, it reports a fault with the exit
+ * status 2 and a line with the reason.
+ */
 export function writeHealthProgram(node: NodeLayout): void {
   const file = shellWord(join(node.dir, 'ailing'));
   const path = healthProgram(node);

@@ -1,7 +1,7 @@
 /**
- * What a lab has written down: `lab.json` (what it is, written before anything is made) and `nI/host.json`
- * (in which state one host is). One file a host, so that two commands for two hosts do not overwrite each
- * other.
+ * Reads and writes the state files of a lab. `lab.json` describes the lab, and is written before anything
+ * else is created. `nI/host.json` holds the state of host I. Each host has its own file, so that concurrent
+ * commands for different hosts do not overwrite each other's changes.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -20,10 +20,15 @@ export interface LabRecord {
   /** Whether it keeps the defaults that a lab would relax. Older records lack it. */
   readonly real_defaults?: boolean;
   readonly master_ip: string;
-  /** null without namespaces: a host that is no member, for clients. */
+  /**
+   * The client host, which is on the lab's network but not in the cluster. Null in a lab without namespaces.
+   */
   readonly client: { readonly namespace: string; readonly address: string } | null;
   readonly nodes: readonly NodeLayout[];
-  /** Of the file system that each host has for its own disks; 0 or missing: they lie on this machine's. */
+  /**
+   * The size of each host's own file system for local disks. If it is 0 or missing, the disks are on this
+   * machine's file system.
+   */
   readonly disk_mib?: number;
 }
 
@@ -35,7 +40,8 @@ export interface HostState {
   readonly cut: Cut;
   readonly frozen: boolean;
   /**
-   * The kernel's boot id when its keeper was started: after a reboot of the machine nothing of it is left.
+   * This machine's kernel boot ID when the host's keeper was started. If it has changed, the machine has
+   * rebooted and none of the host's processes is left.
    */
   readonly machine_boot_id: string;
 }
@@ -63,7 +69,7 @@ export function saveRecord(record: LabRecord): void {
   writeWhole(join(record.dir, 'lab.json'), `${JSON.stringify(record, null, 2)}\n`);
 }
 
-/** null: there is no lab in that directory. */
+/** Returns the lab's record, or null if there is no lab in the directory. */
 export function loadRecord(dir: string): LabRecord | null {
   const path = join(dir, 'lab.json');
   if (!existsSync(path)) return null;
@@ -85,14 +91,14 @@ export function loadState(node: NodeLayout): HostState {
   return existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as HostState) : fresh_state;
 }
 
-/** It stands for the host's firmware, so it is outside the data directory. */
+/** The file simulates the machine ID in the host's firmware, so it is outside the data directory. */
 export const machineIdFile = (node: NodeLayout): string => join(node.dir, 'machine_id');
 
 export function ensureMachineId(node: NodeLayout): void {
   if (!existsSync(machineIdFile(node))) writeWhole(machineIdFile(node), `${randomUUID()}\n`);
 }
 
-/** The host's next boot is a new one. */
+/** Writes a new boot ID, so that the host's next start counts as a new boot. */
 export function newBootId(node: NodeLayout): void {
   writeWhole(node.boot_id_file, `${randomUUID()}\n`);
 }

@@ -1,5 +1,6 @@
 /**
- * Runs a program of the system to its end: an argument list, a time limit, its standard error in the error.
+ * Runs a system program with an argument list and a timeout. If it fails, the error includes its standard
+ * error.
  */
 
 import { spawn } from 'node:child_process';
@@ -29,7 +30,7 @@ export class ToolError extends CliError {
   }
 }
 
-/** Its standard output. Throws {@link ToolError} on any other end than status 0. */
+/** Resolves with the program's standard output. Throws {@link ToolError} unless it exits with status 0. */
 export function runTool(argv: readonly [string, ...string[]], options: ToolOptions = {}): Promise<string> {
   const { input = '', timeout_ms = 15_000 } = options;
   const [program, ...args] = argv;
@@ -42,7 +43,7 @@ export function runTool(argv: readonly [string, ...string[]], options: ToolOptio
     child.stdout.on('data', (chunk: Buffer) => out.push(chunk));
     child.stderr.on('data', (chunk: Buffer) => err.push(chunk));
     child.stdin.on('error', (error: NodeJS.ErrnoException) => {
-      // A program that ends without reading says why by its status.
+      // Ignore EPIPE. If the program exits without reading its input, its exit status reports the failure.
       if (error.code !== 'EPIPE') err.push(Buffer.from(error.message));
     });
     child.on('error', (error: NodeJS.ErrnoException) => {

@@ -12,7 +12,10 @@ import { CliError } from '../runtime/exit-status.ts';
 import { fileDir } from './layout.ts';
 import type { LabRecord } from './record.ts';
 
-/** The agent takes only a whole range, so the maximum repeats the default. */
+/**
+ * The instance size limits of a lab. Only the minimum is relaxed. The maximum repeats the default, because
+ * the agent accepts only a complete range.
+ */
 const lab_bounds: SpecRange = {
   min: {
     'memory-size': 1,
@@ -33,25 +36,28 @@ const lab_bounds: SpecRange = {
 };
 
 /**
- * With more hosts than this, their routine renewals would leave the processors too little time for anything
- * else.
+ * With more hosts per processor than this, their lease renewals alone would leave too little CPU time for
+ * anything else.
  */
-const most_hosts_per_processor = 50;
+const max_hosts_per_processor = 50;
 
-/** The lease timing of a lab that is too large for the default one on this machine. Otherwise null. */
+/**
+ * Returns slower lease timing if the lab has too many hosts for the default timing on this machine, and
+ * otherwise null.
+ */
 export function crowdedLease({
   nodes,
   lease,
 }: Pick<LabRecord, 'nodes' | 'lease'>): Pick<HaTiming, 'renew_ms' | 'lease_ms'> | null {
-  const is_crowded = lease === 'default' && nodes.length > most_hosts_per_processor * availableParallelism();
+  const is_crowded = lease === 'default' && nodes.length > max_hosts_per_processor * availableParallelism();
   return is_crowded ? { renew_ms: 3_000, lease_ms: 30_000 } : null;
 }
 
 export interface Difference {
   readonly reason: string;
-  /** The parts of the cluster's configuration that may differ, each with all that is below it. */
+  /** The paths in the cluster's configuration that may differ. A path includes everything nested below it. */
   readonly paths: readonly string[];
-  /** It is false or null for a lab that does not have this difference. */
+  /** Returns the differing settings, or false or null if this difference does not apply to the lab. */
   settings(record: LabRecord): Partial<InitSettings> | false | null;
 }
 

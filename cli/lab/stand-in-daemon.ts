@@ -1,6 +1,6 @@
 /**
- * In place of bin/skeind in the lab's tests: a parent with a child ("guest"), and an API socket that answers
- * `status`. Ends, like the real one, only when it is told to.
+ * A stand-in for bin/skeind in the lab's tests. It starts a child process that represents a guest, and has an
+ * API socket that answers `status`. Like the real daemon, it runs until it is killed.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
@@ -35,11 +35,11 @@ const api = createServer((socket) => {
     socket.write(`${JSON.stringify({ id, result })}\n`);
   });
 });
-// One that was killed left its socket.
+// Remove the socket that a killed earlier process may have left.
 rmSync(join(values.run, 'api.sock'), { force: true });
 api.listen(join(values.run, 'api.sock'));
 
-// A second listener, on the address of the mesh, for tests of the network.
+// Also listen on the mesh address (`--listen`), so that tests can check network connectivity.
 const [, , host = '', , port = ''] = values.listen.split('/');
 createServer((socket) => {
   socket.on('error', () => socket.destroy());

@@ -1,4 +1,4 @@
-/** State of a lab's hosts: what was done to them, which processes they have, what their agents say. */
+/** Shows the state of a lab's hosts: the injected faults, their processes, and the status of their agents. */
 
 import type { AgentStatus } from '../../src/node/base/api/api-data.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
@@ -19,13 +19,13 @@ export interface LabHostStatus {
   readonly frozen: boolean;
   readonly keeper_pid: number | null;
   readonly processes: number;
-  /** null: it does not answer. */
+  /** The agent's status, or null if it does not answer. */
   readonly agent: AgentStatus | null;
 }
 
 export async function labStatus(lab: Lab): Promise<readonly LabHostStatus[]> {
   const processes = processesOfHosts(lab.nodes);
-  // All agents answer at once, on the same processors.
+  // The timeout grows with the lab's size, because all agents answer at once on the same processors.
   const timeout_ms = Math.max(1_000, 25 * lab.nodes.length);
   return Promise.all(
     lab.nodes.map(async (node, at) => {
@@ -36,7 +36,7 @@ export async function labStatus(lab: Lab): Promise<readonly LabHostStatus[]> {
         try {
           agent = await agentStatus(node, timeout_ms);
         } catch (error) {
-          // No answer is what this column is there to show.
+          // An agent that does not answer is not an error here. The table shows it as "no answer".
           if (!(error instanceof ApiCallError)) throw error;
         }
       }

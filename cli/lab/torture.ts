@@ -1,8 +1,9 @@
 /**
- * `skein lab torture`: clients change and read registers on all nodes of a running lab while its hosts are
- * hurt; then all is healed, everything is read, and what the clients saw is judged. Signals only processes of
- * the lab, undoes every fault it began, also when interrupted, and removes the registers; on a breach they
- * stay, to be looked at.
+ * `skein lab torture`: a consistency test. Clients read and write registers through all nodes of a running
+ * lab while faults are injected. Then all faults are removed, every register is read, and the history is
+ * checked for linearizability. It signals only the lab's processes, and undoes every fault even if it is
+ * interrupted. The registers are removed afterwards, unless a violation was found and they are needed for
+ * inspection.
  */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import type { Command } from 'commander';
@@ -29,25 +30,31 @@ export type { TortureReport } from './torture/report.ts';
 
 export interface TortureOptions {
   readonly seconds: number;
-  /** Where the history goes; what is there is overwritten. */
+  /** The path of the history file. An existing file is overwritten. */
   readonly history: string;
-  /** Default 16. */
+  /** The number of clients. The default is 16. */
   readonly clients?: number;
   readonly seed?: number;
   readonly faults?: boolean;
-  /** Ends the run early; what was done until then is judged. */
+  /** Ends the run early. The history up to that point is still checked. */
   readonly signal?: AbortSignal;
   readonly log?: LabLog;
 }
 
 const register_count = 32;
 const default_clients = 16;
-/** A run that lasts longer gives the lab more rest between faults: elections would be most of it. */
-const most_dense_s = 120;
+/**
+ * Runs longer than this have longer pauses between faults, because elections would otherwise take up most of
+ * the time.
+ */
+const max_short_run_s = 120;
 const long_run_calm = 5;
 const flush_chars = 65_536;
 
-/** mulberry32: chance of a run, which a seed repeats as far as the machine's own timing lets it. */
+/**
+ * Returns a seeded random number generator (mulberry32). The same seed repeats a run as far as the machine's
+ * timing allows.
+ */
 function seeded(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -60,7 +67,7 @@ function seeded(seed: number): () => number {
 
 const nowUs = (): number => Math.round(performance.now() * 1000);
 
-/** Waits, unless the run ends first. */
+/** Returns a sleep function that resolves early when the run ends. */
 function pauseUntil(signal: AbortSignal): Pause {
   return (ms) =>
     new Promise((resolve) => {
@@ -76,7 +83,8 @@ function pauseUntil(signal: AbortSignal): Pause {
 }
 
 /**
- * The file of a history; written in pieces, without waiting: a disk that cannot keep up slows the clients.
+ * Writes the history file in chunks. The writes are synchronous, so a disk that cannot keep up slows the
+ * clients down.
  */
 class HistoryFile {
   readonly #file: number;
@@ -112,8 +120,8 @@ interface Run {
 }
 
 /**
- * Clients and faults until the time is over; then all healed, all agreed and everything read once more
- * everywhere.
+ * Runs the clients and the faults until the time is up. Then it removes all faults, waits until all nodes
+ * agree, and reads every register through every node.
  */
 async function runAll(
   run: Run,
@@ -148,13 +156,13 @@ async function runAll(
   const end = (): void => stop.abort();
   options.signal?.addEventListener('abort', end);
   if (options.signal?.aborted) end();
-  // One that fails ends the others.
+  // If one task fails, the others are stopped.
   const until = (work: Promise<void>): Promise<void> => work.finally(end);
   const nemesis = {
     random: seeded(run.seed ^ 0x5bd1e995),
     pause,
     ended,
-    calm: options.seconds > most_dense_s ? long_run_calm : 1,
+    calm: options.seconds > max_short_run_s ? long_run_calm : 1,
     onFault: ({ kind, node }: Fault) => {
       faults[kind] = (faults[kind] ?? 0) + 1;
       options.log?.(`${kind} ${node}`);
@@ -176,7 +184,10 @@ async function runAll(
   return { state, seconds };
 }
 
-/** @throws CliError when the lab is not fit for it or does not recover; a breach is in the report. */
+/**
+ * Runs the test. A consistency violation is returned in the report and is not thrown.
+ * @throws CliError if the lab is not in a state to run the test, or does not recover from the faults
+ */
 export async function tortureLab(lab: Lab, options: TortureOptions): Promise<TortureReport> {
   const seed = options.seed ?? 1;
   const log = options.log ?? (() => undefined);
@@ -221,7 +232,7 @@ export interface TortureCommandOptions {
   readonly faults: boolean;
 }
 
-/** The command on an open lab; its exit status: 1 on a breach. */
+/** Runs the command on an open lab. The exit status is 1 if consistency was violated. */
 export async function torture(session: Session, lab: Lab, options: TortureCommandOptions): Promise<number> {
   const { terminal } = session;
   const stop = new AbortController();
@@ -244,7 +255,7 @@ export async function torture(session: Session, lab: Lab, options: TortureComman
   }
 }
 
-/** Describes the command, all but where the lab is. */
+/** Adds the command's description and options, except `--dir`, which the caller adds. */
 export function describeTorture(command: Command): Command {
   return command
     .description('inject faults under client load, then check consistency')

@@ -23,7 +23,10 @@ const start_timeout_ms = 30_000;
 /** The base URL of each node by its name, and that of the master IP as `master`. */
 export type LabUrls = Readonly<Record<string, string>>;
 
-/** It gets each listening socket in a message, with the address to which it relays. */
+/**
+ * The source of the relay process. It receives each listening socket in a message, with the address to which
+ * it forwards that socket's connections.
+ */
 const relay_program = `
 const { connect } = require('node:net');
 process.on('message', ({ host, port }, server) => {
@@ -76,8 +79,8 @@ async function startRelay(
 }
 
 /**
- * A new node needs a moment for its certificate. Returns false if the remote API of some node does not listen
- * in time.
+ * Waits until the remote API listens on every node, because a new node needs a moment to get its certificate.
+ * Returns false after a timeout.
  */
 export async function awaitRemoteApi({ client, nodes }: Lab): Promise<boolean> {
   const deadline = Date.now() + api_timeout_ms;
@@ -96,7 +99,10 @@ export async function awaitRemoteApi({ client, nodes }: Lab): Promise<boolean> {
   return true;
 }
 
-/** Starts the relay unless it is running. `skein lab down` ends it. */
+/**
+ * Returns the URLs of the web interface, and starts the relay unless it is running. `skein lab down` stops
+ * the relay.
+ */
 export async function labWeb(lab: Lab): Promise<LabUrls> {
   const nodes = lab.nodes.map(({ name, address }) => [name, address] as const);
   if (!lab.client)

@@ -1,4 +1,4 @@
-/** For options that may be given more than once. */
+/** A commander argument parser that collects the values of a repeatable option. */
 export function collect(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value];
 }

@@ -2,13 +2,16 @@
 import { usageError } from '../runtime/exit-status.ts';
 import { parseKeyValues, parseYesNo } from './key-values.ts';
 
-/** `lv=false,diskstats=true` */
+/** Parses a value such as `lv=false,diskstats=true`. */
 export function parseEnabledCollectors(text: string, option: string): Record<string, boolean> {
   const given = Object.entries(parseKeyValues(text, option));
   return Object.fromEntries(given.map(([name, value]) => [name, parseYesNo(String(value), option)]));
 }
 
-/** `cpu-avg-load=30` is in seconds, and the result in microseconds, as in Ganeti. */
+/**
+ * Parses a value such as `cpu-avg-load=30`. As in Ganeti, the input is in seconds and the result is in
+ * microseconds.
+ */
 export function parseCollectorIntervals(text: string, option: string): Record<string, number> {
   const intervals = Object.entries(parseKeyValues(text, option)).map(([name, value]) => {
     if (typeof value === 'string' && Number(value) > 0) return [name, Math.round(Number(value) * 1e6)];

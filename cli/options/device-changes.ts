@@ -1,6 +1,7 @@
 /**
- * Ganeti's --disk and --net of `instance modify`: `add:size=1g`, `1:add,size=1g`, `0:remove`,
- * `0:modify,mode=ro` or `0:mode=ro`; for the index also -1, the last, a name or a UUID.
+ * Parses `--disk` and `--net` of `instance modify`, in Ganeti's syntax: `add:size=1g`, `1:add,size=1g`,
+ * `0:remove`, `0:modify,mode=ro` or `0:mode=ro`. In place of an index, a device can be given by name, by
+ * UUID, or as -1 for the last one.
  */
 import { usageError } from '../runtime/exit-status.ts';
 import { type KeyValue, missingIndex, parseIdentKeyValues } from './key-values.ts';
@@ -33,7 +34,7 @@ function fieldsOf(values: Readonly<Record<string, KeyValue>>, option: string): C
   );
 }
 
-/** `option` names the option in errors. */
+/** @param option the option's name, for error messages */
 export function parseDeviceChanges(texts: readonly string[], option: string): readonly Change[] {
   return texts.map((text) => parseChange(text, option));
 }

@@ -1,12 +1,16 @@
 /**
- * `--guest`: the hypervisor parameters that an operating system needs. Only the parameters are stored. Pure.
+ * Implements `--guest`, which presets the hypervisor parameters that an operating system needs. The instance
+ * stores only the resulting parameters, and not the preset. This module does no I/O.
  */
 
 import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
 import type { Params } from '../../src/config/model.ts';
 import { usageError } from '../runtime/exit-status.ts';
 
-/** The values of `-H` win, also over the suggested values that they cannot be combined with. */
+/**
+ * Merges the preset with the values of `-H`, which take precedence. Preset values that conflict with them are
+ * dropped.
+ */
 export function withOverrides(suggested: Params, given: Params = {}): Params {
   const kept = { ...suggested };
   const is_q35 = String(given['machine_version'] || 'q35').includes('q35');
@@ -16,7 +20,7 @@ export function withOverrides(suggested: Params, given: Params = {}): Params {
   return { ...kept, ...given };
 }
 
-/** The opcode's parameters for `--guest windows`, given those of `-H`. */
+/** Returns the opcode's parameters for `--guest windows`, merged with those of `-H`. */
 export function windowsGuest(hypervisor: unknown, given?: Params): { hypervisor: string; hvparams: Params } {
   if (hypervisor !== undefined && hypervisor !== 'kvm')
     throw usageError(`--guest windows needs the hypervisor kvm, not ${hypervisor}`, 'leave out --guest');

@@ -62,7 +62,7 @@ function readFile<T>(option: string, path: string, parse: (bytes: Buffer) => T):
   }
 }
 
-/** No error repeats a line, because the file may be a private key. */
+/** Reads the public SSH keys in a file. Errors never quote a line, because the file may be a private key. */
 function keysIn(path: string): readonly string[] {
   const text = readFile('--ssh-key', path, decodeText);
   if (text.includes('PRIVATE KEY'))
@@ -108,7 +108,8 @@ function imageParametersOf(options: ImageOptions): {
       ...(image !== undefined && { [os_image_param]: image }),
       ...isoParameters(iso),
       ...(enabled && { [cloud_init_params.enabled]: 'yes' }),
-      // The reservation may have it enabled.
+      // With `--commit`, turn cloud-init off explicitly, because the forthcoming instance may have it
+      // enabled.
       ...(options.commit && options.cloudInit === false && { [cloud_init_params.enabled]: 'no' }),
       ...(sshKey && { [cloud_init_params.ssh_keys]: allKeysIn(sshKey) }),
       ...(dns !== undefined && { [cloud_init_params.dns]: dns }),
@@ -117,7 +118,10 @@ function imageParametersOf(options: ImageOptions): {
   };
 }
 
-/** The opcode's OS parameters, from `-O` and its relatives and from the options of this file. */
+/**
+ * Returns the opcode's OS parameters. It combines `-O` and its private and secret variants with the options
+ * of this file.
+ */
 export function osParametersWithImage(
   options: ImageOptions & OsParameterOptions,
 ): ReturnType<typeof osParametersOf> {

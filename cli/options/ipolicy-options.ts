@@ -1,6 +1,6 @@
 /**
- * Ganeti's options for instance policies, to the `ipolicy` of an opcode and back to a command that sets the
- * same. Values are read here; whether they fit together is for the cluster to say.
+ * Converts Ganeti's instance policy options into the `ipolicy` parameter of an opcode, and a policy back into
+ * options. This file only parses the values. The cluster checks whether they are consistent.
  */
 import type { Command } from 'commander';
 import type { Row } from '../output/fields.ts';
@@ -19,13 +19,13 @@ export interface IPolicyOptions {
 
 type Spec = Readonly<Record<string, number>>;
 
-/** In the order in which they are printed. */
+/** The names of the limits, in the order in which they are printed. */
 const spec_names = ['memory-size', 'cpu-count', 'disk-count', 'disk-size', 'nic-count', 'spindle-use'];
 const sizes = new Set(['memory-size', 'disk-size']);
 const bounds_option = '--ipolicy-bounds-specs';
 const bounds_example = `${bounds_option} min:memory-size=128m,…/max:memory-size=32g,…`;
 
-/** `std`: also the standard spec, which only a cluster has. */
+/** @param std whether to add the option for the standard spec, which only the cluster's policy has */
 export function addIPolicyOptions(command: Command, std: boolean): Command {
   command.option(
     '--ipolicy-bounds-specs <specs>',
@@ -53,11 +53,14 @@ function parseSpec(text: string, option: string): Spec {
   return spec;
 }
 
-/** All amounts at both ends: a bound that was forgotten must not become one that was never meant. */
+/**
+ * Parses `--ipolicy-bounds-specs`. All six limits are required in both `min` and `max`, so that a forgotten
+ * limit does not get an unintended value.
+ */
 export function parseBounds(text: string): readonly { readonly min: Spec; readonly max: Spec }[] {
   return text.split('//').map((pair) => {
     const found = new Map<string, Spec>();
-    // Ganeti separates the two by a slash; a colon will do.
+    // Ganeti separates `min` and `max` with a slash. A colon is accepted too.
     for (const end of pair.split(/[/:](?=(?:min|max):)/)) {
       const [, name, specs] = /^(min|max):(.*)$/.exec(end) ?? [];
       if (name === undefined || specs === undefined || found.has(name))
@@ -91,7 +94,10 @@ function parseRatio(text: string, option: string): number {
   );
 }
 
-/** What the options change of a policy; undefined: none was given. `default` takes a part back. */
+/**
+ * Returns the policy changes that the options request, or undefined if none was given. The value `default`
+ * resets that part of the policy.
+ */
 export function ipolicyOf(options: IPolicyOptions): Readonly<Record<string, unknown>> | undefined {
   const change: Record<string, unknown> = {};
   const set = (key: string, text: string | undefined, parse: (text: string) => unknown): void => {
@@ -108,7 +114,7 @@ export function ipolicyOf(options: IPolicyOptions): Readonly<Record<string, unkn
   return Object.keys(change).length === 0 ? undefined : change;
 }
 
-/** The options that set the specs of `row[key]`; '' when it has none. */
+/** Returns the options that reproduce the specs of the policy in `row[key]`, or '' if it has none. */
 export function specOptions(row: Row, key: 'ipolicy' | 'custom_ipolicy'): string {
   const policy = row[key] as { readonly std?: Spec; readonly minmax?: readonly { min: Spec; max: Spec }[] };
   if (typeof policy !== 'object' || policy === null)

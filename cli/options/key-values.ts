@@ -1,14 +1,14 @@
 /**
- * Ganeti's `key=value,…` option syntax: commas separate, a backslash makes the next comma or backslash
- * literal, a bare `key` is true, `no_key` is false, `-key` is null. `ID:key=value,…` and indexed options
- * stand on it.
+ * Parses Ganeti's `key=value,…` option syntax. Commas separate the items, and a backslash escapes a following
+ * comma or backslash. A bare `key` is true, `no_key` is false, and `-key` is null. The syntax
+ * `ID:key=value,…` and indexed options build on this.
  */
 import { type CliError, usageError } from '../runtime/exit-status.ts';
 
 export type KeyValue = string | boolean | null;
 export type KeyValues = Readonly<Record<string, KeyValue>>;
 
-/** Splits at unescaped separators and takes the escapes out. */
+/** Splits the text at unescaped separators, and removes the escaping backslashes. */
 export function unescapeAndSplit(text: string, separator = ','): string[] {
   const parts: string[] = [];
   let part = '';
@@ -29,7 +29,7 @@ export function unescapeAndSplit(text: string, separator = ','): string[] {
   return parts;
 }
 
-/** `option` names the option in errors. */
+/** @param option the option's name, for error messages */
 export function parseKeyValues(text: string, option: string): KeyValues {
   const values: Record<string, KeyValue> = {};
   if (text === '') return values;
@@ -57,7 +57,7 @@ function splitOne(part: string): readonly [string, KeyValue] {
   return [part, true];
 }
 
-/** `ID[:key=value,…]`, e.g. `kvm:kernel_path=` or `0:size=10g`. */
+/** Parses `ID[:key=value,…]`, such as `kvm:kernel_path=` or `0:size=10g`. */
 export function parseIdentKeyValues(
   text: string,
   option: string,
@@ -72,7 +72,7 @@ export function parseIdentKeyValues(
   return { id, values: parseKeyValues(at < 0 ? '' : text.slice(at + 1), option) };
 }
 
-/** `kvm:key=value`, `kvm` or, without a hypervisor, `key=value`. */
+/** Parses `kvm:key=value`, `kvm` alone, or `key=value` without a hypervisor. */
 export function parseHypervisorParams(
   text: string,
   option: string,
@@ -85,8 +85,8 @@ export function parseHypervisorParams(
 }
 
 /**
- * The error for a --disk or --net that does not say which device it means.
- * @param prefix what to suggest instead
+ * Returns the error for a `--disk` or `--net` that does not say which device it means.
+ * @param prefix the index or verb that the error suggests before the colon
  */
 export function missingIndex(text: string, option: string, prefix: string): CliError {
   const params = text.replace(/^[^=:]*(:|$)/, '') || 'key=value';
@@ -94,7 +94,8 @@ export function missingIndex(text: string, option: string, prefix: string): CliE
 }
 
 /**
- * Indexed options such as --disk: sorted by index, 0, 1, 2 … without a gap, as instance creation needs them.
+ * Parses indexed options such as `--disk 0:size=1g`, and returns them sorted by index. The indexes must start
+ * at 0 and have no gaps, as instance creation requires.
  */
 export function parseIndexed(texts: readonly string[], option: string): readonly KeyValues[] {
   const found = new Map<number, KeyValues>();
@@ -121,14 +122,14 @@ export function parseIndexed(texts: readonly string[], option: string): readonly
     });
 }
 
-/** `yes`/`no`. */
+/** Parses `yes`, `no`, `true` or `false`, in any case. */
 export function parseYesNo(text: string, option: string): boolean {
   if (/^(yes|true)$/i.test(text)) return true;
   if (/^(no|false)$/i.test(text)) return false;
   throw usageError(`${option}: "${text}" is neither yes nor no`, `${option} yes`);
 }
 
-/** A whole number of at least `least`. */
+/** Parses a whole number that is at least `least`. */
 export function parseWhole(text: string, option: string, least = 0): number {
   const value = /^\d+$/.test(text) ? Number(text) : Number.NaN;
   if (!Number.isSafeInteger(value) || value < least) {

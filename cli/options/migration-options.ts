@@ -1,4 +1,4 @@
-/** What `instance migrate` and `node migrate` have in common. */
+/** The options that `instance migrate` and `node migrate` share. */
 import type { Command } from 'commander';
 import { usageError } from '../runtime/exit-status.ts';
 import { addSubmitOptions, type SubmitOptions } from '../runtime/submit.ts';
@@ -20,7 +20,7 @@ export function addMigrationOptions(command: Command): Command {
     .option('--ignore-ipolicy', 'ignore the limits of the instance policy');
 }
 
-/** The parameters of the opcode that the options mean. */
+/** Converts the options into opcode parameters. */
 export function migrationParams(options: MigrationOptions): Readonly<Record<string, unknown>> {
   const { targetNode, nonLive, migrationMode, ignoreIpolicy } = options;
   if (nonLive && migrationMode !== undefined)

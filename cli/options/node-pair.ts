@@ -1,6 +1,6 @@
 import { usageError } from '../runtime/exit-status.ts';
 
-/** The primary and the secondary node of `--node`, as far as they are given. */
+/** Parses `--node PRIMARY[:SECONDARY]` into a list of zero, one or two names. */
 export function parseNodePair(text: string | undefined): readonly string[] {
   const names = text?.split(':') ?? [];
   if (names.length > 2 || names.includes(''))

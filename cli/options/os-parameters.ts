@@ -1,5 +1,6 @@
 /**
- * Options for the parameters that scripts of OS definitions get: open, private and secret ones, as Ganeti's.
+ * The options for the parameters that are passed to the scripts of OS definitions. As in Ganeti, there are
+ * public, private and secret parameters.
  */
 import type { Command } from 'commander';
 import { filledLines } from '../../src/text/decode.ts';
@@ -30,7 +31,10 @@ export function addOsParameterOptions(command: Command, secret: boolean): Comman
   return command;
 }
 
-/** What is wrong with it is told without the text: errors end up in logs and mails. */
+/**
+ * Like `parseKeyValues`, but its error does not quote the text. The text may be secret, and errors end up in
+ * logs and mails.
+ */
 function parseQuietly(text: string, option: string): KeyValues {
   try {
     return parseKeyValues(text, option);
@@ -39,7 +43,10 @@ function parseQuietly(text: string, option: string): KeyValues {
   }
 }
 
-/** Every user of a host sees what commands are called with: values may come from a file. */
+/**
+ * Parses private or secret parameters. They can be read from `@FILE`, because every user of a host can see a
+ * command's arguments.
+ */
 function hiddenValues(text: string, option: string): KeyValues {
   if (!text.startsWith('@')) return parseQuietly(text, option);
   const path = text.slice(1);
@@ -60,7 +67,8 @@ function hiddenValues(text: string, option: string): KeyValues {
     const value = line.slice(end + 1);
     if (key === '') throw usageError(`${where} is not of the form key=value`, '');
     if (pairs.has(key)) throw usageError(`${where} repeats an earlier name`, 'one line for each name');
-    // Keeping the blank and dropping it could each install a password that nobody knows.
+    // Refuse a trailing space. Keeping it and dropping it could each install a password other than the
+    // intended one.
     if (value !== value.trimEnd())
       throw usageError(
         `${where} ends with a space, which may or may not be part of the value`,
@@ -71,7 +79,7 @@ function hiddenValues(text: string, option: string): KeyValues {
   return Object.fromEntries(pairs);
 }
 
-/** Parameters of the opcode; what was not given is left out. */
+/** Returns the opcode's OS parameters. Options that were not given are left out. */
 export function osParametersOf({
   osParameters,
   osParametersPrivate,

@@ -1,4 +1,7 @@
-/** Until a cluster enables real DRBD, `drbd` is Ganeti's name for `mirror`. */
+/**
+ * Translates Ganeti's disk template names in jobs. Unless the cluster has real DRBD enabled, `drbd` means
+ * Skein's `mirror`.
+ */
 import { type DrbdSetting, fromGanetiTemplate } from '../../src/config/disk-templates.ts';
 import { mayUseAlias, withOwnTemplates } from '../../src/config/disks/template-aliases.ts';
 import type { OpInput } from '../../src/config/model.ts';
@@ -8,11 +11,15 @@ import type { Session } from '../runtime/session.ts';
 
 type Jobs = readonly (readonly OpInput[])[];
 
-/** The `gnt-*` programs and files of instances may use Ganeti's name. Users of `skein -t` are told ours. */
+/**
+ * Translates Ganeti's template names for the `gnt-*` programs and for `batch-create` files. With `skein -t`,
+ * Ganeti's name is refused with an error that gives Skein's name.
+ */
 export async function jobsWithOwnTemplates(session: Session, jobs: Jobs): Promise<Jobs> {
   if (!jobs.flat().some(mayUseAlias)) return jobs;
   const [row] = await readableRows(session.query('cluster', [], false));
-  // A caller who may not read the cluster's settings learns from the job whether the template is enabled.
+  // If the caller may not read the cluster's settings, the jobs are left unchanged. The job then reports
+  // whether the template is enabled.
   if (row === undefined && session.remote) return jobs;
   const cluster: DrbdSetting = { drbd_enabled: row?.['drbd_enabled'] === true };
   return jobs.map((ops) =>

@@ -1,6 +1,7 @@
 /**
- * Types of the parameters that options set as text: backend parameters, and those hypervisor parameters of
- * Ganeti that are no strings. `default` and null pass through: they reset a parameter to what it inherits.
+ * Converts parameter values from option text to their types. It covers the backend parameters, and those of
+ * Ganeti's hypervisor parameters that are not strings. `default` and null are passed through, because they
+ * reset a parameter to its inherited value.
  */
 import { usageError } from '../runtime/exit-status.ts';
 import {
@@ -75,7 +76,7 @@ function isReset(value: KeyValue): value is null | 'default' {
   return value === null || value === 'default';
 }
 
-/** -B/--backend-parameters. Refuses unknown names. */
+/** Parses `-B` (`--backend-parameters`), and refuses unknown names. */
 export function parseBackendParams(text: string): Readonly<Record<string, Value>> {
   const result: Record<string, Value> = {};
   for (const [name, value] of Object.entries(parseKeyValues(text, '-B'))) {
@@ -95,7 +96,10 @@ export function parseBackendParams(text: string): Readonly<Record<string, Value>
   return result;
 }
 
-/** Hypervisor parameters with their types; which names exist is for the hypervisor's driver to say. */
+/**
+ * Converts hypervisor parameters to their types. The names are not checked here, because the hypervisor's
+ * driver does that.
+ */
 export function typeHypervisorParams(values: KeyValues): Readonly<Record<string, Value>> {
   const result: Record<string, Value> = {};
   for (const [name, value] of Object.entries(values)) {
@@ -107,7 +111,7 @@ export function typeHypervisorParams(values: KeyValues): Readonly<Record<string,
   return result;
 }
 
-/** By disk template: `-D mirror:key=value,…`, repeatable. */
+/** Parses the repeatable `-D TEMPLATE:key=value,…` into parameters keyed by disk template. */
 export function diskParams(texts: readonly string[]): Record<string, Readonly<Record<string, Value>>> {
   const result: Record<string, Readonly<Record<string, Value>>> = {};
   for (const text of texts) {
@@ -123,7 +127,7 @@ function wholeNumbers(values: KeyValues): Readonly<Record<string, Value>> {
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, typed(value)]));
 }
 
-/** By hypervisor: `-H kvm:key=value,…`, repeatable. */
+/** Parses the repeatable `-H HYPERVISOR:key=value,…` into parameters keyed by hypervisor. */
 export function hvParams(texts: readonly string[]): Record<string, Readonly<Record<string, Value>>> {
   const result: Record<string, Readonly<Record<string, Value>>> = {};
   for (const text of texts) {

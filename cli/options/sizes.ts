@@ -1,5 +1,6 @@
 /**
- * Sizes as Ganeti's commands read and print them: binary units, MiB when no unit is given.
+ * Parses and formats sizes as Ganeti's commands do, with binary units and MiB as the default unit. It also
+ * parses durations.
  */
 import { usageError } from '../runtime/exit-status.ts';
 
@@ -7,7 +8,10 @@ export type SizeUnit = 'h' | 'm' | 'g' | 't';
 
 const factors: Readonly<Record<string, number>> = { m: 1, g: 1024, t: 1024 * 1024 };
 
-/** MiB of `10g`, `512`, `1.5T`, `256mib`; rounded up, because a disk must not be smaller than asked for. */
+/**
+ * Parses a size such as `10g`, `512`, `1.5T` or `256mib` into MiB. It rounds up, because a disk must not be
+ * smaller than requested.
+ */
 export function parseSize(text: string, what = 'size'): number {
   const match = /^\s*(\d+(?:\.\d+)?)\s*(?:([mgt])(?:i?b)?)?\s*$/i.exec(text);
   const value = match
@@ -22,7 +26,10 @@ export function parseSize(text: string, what = 'size'): number {
   return value;
 }
 
-/** `1.5G`; with a fixed unit the bare number in that unit, as Ganeti's --units does. */
+/**
+ * Formats a size. The unit `h` gives a text such as `1.5G`. Any other unit gives the bare number in that
+ * unit, like Ganeti's `--units`.
+ */
 export function formatSize(mib: number, unit: SizeUnit): string {
   const tenth = (value: number): string => value.toFixed(1);
   switch (unit) {
@@ -39,7 +46,7 @@ export function formatSize(mib: number, unit: SizeUnit): string {
   }
 }
 
-/** Seconds of `90`, `30s`, `10m`, `2h`, `1d`, `1w`. */
+/** Parses a duration such as `90`, `30s`, `10m`, `2h`, `1d` or `1w` into seconds. */
 export function parseDuration(text: string, what = 'time'): number {
   const match = /^(\d+)([smhdw]?)$/.exec(text.trim());
   const factor = { '': 1, s: 1, m: 60, h: 3_600, d: 86_400, w: 604_800 }[match?.[2] ?? ''] ?? Number.NaN;

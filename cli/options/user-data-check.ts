@@ -10,7 +10,7 @@ import { input_limits } from '../../src/text/input-limits.ts';
 import { yamlProblem } from '../../src/text/yaml-problem.ts';
 import { cloud_init_header, readableText } from './user-data.ts';
 
-/** The scripts of Cloudbase-Init. */
+/** Matches the headers of scripts for Cloudbase-Init, the counterpart of cloud-init for Windows. */
 const windows_header = /^(#ps1|rem cmd|<powershell>|<script>)/i;
 const talos_or_ignition = /^(version|apiVersion): *["']?v1alpha1|"ignition"\s*:/m;
 
@@ -31,7 +31,10 @@ function textProblem(bytes: Buffer): string | null {
   return `line ${filledLines(text)[0]?.number ?? 1} is not a header such as #cloud-config or #!/bin/sh, so cloud-init will ignore the data`;
 }
 
-/** @param params OS parameters, before they are sealed */
+/**
+ * Returns a description of what is wrong with the user data, or null if nothing is.
+ * @param params the OS parameters, before the private ones are encrypted
+ */
 export function userDataProblem(params: Readonly<Record<string, unknown>>): string | null {
   const [text, base64] = [cloud_init_params.user_data, cloud_init_params.user_data_base64].map((name) =>
     params[name] === 'default' ? '' : String(params[name] ?? ''),
@@ -42,7 +45,7 @@ export function userDataProblem(params: Readonly<Record<string, unknown>>): stri
     if (bytes[0] === 0x1f && bytes[1] === 0x8b)
       bytes = gunzipSync(bytes, { maxOutputLength: input_limits.small_file });
   } catch (error) {
-    // What is too large to check is not wrong.
+    // Data that is too large to check is not reported as a problem.
     return error instanceof RangeError
       ? null
       : `its gzip compression is damaged: ${(error as Error).message}`;

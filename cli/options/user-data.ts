@@ -8,7 +8,7 @@ import { decodeText, TextError } from '../../src/text/decode.ts';
 export const cloud_init_header: RegExp =
   /^(#cloud-(config|boothook)|#!|#include|#part-handler|## *template:|Content-Type:|MIME-Version:)/i;
 
-/** Null for binary data. */
+/** Decodes the bytes as text, or returns null for binary data. */
 export function readableText(bytes: Uint8Array): string | null {
   try {
     return decodeText(bytes, { lenient: true });
@@ -19,15 +19,16 @@ export function readableText(bytes: Uint8Array): string | null {
 }
 
 /**
- * cloud-init needs UTF-8 without a byte order mark, and its scripts need Unix line ends. What other programs
- * need is not known.
+ * Normalizes cloud-init data to UTF-8 without a byte order mark and with Unix line ends, which cloud-init and
+ * its scripts need. Data for other programs is left unchanged, because their needs are unknown.
  */
 function forGuest(bytes: Buffer): Buffer {
   const start = readableText(bytes)?.trimStart();
   if (start === '') throw new TextError('it is empty');
   if (start === undefined || !cloud_init_header.test(start)) return bytes;
   const text = decodeText(bytes);
-  // Blank lines move below the header of YAML, so that the line numbers in warnings are those of the file.
+  // In YAML, leading blank lines are moved below the header rather than removed, so that the line numbers in
+  // warnings match the file.
   return Buffer.from(
     /^#cloud-config/i.test(start)
       ? text.replace(
@@ -38,7 +39,10 @@ function forGuest(bytes: Buffer): Buffer {
   );
 }
 
-/** @throws TextError */
+/**
+ * Returns the OS parameter that holds the user data, as text or as base64.
+ * @throws TextError if the data is empty, too large or badly encoded
+ */
 export function userDataParam(file: Buffer): Readonly<Record<string, string>> {
   const bytes = forGuest(file);
   if (bytes.length > max_user_data_bytes)

@@ -10,7 +10,7 @@ function scalar(value: unknown): string {
   return String(value).replaceAll(/[\u0000-\u0009\u000b-\u001f\u007f]/g, '?');
 }
 
-/** Lines of any plain value; `indent` in blanks. */
+/** Formats any JSON-like value as lines. `indent` is a number of spaces. */
 export function dumpLines(value: unknown, indent = 0): string[] {
   const pad = ' '.repeat(indent);
   if (isPlain(value)) return [pad + scalar(value)];

@@ -1,13 +1,14 @@
-/**
- * How the fields of rows are chosen and shown. The agent says which fields there are.
- */
+/** Selects the fields of list commands and formats their values. The agent defines which fields exist. */
 import type { Cell, FieldDefinition } from '../../src/node/services/api/api-types.ts';
 import { formatSize, type SizeUnit } from '../options/sizes.ts';
 import { default_columns, type ListResource } from '../subjects/index.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
 
-/** Fields for `-o`: `a,b` replaces the defaults, `+a,b` adds to them. */
+/**
+ * Returns the fields for `-o`. `a,b` replaces the defaults, and `+a,b` adds to them.
+ * @param beside further default fields, after Ganeti's
+ */
 export function selectFields(
   resource: ListResource,
   option: string | undefined,
@@ -25,8 +26,8 @@ export function selectFields(
 }
 
 /**
- * `2026-11-22 15:41:06`, in UTC so that hosts' outputs compare; takes seconds or Ganeti's [seconds,
- * microseconds].
+ * Formats a time as `2026-11-22 15:41:06`. It uses UTC, so that the output of different hosts can be
+ * compared. The input is Unix seconds, or Ganeti's [seconds, microseconds].
  */
 export function formatTime(value: unknown): string {
   const seconds = Array.isArray(value) ? Number(value[0]) + Number(value[1]) / 1e6 : Number(value);
@@ -36,11 +37,11 @@ export function formatTime(value: unknown): string {
 
 export interface CellOptions {
   readonly unit: SizeUnit;
-  /** Spells out why there is no value. */
+  /** Whether to show a word instead of a symbol for the reason why a cell has no value. */
   readonly verbose: boolean;
 }
 
-/** Why there is no value, by status: short, and in full. */
+/** The placeholders for a cell without a value, keyed by the cell's status: a symbol and a verbose form. */
 const special_cells = {
   1: ['??', '(unknown)'],
   2: ['?', '(nodata)'],
@@ -48,18 +49,18 @@ const special_cells = {
   4: ['*', '(offline)'],
 } as const;
 
-/** Times of jobs, which are of no kind of their own. */
+/** The time fields of jobs. They are listed by name, because their field kind is not `timestamp`. */
 const moments: ReadonlySet<string> = new Set(['received_ts', 'start_ts', 'end_ts']);
-/** Rules of the job queue: lists within lists, which commas alone would mix up. */
+/** These fields of job filters are nested lists, which would be ambiguous if they were joined with commas. */
 const written_as_json: ReadonlySet<string> = new Set(['predicates', 'reason_trail']);
 const lists_of_moments: ReadonlySet<string> = new Set(['opstart', 'opexec', 'opend']);
 
-/** Where a network is connected: `default (bridged, br0, )`. */
+/** Formats a network's connection to a node group, such as `default (bridged, br0, )`. */
 const formatConnection = ([group, ...how]: readonly unknown[]): string =>
   `${group} (${how.map((part) => part ?? '').join(', ')})`;
 
 export function formatCell({ name, kind }: FieldDefinition, cell: Cell, options: CellOptions): string {
-  // Not taken apart by a pattern: that makes an iterator of each of tens of thousands.
+  // Destructuring is avoided for speed. It would create an iterator for each of tens of thousands of cells.
   const status = cell[0];
   const value = cell[1];
   if (status !== 0) return special_cells[status][options.verbose ? 1 : 0];
@@ -69,7 +70,7 @@ export function formatCell({ name, kind }: FieldDefinition, cell: Cell, options:
   if (kind === 'timestamp' || moments.has(name)) return formatTime(value);
   if (lists_of_moments.has(name)) return (value as unknown[]).map(formatTime).join(',');
   if (written_as_json.has(name)) return JSON.stringify(value);
-  // Rules contain commas, and each NIC has a list of its own.
+  // Use other separators here, because firewall rules contain commas, and each NIC has a list of its own.
   if (name === 'allow' || name === 'drop') return (value as string[]).join('; ');
   if (name === 'nic.firewalls' || name === 'nic.missing_firewalls' || name === 'nic.extra_sources')
     return (value as string[][]).map((items) => items.join('+') || '-').join(',');

@@ -1,4 +1,4 @@
-/** The `info` command of the kinds of object that have no layout of their own. */
+/** A generic `info` command, for the kinds of object that have no layout of their own. */
 import type { Command } from 'commander';
 import { addExamples } from '../runtime/examples.ts';
 import { CliError } from '../runtime/exit-status.ts';
@@ -11,9 +11,9 @@ import { formatCell, formatTime } from './fields.ts';
 interface Kind {
   /** What one object is called, such as `backup target`. */
   readonly noun: string;
-  /** The name in the example. */
+  /** The object name to use in the help's example. */
   readonly example: string;
-  /** The query that has the objects, or a function that fetches all of them. */
+  /** The resource to query for the objects, or a function that fetches all of them. */
   readonly from: ListResource | ((session: Session) => Promise<readonly { readonly name: string }[]>);
 }
 

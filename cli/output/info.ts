@@ -1,4 +1,4 @@
-/** The info command of every resource: each row in full. */
+/** The shared implementation of the `info` commands, which print each queried object in full. */
 import type { QueryKind } from '../../src/node/services/api/api-types.ts';
 import { resourceCommand } from '../../src/text/terms.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
@@ -16,7 +16,7 @@ const times = new Set([
   'end_ts',
 ]);
 
-/** Name first, times readable. */
+/** Returns the row with its name first and its times formatted. */
 function readable(row: Row): Record<string, unknown> {
   const shown: Record<string, unknown> = { name: row.name };
   for (const [key, value] of Object.entries(row)) shown[key] = times.has(key) ? formatTime(value) : value;
@@ -25,8 +25,10 @@ function readable(row: Row): Record<string, unknown> {
 }
 
 /**
- * Rows by name; every name must exist. `all` permits no names. `shown`: the lines of a row. `between`: those
- * between two rows.
+ * Prints the objects with these names, and throws if any of them does not exist.
+ * @param all whether an empty list of names is allowed, and means all objects
+ * @param shown returns the lines for one object
+ * @param between the lines to print between two objects
  */
 export async function printInfo(
   session: Session,
@@ -43,7 +45,8 @@ export async function printInfo(
   const rows = await session.query(resource, names, stale);
   const known = new Set(rows.flatMap((row) => [String(row.name), String(row.uuid), String(row.id)]));
   const missing = names.find((name) => !known.has(name));
-  // A short name that the agent resolved is no missing one: then there are as many rows as names.
+  // A short name that the agent has resolved matches no row exactly. So a name is missing only if there are
+  // fewer rows than names.
   if (missing !== undefined && rows.length < names.length) {
     throw new CliError(`there is no ${resource} "${missing}"`, `${resourceCommand(resource)} list`);
   }

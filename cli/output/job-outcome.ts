@@ -7,10 +7,10 @@ function describeOp({ input, result }: JobOp): readonly string[] {
   return text ? [text] : [];
 }
 
-/** `Created web1 on n2 (job 1 succeeded)`, or just `Job 1 succeeded`. */
+/** Returns a line such as `Created web1 on n2 (job 1 succeeded)`, or just `Job 1 succeeded`. */
 export function successLine({ id, ops }: Job): string {
   const done = ops.flatMap(describeOp);
-  // A job of an import has dozens of operations.
+  // Do not list more than three operations. An import job has dozens.
   if (done.length === 0 || done.length > 3) return `Job ${id} succeeded`;
   const text = done.join(', ');
   return `${text.charAt(0).toUpperCase()}${text.slice(1)} (job ${id} succeeded)`;

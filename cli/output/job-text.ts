@@ -1,4 +1,4 @@
-/** The errors and log lines of jobs as text, from the job object itself. */
+/** Formats the errors and log lines of jobs, using only the job object. */
 
 import type { JobOp, OpInput, OpStatus } from '../../src/config/model.ts';
 import { hintFor } from '../../src/errors/advice.ts';
@@ -19,7 +19,7 @@ export function opFailure({ result }: JobOp): { readonly message: string; readon
   return { message: String(parts[0]), code: String(parts[1] ?? '') };
 }
 
-/** `message (code)`, for Ganeti's programs, whose users know the codes. */
+/** Returns `message (code)`. It is used by the `gnt-*` programs, whose users know Ganeti's error codes. */
 export function opError(op: JobOp): string {
   const { message, code } = opFailure(op);
   return code === '' ? message : `${message} (${code})`;
@@ -56,16 +56,18 @@ function stateAdvice({ OP_ID, instance_name, node_name }: OpInput): string {
   if (OP_ID === 'OP_INSTANCE_CREATE') return '';
   if (typeof instance_name !== 'string')
     return typeof node_name === 'string' ? `skein node info ${node_name}` : '';
-  // `why` only explains why an instance does not run.
+  // `skein instance why` explains only why an instance is not running, so it is suggested only after a failed
+  // start.
   const starts = OP_ID === 'OP_INSTANCE_STARTUP' || OP_ID === 'OP_INSTANCE_REBOOT';
   return `skein instance ${starts ? 'why' : 'info'} ${instance_name}`;
 }
 
-/** Text of a log line, whatever its kind. */
+/** Returns the text of a job log entry, which may be a string or structured data. */
 export function logText(text: unknown): string {
   if (typeof text === 'string') return text;
   const { disks } = (text ?? {}) as { readonly disks?: unknown };
-  // Of an instance that comes from another cluster; the rest is for whoever moves it.
+  // This entry belongs to the import of an instance from another cluster. Its other fields are only for the
+  // program that moves the instance.
   if (Array.isArray(disks))
     return `disks are expected at ${disks.map(([host, port]: unknown[]) => `${host}:${port}`).join(', ')}`;
   return JSON.stringify(text);

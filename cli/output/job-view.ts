@@ -22,7 +22,9 @@ type Progress = Extract<JobEvent, { type: 'progress' }>;
 
 const isWait = ({ text }: Progress): boolean => text.startsWith('waiting ');
 
-/** `[#####.....]  50 %  12 s left`; without a total only the text. */
+/**
+ * Formats the status line, such as `[#####.....]  50 %, 12 s left`. If the total is unknown, there is no bar.
+ */
 export function progressText(progress: Progress, columns: number): string {
   const { step, text, done, total, eta_s } = progress;
   let line = [...new Set([isWait(progress) ? '' : step, text])].filter((part) => part !== '').join(': ');
@@ -47,7 +49,7 @@ export class JobView {
   private status: string | null = null;
   private shown = '';
 
-  /** @param as_ganeti the log goes to standard output, in Ganeti's form */
+  /** @param as_ganeti whether to print the job's log to standard output, in Ganeti's format */
   constructor(terminal: Terminal, show_log = true, as_ganeti = false) {
     this.as_ganeti = as_ganeti;
     this.terminal = terminal;
@@ -68,7 +70,7 @@ export class JobView {
     this.job(event.job);
   }
 
-  /** New log lines, and the state when it changed. */
+  /** Prints the job's new log lines, and updates the status line if the job's status has changed. */
   job(job: Job): void {
     for (const [at, op] of this.show_log ? job.ops.entries() : []) {
       const last = this.seen.get(at) ?? 0;
@@ -88,7 +90,7 @@ export class JobView {
     if (this.live && !isFinal(job.status)) this.setShown(`job ${job.id} is ${job.status}`);
   }
 
-  /** A line above the status line. */
+  /** Prints a line above the status line. */
   line(text: string, stream: 'out' | 'err' = 'err'): void {
     const shown = this.shown;
     this.setShown('');
@@ -111,8 +113,10 @@ export class JobView {
 export type Watched = { readonly type: 'ended'; readonly job: Job } | { readonly type: 'detached' };
 
 /**
- * Follows a job to its end, over new connections when one breaks (bounded), or until Ctrl-C. `show_log`: its
- * log lines too. `prints_data`: never on standard output.
+ * Follows a job until it ends or the user presses Ctrl-C. It reconnects a limited number of times if the
+ * connection breaks.
+ * @param show_log whether to print the job's log lines
+ * @param prints_data whether the command prints data on standard output. The log then never goes there.
  */
 export async function watchJob(
   session: Session,
@@ -137,8 +141,8 @@ export async function watchJob(
 }
 
 /**
- * Follows a job to its end, or until somebody sets `state.detached`, over new connections when one breaks
- * (bounded).
+ * Follows a job until it ends or the caller sets `state.detached`. It reconnects a limited number of times if
+ * the connection breaks.
  */
 export async function followJob(
   session: Session,
@@ -157,7 +161,7 @@ export async function followJob(
       view.job(job);
       return { type: 'ended', job };
     } catch (error) {
-      // After Ctrl-C the connection is ended by this side: no reason to look again.
+      // After Ctrl-C, this side has closed the connection, so do not reconnect.
       if (state.detached) return { type: 'detached' };
       const pause_ms = retry_pauses_ms[attempt];
       const lost =
@@ -180,7 +184,7 @@ export async function followJob(
   }
 }
 
-/** Prints how a job ended; its exit status. `quiet` says nothing of success. */
+/** Prints how a job ended, and returns the exit status. `quiet` suppresses the success message. */
 export function reportEnd(session: Session, stored: Job, quiet: boolean): ExitStatus {
   const job = withNames(stored);
   if (job.status === 'success') {

@@ -22,7 +22,7 @@ export interface ListOptions {
   readonly verbose?: boolean;
   readonly filter?: boolean;
   readonly stale?: boolean;
-  /** Of jobs. */
+  /** Whether to include archived jobs. Only `job list` has this option. */
   readonly archived?: boolean;
 }
 
@@ -48,17 +48,23 @@ const field_variables: Partial<Record<ListResource, string>> = {
   group: 'GNT_GROUP_LIST',
 };
 
-/** @param raw where scripts read: MiB unless said otherwise */
+/**
+ * Parses `--units`.
+ * @param raw whether the output is meant for scripts. The default unit is then MiB.
+ */
 export function parseUnit(text: string | undefined, raw: boolean): SizeUnit {
   if (text === undefined) return raw ? 'm' : 'h';
   if (text === 'h' || text === 'm' || text === 'g' || text === 't') return text;
   throw usageError(`--units: invalid value "${text}"`, 'h, m, g or t');
 }
 
-/** No name has any of these (Ganeti's rule). */
+/**
+ * An argument with one of these characters is a filter, because no name can contain them. This is Ganeti's
+ * rule.
+ */
 const in_filters_only = /[()=/!~'"\\\s]/;
 
-/** The one argument that is a filter, if it is; otherwise all are names, and may be globs. */
+/** Returns the argument if it is a filter, or null if the arguments are names or glob patterns. */
 function filterOf(args: readonly string[], forced: boolean): string | null {
   const [first = ''] = args;
   if (!forced && !(args.length === 1 && in_filters_only.test(first))) return null;
@@ -69,7 +75,10 @@ function filterOf(args: readonly string[], forced: boolean): string | null {
   );
 }
 
-/** Says on standard error which fields do not exist; Ganeti's exit status for it. */
+/**
+ * Reports unknown fields on standard error. Returns Ganeti's exit status for that error, or `ok` if there are
+ * none.
+ */
 function reportUnknown(session: Session, what: QueryKind, fields: readonly FieldDefinition[]): ExitStatus {
   const unknown = fields.filter(({ kind }) => kind === 'unknown').map(({ name }) => `"${name}"`);
   if (unknown.length === 0) return exit_status.ok;
@@ -79,9 +88,10 @@ function reportUnknown(session: Session, what: QueryKind, fields: readonly Field
 }
 
 /**
- * @param args names, globs, or one filter
- * @param only a filter for where no argument is one
- * @param beside columns of our own behind Ganeti's default ones
+ * Queries and prints a list of objects.
+ * @param args names, glob patterns, or one filter
+ * @param only a filter that comes from the command's options. It cannot be combined with a filter argument.
+ * @param beside Skein's additional default columns, which follow Ganeti's
  */
 export async function printList(
   session: Session,
@@ -128,7 +138,7 @@ export async function printList(
   return reportUnknown(session, what, fields);
 }
 
-/** Ganeti's words. */
+/** Ganeti's names for the kinds of field. */
 const kind_names: Readonly<Record<FieldKind, string>> = {
   unknown: 'Unknown',
   text: 'Text',
@@ -167,7 +177,7 @@ async function printFields(
   return reportUnknown(session, what, fields);
 }
 
-/** Adds `list-fields` to a noun. */
+/** Adds the `list-fields` command to a command group. */
 export function addListFields(parent: Command, wrap: Wrap, what: QueryKind): void {
   const words = parent.parent?.parent ? `${parent.parent.name()} ${parent.name()}` : parent.name();
   addExamples(parent.command('list-fields'), `skein ${words} list-fields`)

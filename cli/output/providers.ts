@@ -50,7 +50,7 @@ export async function printDiagnosis(session: Session): Promise<void> {
   else session.printLines(rows.flatMap(diagnoseLines));
 }
 
-/** Resolves to the names that no node has. */
+/** Prints the providers, and resolves with the requested names that no node has. */
 export async function printProviders(session: Session, names: readonly string[]): Promise<readonly string[]> {
   const all = await session.query('extstorage', [], false, fields);
   const rows = all.filter(({ name }) => names.length === 0 || names.includes(String(name)));

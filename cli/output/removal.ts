@@ -1,7 +1,10 @@
-/** The outcome of a command that deletes something without a job. */
+/** Prints the confirmation for a command that deletes something without a job. */
 import type { Session } from '../runtime/session.ts';
 
-/** Like the last line of a job, it goes to standard error, so the output that scripts read stays the same. */
+/**
+ * The text goes to standard error, like the last line of a job, so that it does not affect the output that
+ * scripts read.
+ */
 export function tellRemoval({ globals, terminal }: Session, text: string): void {
   if (!globals.json && !globals.ganeti) terminal.err(`${text}\n`);
 }

@@ -2,10 +2,13 @@
 import { manual_path, runbookLink, runbookOf } from '../../src/text/runbooks.ts';
 import type { Session } from '../runtime/session.ts';
 
-/** The agent itself waits two seconds for a hypervisor that hangs. */
+/** This is longer than the two seconds that the agent itself waits for a hung hypervisor. */
 const status_timeout_ms = 3_000;
 
-/** Where the node of this session serves the manual. Null if it serves none, or does not answer. */
+/**
+ * Returns the URL at which this session's node serves the manual, or null if it serves none or does not
+ * answer.
+ */
 export async function manualUrlOf(session: Session): Promise<string | null> {
   const { remote } = session;
   if (remote) return `${remote.last_reached ?? remote.origin}${manual_path}`;
@@ -13,7 +16,7 @@ export async function manualUrlOf(session: Session): Promise<string | null> {
   return status?.manual_url ?? null;
 }
 
-/** A line for each runbook that covers one of the session's troubles. */
+/** Returns a line with a link for each runbook that covers a problem that the command has reported. */
 export async function runbookText(session: Session): Promise<string> {
   const found = new Set(session.troubles.flatMap((trouble) => runbookOf(trouble) ?? []));
   if (found.size === 0) return '';

@@ -1,5 +1,6 @@
 /**
- * Text tables: aligned, numbers to the right, no trailing blanks; with a separator, raw fields for scripts.
+ * Formats text tables with aligned columns and no trailing spaces. If a separator is given, the fields are
+ * joined without padding, for scripts.
  */
 export interface Column {
   readonly title: string;
@@ -8,16 +9,19 @@ export interface Column {
 
 export interface TableOptions {
   readonly headers: boolean;
-  /** null: aligned columns. */
+  /** The text between fields, or null for aligned columns. */
   readonly separator: string | null;
 }
 
-/** Columns that a cell takes on a terminal; wide and combining characters of names count as one and none. */
+/**
+ * Returns the number of terminal columns that a text takes. A combining character counts as zero, and any
+ * other character as one, even if it is wide.
+ */
 const widthOf = (text: string): number => [...text.replaceAll(/\p{Mn}/gu, '')].length;
 
 /**
- * Lines of the table, without newlines. Control characters in cells become `?`: a name must not move the
- * cursor.
+ * Returns the lines of the table, without newlines. Control characters in cells become `?`, so that a name
+ * cannot move the cursor.
  */
 export function formatTable(
   columns: readonly Column[],
@@ -25,13 +29,14 @@ export function formatTable(
   { headers, separator }: TableOptions,
 ): readonly string[] {
   const given = headers ? [columns.map(({ title }) => title), ...rows] : rows;
-  // Nearly always, and then tens of thousands of cells need no look of their own.
+  // Almost all tables are plain ASCII. This fast path then saves inspecting tens of thousands of cells one by
+  // one.
   const plain = given.every((row) => /^[ -~]*$/.test(row.join('')));
   const all = plain
     ? given
     : given.map((row) => row.map((cell) => cell.replaceAll(/[\u0000-\u001f\u007f]/g, '?')));
   if (separator !== null) return all.map((row) => row.join(separator));
-  /** By how much it is longer than it is wide. */
+  /** Returns the difference between a cell's string length and its width on the terminal. */
   const excess = (cell: string): number => (plain ? 0 : cell.length - widthOf(cell));
   const widths = columns.map((_, at) =>
     all.reduce((most, row) => Math.max(most, row[at]!.length - excess(row[at]!)), 0),

@@ -1,4 +1,4 @@
-/** One line that shows how far an upload or a download is. It appears only on a terminal. */
+/** Shows the progress of an upload or a download in one line. It appears only on a terminal. */
 import { bytes_per_mib } from '../../src/text/quantities.ts';
 import type { Terminal } from '../runtime/terminal.ts';
 
@@ -10,7 +10,7 @@ const interval_ms = 200;
 const clear_line = Buffer.from('\r\x1b[K');
 const mib = (bytes: number): string => (bytes / bytes_per_mib).toFixed(1);
 
-/** @param total_bytes 0 if it is unknown */
+/** @param total_bytes the size of the transfer, or 0 if it is unknown */
 export function transferProgress(terminal: Terminal, title: string, total_bytes: number): TransferProgress {
   let next_ms = 0;
   return {

@@ -1,6 +1,6 @@
 /**
- * The `config.ini` that `ovfconverter import` writes: from the descriptor, Ganeti's section in it, and the
- * options. Pure.
+ * Builds the `config.ini` that `ovfconverter import` writes, from the OVF descriptor, its Ganeti section and
+ * the command's options. This module does no I/O.
  */
 
 import type { Params } from '../../src/config/model.ts';

@@ -46,7 +46,10 @@ function disksOf(
   });
 }
 
-/** Resolves with the new directory in `output_dir`, which appears only when it is complete. */
+/**
+ * Converts the package and resolves with the path of the new directory in `output_dir`. The directory appears
+ * only when it is complete.
+ */
 export async function convertPackage(
   path: string,
   output_dir: string,

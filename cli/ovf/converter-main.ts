@@ -1,4 +1,4 @@
-/** What bin/skein starts when it is called as `ovfconverter`. */
+/** The entry point that bin/skein starts when it is called as `ovfconverter`. */
 
 import { writeErr, writeOut } from '../runtime/standard-streams.ts';
 import { runConverter } from './converter.ts';

@@ -1,4 +1,4 @@
-/** Reads the virtual machines of an OVF descriptor, in versions 0.9, 1.x and 2.0. Pure. */
+/** Parses the virtual machines of an OVF descriptor of version 0.9, 1.x or 2.0. This module does no I/O. */
 
 import { bytes_per_mib } from '../../src/text/quantities.ts';
 import {
@@ -15,16 +15,16 @@ import {
 import { attribute, children, childText, descendants, type Element, OvfError, parseXml } from './xml.ts';
 
 export interface OvfFile {
-  /** Relative to the descriptor. */
+  /** The file's path, relative to the descriptor. */
   readonly href: string;
-  /** The file may be stored in numbered parts. */
+  /** Whether the file may be stored in numbered chunks. */
   readonly chunked: boolean;
 }
 
 export interface OvfDisk {
-  /** null if only the file knows it. */
+  /** Null if the descriptor gives no capacity. The size then comes from the image file. */
   readonly size_bytes: number | null;
-  /** null for an empty disk. */
+  /** The image file, or null for an empty disk. */
   readonly file: OvfFile | null;
   readonly bus: DiskBus;
 }
@@ -45,7 +45,7 @@ export interface OvfMachine {
   readonly is_windows: boolean;
   readonly disks: readonly OvfDisk[];
   readonly nics: readonly OvfNic[];
-  /** What the descriptor asks for and an instance does not get. */
+  /** Descriptions of the features in the descriptor that are not imported. */
   readonly left_out: readonly string[];
 }
 
@@ -56,7 +56,7 @@ const named_units: Readonly<Record<string, number>> = {
   t: 2 ** 40,
 };
 
-/** The bytes in a unit such as `byte * 2^20` or `MegaBytes`. */
+/** Returns the number of bytes in a unit such as `byte * 2^20` or `MegaBytes`. */
 function unitBytes(unit: string | undefined, fallback: number): number {
   if (!unit) return fallback;
   const text = unit.replaceAll(' ', '').toLowerCase();
@@ -77,7 +77,10 @@ function amount(what: string, text: string | undefined, unit = 1): number {
   );
 }
 
-/** The deployment option that is wanted, or else the default one; null if the descriptor has none. */
+/**
+ * Returns the ID of the wanted deployment option, or else of the default one. Returns null if the descriptor
+ * has none.
+ */
 function chooseOption(envelope: Element, wanted: string | undefined): string | null {
   const options = children(children(envelope, 'DeploymentOptionSection')[0], 'Configuration');
   const ids = options.map((option) => attribute(option, 'id'));
@@ -104,7 +107,10 @@ function isFor(element: Element, option: string | null): boolean {
 
 const item_kinds = ['Item', 'StorageItem', 'EthernetPortItem'];
 
-/** The fields of an item for the deployment option replace those of a general item with the same id. */
+/**
+ * Returns the hardware items of a virtual machine. If an item is specific to the chosen deployment option,
+ * its fields override those of the general item with the same ID.
+ */
 function itemsOf(system: Element, option: string | null): readonly Item[] {
   const by_id = new Map<unknown, Element[]>();
   const all = children(children(system, 'VirtualHardwareSection')[0], ...item_kinds);
@@ -117,7 +123,7 @@ function itemsOf(system: Element, option: string | null): readonly Item[] {
     if (same === undefined) by_id.set(id, [item]);
     else if (!general(item)) same.unshift(item);
     else if (!same.some(general)) same.push(item);
-    // Some writers give two devices the same id.
+    // Some tools give two devices the same ID, so keep this one as a separate item.
     else by_id.set(item, [item]);
   }
   return [...by_id.values()].map(
@@ -125,7 +131,7 @@ function itemsOf(system: Element, option: string | null): readonly Item[] {
   );
 }
 
-/** `ovf:/disk/ID`, `/disk/ID`, or oVirt's `GROUP/ID`. */
+/** Returns the ID from a `HostResource` of the form `ovf:/disk/ID`, `/disk/ID`, or oVirt's `GROUP/ID`. */
 const resourceId = (item: Item): string | undefined => item('HostResource')?.split('/').at(-1);
 
 function vcpusOf([cpu]: readonly Item[]): number {
@@ -135,7 +141,7 @@ function vcpusOf([cpu]: readonly Item[]): number {
   return levels.reduce((product, level) => product * amount(level, cpu(level) ?? '1'), 1);
 }
 
-/** The standard has no field for it, so each writer has its own. */
+/** Returns the firmware type. The OVF standard has no field for it, so each vendor uses its own. */
 function firmwareOf(system: Element): OvfMachine['firmware'] {
   const named =
     vmwareSetting(system, 'firmware') ?? attribute(descendants(system, 'Firmware')[0], 'type') ?? '';
@@ -194,8 +200,8 @@ class Descriptor {
   }
 
   /**
-   * One for each drive, in order. The only machine of a package also gets the disks that no drive of any size
-   * names, so that none is lost.
+   * Returns a disk for each drive, in order. If this is the package's only machine, it also gets the disks
+   * that no drive of any deployment option refers to, so that no disk is lost.
    */
   #disksOf(system: Element, items: readonly Item[], is_only: boolean): readonly OvfDisk[] {
     const idOf = (disk: Element) => attribute(disk, 'diskId')?.split('/').at(-1);
@@ -213,8 +219,8 @@ class Descriptor {
       const disk = this.#disks.find((each) => idOf(each) === resourceId(drive));
       if (disk === undefined)
         throw new OvfError(`it does not describe the disk ${JSON.stringify(drive('HostResource') ?? '')}`);
-      // A blank disk only gives a size. Two copies of a disk with contents would have the same file system
-      // IDs.
+      // Several drives may share a blank disk, which only gives a size. A disk with contents is imported only
+      // once, because two copies would have the same file system IDs.
       if (seen.has(disk) && attribute(disk, 'fileRef')) return [];
       seen.add(disk);
       return this.#disk(disk, bus);
@@ -252,7 +258,7 @@ class Descriptor {
 
   #file(id: string | undefined): OvfFile {
     const files = children(children(this.#envelope, 'References')[0], 'File');
-    // For oVirt, virt-v2v refers to a file by its path.
+    // In its output for oVirt, virt-v2v refers to a file by its path instead of its ID.
     const file =
       files.find((each) => attribute(each, 'id') === id) ??
       files.find((each) => attribute(each, 'href') === id);
@@ -262,7 +268,10 @@ class Descriptor {
   }
 }
 
-/** The path without `./`. @throws OvfError for a URL, and for a path that leads out of the package */
+/**
+ * Returns the path without `./`.
+ * @throws OvfError for a URL, and for a path that leads out of the package
+ */
 export function insidePackage(path: string): string {
   const parts = path.split('/').filter((part) => part !== '.');
   if (
@@ -274,7 +283,10 @@ export function insidePackage(path: string): string {
   return parts.join('/');
 }
 
-/** @param option a deployment option; undefined means the default one. @throws OvfError */
+/**
+ * @param option the ID of a deployment option, or undefined for the default one
+ * @throws OvfError if the descriptor is invalid or unsupported
+ */
 export function readDescriptor(text: string, option?: string): readonly OvfMachine[] {
   const envelope = parseXml(text);
   if (envelope.localName !== 'Envelope') throw new OvfError('it is not an OVF descriptor');

@@ -1,6 +1,6 @@
 /**
- * `skein instance export`: has the cluster export an instance to this node under a temporary name, converts
- * that export into an OVA, and removes it.
+ * `skein instance export`: exports an instance to this node under a temporary name, converts that export into
+ * an OVA file, and then removes the export.
  */
 
 import { randomBytes } from 'node:crypto';

@@ -1,8 +1,11 @@
-/** The hardware that each writer of OVF describes in its own way, and what an instance cannot have. Pure. */
+/**
+ * Interprets the hardware that each vendor describes differently in OVF, and lists the features that an
+ * import leaves out. This module does no I/O.
+ */
 
 import { attribute, childText, descendants, type Element } from './xml.ts';
 
-/** The fields of a hardware item. */
+/** A hardware item, as a function that returns the text of a field by its name. */
 export type Item = (field: string) => string | undefined;
 
 /**
@@ -37,7 +40,7 @@ export function vmwareSetting(system: Element, key: string): string | undefined 
 
 const isOn = (system: Element, key: string): boolean => /^(true|1)$/i.test(vmwareSetting(system, key) ?? '');
 
-/** `BiosType` is oVirt's. */
+/** Returns whether Secure Boot is enabled. The first two settings are VMware's, and `BiosType` is oVirt's. */
 export const hasSecureBoot = (system: Element): boolean =>
   isOn(system, 'bootOptions.efiSecureBootEnabled') ||
   isOn(system, 'uefi.secureBoot.enabled') ||
@@ -45,7 +48,7 @@ export const hasSecureBoot = (system: Element): boolean =>
 
 const isTpm = (item: Item): boolean => /tpm$/i.test(item('ResourceSubType') ?? item('Type') ?? '');
 
-/** `TrustedPlatformModule` is VirtualBox's. */
+/** Returns whether the machine has a TPM. VirtualBox uses the element `TrustedPlatformModule` for it. */
 export const hasTpm = (system: Element, items: readonly Item[]): boolean =>
   items.some(isTpm) ||
   descendants(system, 'TrustedPlatformModule').some((tpm) => (attribute(tpm, 'type') ?? 'None') !== 'None');

@@ -29,10 +29,10 @@ export interface ImportOptions extends InstanceAddOptions {
   readonly tempDir?: string;
 }
 
-/** The longest description that an instance can have. */
+/** The maximum length of an instance's description. */
 const description_chars = 4_096;
 
-/** /tmp is often in memory. */
+/** Prefers /var/tmp, because /tmp is often in memory and too small for disk images. */
 const largeTempDir = (): string => (existsSync('/var/tmp') ? '/var/tmp' : tmpdir());
 
 interface Planned {
@@ -57,7 +57,10 @@ function plan(
   });
 }
 
-/** How the instance differs from what the package and the options ask for. */
+/**
+ * Returns warnings about each way in which the instance will differ from what the package and the options ask
+ * for.
+ */
 function warningsOf(machine: OvfMachine, hvparams: Params, options: ImportOptions): readonly string[] {
   const hint = options.keepDevices ? '' : '; see --keep-devices';
   const drops_template = machine.disks.length === 0 && options.diskTemplate !== undefined;
@@ -79,7 +82,10 @@ function warningsOf(machine: OvfMachine, hvparams: Params, options: ImportOption
   ];
 }
 
-/** What `--dry-run` adds to the contents of the package: the settings after the options were applied. */
+/**
+ * Returns the instance's settings after the options are applied. `--dry-run` shows them next to the contents
+ * of the package.
+ */
 function outcomeOf(planned: Planned, options: ImportOptions) {
   const { hvparams, beparams, nics } = createOp(planned, [], options);
   const warnings = warningsOf(planned.machine, hvparams, options);
@@ -110,8 +116,8 @@ function describe({ name, machine }: Planned, options: ImportOptions): readonly 
 }
 
 /**
- * The opcode, before the sizes of the images are known. A NIC joins the cluster's network of the same name,
- * if there is one.
+ * Builds the opcode that creates the instance. The disk sizes are raised later if the images are larger. A
+ * NIC joins the cluster's network that has the same name as in the package, if there is one.
  */
 function createOp({ name, machine }: Planned, networks: readonly unknown[], options: ImportOptions) {
   const disks = machine.disks.map(({ size_bytes }) => ({
@@ -160,7 +166,8 @@ async function importMachine(
     ops.length === 0 ? exit_status.ok : submitJobs(session, [ops], { ...options, quiet: true });
   try {
     const { project } = options;
-    // The members of a project cannot choose the number of copies.
+    // Ask for a single copy of the temporary image only on a host. A remote caller may be a project member,
+    // who may not choose the number of copies.
     const how = {
       quiet: true,
       ...(project !== undefined && { project }),
@@ -188,7 +195,7 @@ async function importAll(
 ): Promise<ExitStatus> {
   const networks = (await session.query('network', [], false, ['name'])).map(({ name }) => name);
   const ops = planned.map((each) => createOp(each, networks, options));
-  // A name that is taken, or a lack of memory, should not be found after gigabytes were unpacked.
+  // Do a dry run first, so that a name conflict or a lack of memory is found before gigabytes are unpacked.
   const status = await submitJobs(
     session,
     ops.map((op) => [op]),

@@ -1,12 +1,15 @@
-/** Which instance a virtual machine of an OVF package becomes. Pure. */
+/**
+ * Chooses the instance name and the hypervisor parameters for a virtual machine of an OVF package. This
+ * module does no I/O.
+ */
 
 import type { Params } from '../../src/config/model.ts';
 import type { OvfMachine } from './descriptor.ts';
 
-const most_ide_disks = 3;
+const max_ide_disks = 3;
 const label_chars = 63;
 
-/** A host name made from any text. */
+/** Converts the machine's name, which may be any text, into a valid host name. */
 export function instanceName({ name }: OvfMachine): string {
   const label = name
     .normalize('NFKD')
@@ -24,7 +27,7 @@ const bus_params: ReadonlyMap<string, Params> = new Map<string, Params>([
   ['virtio-scsi', { disk_type: 'scsi-hd', scsi_controller_type: 'virtio-scsi-pci' }],
 ]);
 
-/** A descriptor may list several models, of which the best is taken. */
+/** Maps a NIC model to a `nic_type`. A descriptor may list several models, and the best of them is chosen. */
 function nicType(model: string | null | undefined): string | undefined {
   const known = ['virtio', 'vmxnet3', 'e1000e', 'e1000', 'pcnet', 'rtl8139'].find((name) =>
     model?.toLowerCase().includes(name),
@@ -33,12 +36,13 @@ function nicType(model: string | null | undefined): string | undefined {
 }
 
 /**
- * Linux has virtio drivers. Windows lacks them, and so may a guest that is old enough to use IDE or PCnet.
+ * Chooses the devices without `--keep-devices`. Linux has virtio drivers, so the defaults work. Windows lacks
+ * them, and so may a guest that is old enough to use IDE or PCnet, so those get emulated devices.
  */
 function usualDevices({ is_windows, disks, nics }: OvfMachine): Params {
   const model = nics[0]?.model?.toLowerCase() ?? '';
   const nic_type = is_windows || model.includes('e1000') ? 'e1000' : model.includes('pcnet') ? 'pcnet' : null;
-  const on_ide = (is_windows || disks[0]?.bus === 'ide') && disks.length <= most_ide_disks;
+  const on_ide = (is_windows || disks[0]?.bus === 'ide') && disks.length <= max_ide_disks;
   return {
     ...(on_ide && { disk_type: 'ide' }),
     ...(nics.length > 0 && nic_type !== null && !model.includes('virtio') && { nic_type }),
@@ -46,14 +50,14 @@ function usualDevices({ is_windows, disks, nics }: OvfMachine): Params {
 }
 
 /**
- * An instance has one kind of disk and of NIC, so the first of each decides. Most guests can use SATA if
- * theirs is not available.
+ * Chooses the devices for `--keep-devices`. An instance has one disk type and one NIC type, so the first disk
+ * and the first NIC decide. An unavailable controller is replaced by SATA, which most guests support.
  */
 function keptDevices({ disks, nics, firmware }: OvfMachine): Params {
   const bus = disks[0]?.bus;
   const nic_type = nicType(nics[0]?.model);
   // Debian's UEFI firmware has no driver for pvscsi.
-  const is_unusable = bus === 'ide' ? disks.length > most_ide_disks : bus === 'pvscsi' && firmware === 'efi';
+  const is_unusable = bus === 'ide' ? disks.length > max_ide_disks : bus === 'pvscsi' && firmware === 'efi';
   return {
     ...(bus && bus_params.get(is_unusable || !bus_params.has(bus) ? 'sata' : bus)),
     ...(nic_type && { nic_type }),
@@ -63,17 +67,20 @@ function keptDevices({ disks, nics, firmware }: OvfMachine): Params {
 export function hypervisorParams(machine: OvfMachine, keep_devices = false): Params {
   return {
     ...(machine.firmware === 'efi' && { uefi: true }),
-    // The cluster's defaults may name a machine type or a kernel that Secure Boot refuses.
+    // Override the machine type and the kernel, because the cluster's defaults may be incompatible with
+    // Secure Boot.
     ...(machine.secure_boot && { secure_boot: true, machine_version: 'q35', kernel_path: '' }),
     ...(machine.tpm && { tpm: true }),
     ...usualDevices(machine),
     ...(keep_devices && keptDevices(machine)),
-    // Most appliances have no serial console.
+    // Enable VNC, because most appliances have no serial console.
     vnc_bind_address: '127.0.0.1',
   };
 }
 
-/** The controllers and NIC models of the machine that an instance with these parameters does not have. */
+/**
+ * Returns a warning for each of the machine's disk controllers and NIC models that these parameters replace.
+ */
 export function replacedDevices({ disks, nics }: OvfMachine, hvparams: Params): readonly string[] {
   const filled: Params = { disk_type: 'paravirtual', nic_type: 'paravirtual', ...hvparams };
   const isKept = (wanted: Params | undefined): boolean =>

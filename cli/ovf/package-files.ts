@@ -1,4 +1,7 @@
-/** The files of an OVF package: a descriptor with files beside it, or an OVA archive of them. */
+/**
+ * Reads the files of an OVF package, which is either a descriptor with files next to it or an OVA archive of
+ * them.
+ */
 
 import { createHash } from 'node:crypto';
 import {
@@ -23,7 +26,7 @@ import { readTextFileSync } from '../../src/text/read-file.ts';
 import { insidePackage, type OvfDisk, type OvfFile } from './descriptor.ts';
 import { OvfError } from './xml.ts';
 
-const most_members = 10_000;
+const max_members = 10_000;
 const chunk_digits = 9;
 const isDescriptor = (path: string): boolean => /\.ovf$/i.test(path) && !basename(path).startsWith('._');
 
@@ -43,7 +46,7 @@ async function* membersOf(
 ): AsyncGenerator<{ readonly name: string; readonly entry: ReadEntry }> {
   let count = 0;
   for await (const entry of entries(contentOf([path]), { strict: true })) {
-    if (++count > most_members) throw new OvfError(`it contains more than ${most_members} files`);
+    if (++count > max_members) throw new OvfError(`it contains more than ${max_members} files`);
     if (entry.type === 'Directory') continue;
     if (!['File', 'OldFile', 'ContiguousFile'].includes(entry.type))
       throw new OvfError(`it contains ${JSON.stringify(entry.path)}, which is not a regular file`);
@@ -58,7 +61,7 @@ function archiveError(error: unknown): never {
 
 const noDescriptor = (): OvfError => new OvfError('it contains no .ovf file');
 
-/** Reads no more of an OVA than is necessary. */
+/** Returns the text of the descriptor. An OVA is read only as far as the descriptor. */
 export async function descriptorText(path: string): Promise<string> {
   if (!(await isArchive(path))) return readTextFileSync(path, input_limits.ovf_descriptor);
   try {
@@ -70,7 +73,7 @@ export async function descriptorText(path: string): Promise<string> {
   throw noDescriptor();
 }
 
-/** Resolves with the path of the descriptor. */
+/** Unpacks an OVA into `dir`, and resolves with the path of the descriptor. */
 export async function unpackArchive(path: string, dir: string): Promise<string> {
   let descriptor: string | undefined;
   try {
@@ -87,7 +90,10 @@ export async function unpackArchive(path: string, dir: string): Promise<string> 
   return descriptor;
 }
 
-/** Not even a symbolic link may lead out of the package. */
+/**
+ * Returns the path of a file in the package. It throws if the path leads out of the package, even through a
+ * symbolic link.
+ */
 function packageFile(dir: string, name: string): string {
   const path = join(dir, insidePackage(name));
   if (!existsSync(path)) throw new OvfError(`its file ${JSON.stringify(name)} is missing`);
@@ -96,7 +102,10 @@ function packageFile(dir: string, name: string): string {
   return path;
 }
 
-/** The paths of a file's parts, in order. A writer may not split a file that is smaller than a chunk. */
+/**
+ * Returns the paths of a file's chunks, in order. A file that is marked as chunked may still be in one piece
+ * if it is smaller than a chunk.
+ */
 export function partsOf(dir: string, { href, chunked }: OvfFile): readonly string[] {
   const chunk = (index: number): string => `${href}.${String(index).padStart(chunk_digits, '0')}`;
   if (!chunked || !existsSync(join(dir, chunk(0)))) return [packageFile(dir, href)];
@@ -111,7 +120,10 @@ export async function* contentOf(parts: readonly string[]): AsyncGenerator<Buffe
   for (const part of parts) yield* createReadStream(part, { highWaterMark: 1 << 20 });
 }
 
-/** For each disk, one file that has its image. */
+/**
+ * Returns the path of each disk's image file, or null for an empty disk. The chunks of a split image are
+ * joined into one file in `scratch`.
+ */
 export async function diskFiles(
   dir: string,
   disks: readonly OvfDisk[],
@@ -127,7 +139,10 @@ export async function diskFiles(
   return files;
 }
 
-/** Resolves with whether the package has a manifest. @throws OvfError if a checksum in it is wrong */
+/**
+ * Verifies the checksums in the package's manifest, and resolves with whether there is a manifest.
+ * @throws OvfError if a checksum is wrong
+ */
 export async function verifyManifest(descriptor: string): Promise<boolean> {
   const dir = dirname(descriptor);
   const stem = basename(descriptor).replace(/\.ovf$/i, '');

@@ -6,7 +6,10 @@ import { OvfError } from './xml.ts';
 
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** @param parent is created if necessary. The results can be renamed into it. */
+/**
+ * @param parent the directory in which the temporary directory is made, so that results can be renamed into
+ * it. It is created if necessary.
+ */
 export async function withScratch<T>(
   parent: string,
   use: (dir: string, signal: AbortSignal) => Promise<T>,

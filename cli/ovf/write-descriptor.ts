@@ -1,4 +1,4 @@
-/** Writes the OVF 1.0 descriptor of an exported instance. Pure. */
+/** Generates the OVF 1.0 descriptor of an exported instance. This module does no I/O. */
 
 import type { Params } from '../../src/config/model.ts';
 import { type ExportConfig, pythonText, splitHvParams } from '../../src/ganeti/export-config.ts';
@@ -26,7 +26,10 @@ type Fields = Readonly<Record<string, string | number | null | undefined>>;
 
 const cim = 'http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2/CIM_';
 const envelope = 'http://schemas.dmtf.org/ovf/envelope/1';
-/** VMware refuses virtio, so its own paravirtual model stands for everything that it cannot emulate. */
+/**
+ * The NIC models that VMware can emulate. VMware refuses virtio, so every other model is written as VmxNet3,
+ * its own paravirtual model.
+ */
 const nic_models: Readonly<Record<string, string>> = { e1000: 'E1000', e1000e: 'E1000E', pcnet: 'PCNet32' };
 
 function escaped(value: string | number): string {
@@ -168,7 +171,10 @@ function ganetiSection(config: ExportConfig, networks: Lines): Lines {
   );
 }
 
-/** An instance does not store its guest type, but only Windows is given Hyper-V enlightenments. */
+/**
+ * An instance does not store its guest OS type. It is assumed to be Windows if Hyper-V enlightenments are
+ * enabled, because only Windows gets them.
+ */
 function systemSections({ hvparams, description }: Exported): Lines {
   // In CIM's list, 1 is "Other" and 102 is "Other 64-Bit". VMware's name stands for Windows 10 and later.
   const os = isOn(hvparams['hyperv']) ? { 'ovf:id': 1, 'vmw:osType': 'windows9_64Guest' } : { 'ovf:id': 102 };
@@ -181,9 +187,13 @@ function systemSections({ hvparams, description }: Exported): Lines {
   ];
 }
 
-/** @param external leaves out Ganeti's own section. @throws OvfError */
+/**
+ * @param external whether to leave out Ganeti's own section
+ * @throws OvfError if a setting is missing or cannot be written as XML
+ */
 export function writeDescriptor(config: Exported, files: readonly DiskFile[], external: boolean): string {
-  // Ganeti makes one NIC for each network, and takes its mode from the name.
+  // When Ganeti imports a package, it creates one NIC for each network, and takes the NIC's mode from the
+  // network's name.
   const networks = config.nics.map(({ network, link, mode }, at) =>
     external ? (network ?? link ?? 'default') : `${mode ?? 'nic'}${at}`,
   );

@@ -1,6 +1,6 @@
 /**
- * Converts an export directory into an OVF package: a descriptor, a SHA-256 manifest and the disks, loose or
- * as an OVA.
+ * Converts an export directory into an OVF package. It consists of a descriptor, a SHA-256 manifest and the
+ * disks, either as separate files or as an OVA archive.
  */
 
 import { execFile } from 'node:child_process';
@@ -23,14 +23,17 @@ export interface PackageOptions {
   readonly gzip: boolean;
   readonly external: boolean;
   readonly output_dir: string;
-  /** The name of the OVA in that directory. Null leaves the files loose. */
+  /** The file name of the OVA in `output_dir`, or null to write separate files. */
   readonly ova: string | null;
   tell(text: string): void;
 }
 
 const convert_timeout_ms = 86_400_000;
 
-/** An export script that copies the whole disk writes a raw image, too. */
+/**
+ * Returns the size of a disk's dump, and throws unless it is a raw image. The output of an export script is
+ * accepted if it has exactly the disk's size, because the script has then copied the whole disk.
+ */
 async function rawSize(dir: string, { os }: ExportConfig, disk: ExportDisk): Promise<number> {
   const found = await lstat(join(dir, disk.dump));
   const disk_bytes = disk.size_mib * 2 ** 20;
@@ -73,7 +76,7 @@ export function refuseExisting(path: string): void {
   if (existsSync(path)) throw new OvfError(`${path} exists already`);
 }
 
-/** The files hold a guest's data, so only their owner may read them. */
+/** Moves a finished file to its final path. It holds a guest's data, so only its owner may read it. */
 async function publish(from: string, to: string): Promise<void> {
   await chmod(from, 0o600);
   await using file = await open(from);
@@ -94,7 +97,7 @@ export async function writePackage(dir: string, config: Exported, options: Packa
   const hrefs = sizes.map((_size, at) => `${name}-disk${at}.${format}${gzip ? '.gz' : ''}`);
   const results = ova === null ? [...hrefs, manifest, descriptor] : [ova];
   for (const result of results) refuseExisting(join(output_dir, result));
-  // A setting that is missing should not be found after gigabytes were converted.
+  // Generate a descriptor first, so that a missing setting is found before gigabytes are converted.
   writeDescriptor(config, [], external);
   await withScratch(output_dir, async (scratch, signal) => {
     const files: DiskFile[] = [];
@@ -113,7 +116,7 @@ export async function writePackage(dir: string, config: Exported, options: Packa
       for (const result of results) await publish(join(scratch, result), join(output_dir, result));
       return;
     }
-    // The standard demands this order.
+    // The OVF standard requires the files in this order.
     const archive = create({ cwd: scratch, portable: true, strict: true }, [descriptor, manifest, ...hrefs]);
     await pipeline(archive, createWriteStream(join(scratch, '.ova')), { signal });
     await publish(join(scratch, '.ova'), join(output_dir, ova));

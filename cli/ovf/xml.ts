@@ -1,18 +1,18 @@
 /**
- * Reads XML by local names. The writers of OVF use four namespaces and any prefixes, so those say nothing
- * reliable.
+ * Reads XML by local names and ignores namespaces. The tools that write OVF use four different namespaces and
+ * arbitrary prefixes, so neither is reliable.
  */
 
 import { DOMParser, type Element } from '@xmldom/xmldom';
 
 export type { Element };
 
-/** An OVF package is wrong or unsupported. The message follows the name of the file. */
+/** Thrown for an invalid or unsupported OVF package. The message is worded to follow the name of the file. */
 export class OvfError extends Error {}
 
-/** @throws OvfError */
+/** @throws OvfError if the text is not well-formed XML or has a DOCTYPE */
 export function parseXml(text: string): Element {
-  // Entities could name files, or expand to gigabytes.
+  // Refuse a DOCTYPE, because its entities could refer to local files or expand to gigabytes.
   if (/<!DOCTYPE/i.test(text)) throw new OvfError('it has a DOCTYPE, which an OVF descriptor may not have');
   let problem = '';
   const onError = (level: string, message: string): void => {
@@ -51,7 +51,7 @@ export function descendants(parent: Element | undefined, ...kinds: readonly stri
   return ofKind(parent?.getElementsByTagName('*') ?? [], kinds);
 }
 
-/** Undefined if there is no such child, or if it is empty. */
+/** Returns the trimmed text of the first child of this kind, or undefined if it is missing or empty. */
 export function childText(parent: Element | undefined, kind: string): string | undefined {
   return children(parent, kind)[0]?.textContent?.trim() || undefined;
 }

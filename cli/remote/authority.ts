@@ -1,4 +1,4 @@
-/** Asks a server for its CA. Nothing is trusted yet, so nothing but the TLS handshake is sent. */
+/** Fetches a server's CA certificate. The server is not trusted yet, so only the TLS handshake is sent. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
@@ -12,8 +12,9 @@ export type Authority = Pick<StoredRemote, 'ca' | 'server_name'>;
 const timeout_ms = 10_000;
 const max_chain_length = 10;
 /**
- * A cluster's own CA signs only its nodes, and puts this name into all of their certificates. A client that
- * asks for it accepts any node under any address, and never gets the ACME certificate.
+ * The server name to request from a cluster that uses its own CA. That CA signs only the cluster's nodes, and
+ * puts this name into all of their certificates. A client that requests it therefore accepts any node at any
+ * address, and is never served the ACME certificate.
  */
 const any_node = 'localhost';
 const own_subject = /^CN=Remote_API_of_/;
@@ -31,15 +32,15 @@ async function lastCertificate(url: URL, servername: string): Promise<X509Certif
   }
 }
 
-/** @throws CliError */
+/** @throws CliError if the server cannot be reached */
 export async function fetchAuthority(url: URL): Promise<Authority> {
   try {
     const own = await lastCertificate(url, any_node).catch((error: Error) =>
       error.name === 'AbortError' ? Promise.reject(error) : null,
     );
     if (own && own_subject.test(own.subject)) return { ca: own.toString(), server_name: any_node };
-    // Another CA also signs other servers, so each node must show a certificate for the name that the user
-    // gave.
+    // Any other CA also signs unrelated servers, so each node must present a certificate for the host name
+    // that the user gave.
     const server_name = isIP(url.hostname.replace(/[[\]]/g, '')) ? undefined : url.hostname;
     return { ca: (await lastCertificate(url, server_name ?? '')).toString(), server_name };
   } catch (error) {
@@ -54,7 +55,10 @@ export async function fetchAuthority(url: URL): Promise<Authority> {
 
 export const fingerprintOf = (ca: string): string => new X509Certificate(ca).fingerprint256;
 
-/** It accepts any case, missing colons and the prefix that OpenSSL prints. */
+/**
+ * Returns whether the CA has the given fingerprint. The fingerprint may be in any case, lack the colons, or
+ * have the prefix that OpenSSL prints.
+ */
 export function hasFingerprint(ca: string, given: string): boolean {
   const digits = (text: string): string =>
     text.toLowerCase().replace(/^\s*sha-?256( fingerprint)?[:=]|[:\s]/g, '');

@@ -1,4 +1,7 @@
-/** The agent's API through the remote API, so that commands need not know where they run. */
+/**
+ * Implements the agent's API client on top of the remote API, so that commands work the same on a host and on
+ * a workstation.
+ */
 import type { IncomingMessage } from 'node:http';
 import {
   ApiCallError,
@@ -11,11 +14,17 @@ import {
 import { unrecorded_methods } from '../../src/node/services/audit/method-rules.ts';
 import { connectionLost, type RemoteConnection } from './connection.ts';
 
-/** A node sends an empty line every two seconds. A host that has lost power closes no connection. */
+/**
+ * A response that sends nothing for this long is treated as lost, because a host that loses power does not
+ * close its connections. A healthy node sends an empty line every two seconds.
+ */
 const silence_ms = 10_000;
 const max_attempts = 3;
 
-/** The methods that the audit trail omits only read. The cluster recognizes a repetition of the other two. */
+/**
+ * Returns whether a call is safe to retry. The methods that the audit trail omits are read-only. For `submit`
+ * and `api-token.add`, the cluster recognizes a repeated request.
+ */
 const isRepeatable = (method: string): boolean =>
   unrecorded_methods.has(method) || method === 'submit' || method === 'api-token.add';
 
@@ -84,7 +93,7 @@ export function remoteApi(remote: RemoteConnection): ApiClient {
       } catch (error) {
         signal.throwIfAborted();
         remote.avoid(origin);
-        // The caller of a stream knows where it must continue.
+        // A streaming call is not retried here, because only its caller knows where to resume.
         if (!repeatable || onEvent || attempt === max_attempts) throw error;
         earlier_failure = error;
       }

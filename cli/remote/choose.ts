@@ -8,15 +8,21 @@ import { usageError } from '../runtime/exit-status.ts';
 import { default_socket, type Whereabouts } from '../runtime/locate-agent.ts';
 import { defaultRemote } from './store.ts';
 
-/** Without a name, the environment has the settings. */
+/** The chosen remote. If `name` is undefined, its settings come from environment variables. */
 export interface RemoteChoice {
   readonly name: string | undefined;
 }
 
-/** A host remains one while its agent is down. Its commands must not reach another cluster then. */
+/**
+ * If one of these paths exists, this machine is a cluster host, even while its agent is down. Its commands
+ * must not fall back to another cluster then.
+ */
 const host_paths = [dirname(default_socket), '/var/lib/skein'];
 
-/** Returns null for the local agent. @throws CliError */
+/**
+ * Returns the remote to use, or null for the local agent.
+ * @throws CliError if the options conflict or the file of remotes cannot be read
+ */
 export function chooseRemote(
   remote: string | undefined,
   { socket, on, env, cwd }: Whereabouts,

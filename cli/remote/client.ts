@@ -15,8 +15,8 @@ import { unescapeHtml } from './unescape.ts';
 
 export class RemoteError extends Error {
   /**
-   * The status of Skein's own refusal. It is null if no node gave an answer, so a change may or may not have
-   * been made.
+   * The HTTP status with which Skein refused the request. It is null if no node answered, in which case a
+   * change may or may not have been made.
    */
   readonly status: number | null;
   constructor(message: string, status: number | null, info?: ErrorInfo) {
@@ -33,7 +33,11 @@ export interface RequestOptions {
 }
 
 export interface RemoteClient {
-  /** Every attempt has the same `Idempotency-Key`, so a job is submitted only once. @throws RemoteError */
+  /**
+   * Sends a request, and retries it on other nodes. Every attempt has the same `Idempotency-Key`, so a job is
+   * submitted only once.
+   * @throws RemoteError
+   */
   request<T = unknown>(method: string, path: string, options?: RequestOptions): Promise<T>;
 }
 
@@ -45,8 +49,8 @@ const answer_timeout_ms = 40_000;
 const retry_pause_ms = 500;
 const transient_statuses = new Set([408, 429, 502, 503, 504]);
 /**
- * A TLS handshake costs more than most requests. An idle connection is dropped soon, because its node may
- * have died.
+ * Connections are reused, because a TLS handshake costs more than most requests. An idle connection is
+ * dropped soon, because its node may have died.
  */
 const pool = new Agent({ keepAlive: true, timeout: 1_000 });
 
@@ -58,7 +62,10 @@ function parsed(text: string): unknown {
   }
 }
 
-/** A proxy's or another server's 404 must not be taken for Skein's statement that an object is gone. */
+/**
+ * Interprets a response, and accepts an error only if its body has Skein's format. A 404 from a proxy or
+ * another server must not be taken to mean that an object no longer exists.
+ */
 function readAnswer(status: number, text: string): Attempt {
   const value = parsed(text);
   if (status >= 200 && status < 300 && value !== undefined) return { value };
@@ -126,7 +133,7 @@ export function createRemoteClient(settings: RemoteSettings): RemoteClient {
         for (const url of urls) {
           const result = await attempt(new URL(`${url.origin}${path}`), settings, call);
           if ('value' in result) return result.value as T;
-          // Later requests need not wait for a dead node first.
+          // Move the failed node to the end of the list, so that later requests do not wait for it first.
           urls = [...urls.filter((other) => other !== url), url];
           failures.push(`${url.host}: ${result.failure}`);
           may_pass ||= result.may_pass;

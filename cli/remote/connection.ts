@@ -1,4 +1,7 @@
-/** The nodes of a remote cluster, and requests to the first of them that can answer. */
+/**
+ * The connection to a remote cluster. It keeps a list of the cluster's nodes, and sends each request to the
+ * first node that can answer.
+ */
 
 import type { IncomingMessage } from 'node:http';
 import { Agent } from 'node:https';
@@ -22,15 +25,18 @@ export interface OpenOptions {
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
-  /** It may be sent to another node although the first may have received it. The default is true for GET. */
+  /**
+   * Whether the request may be retried on another node although the first node may have received it. The
+   * default is true for GET.
+   */
   readonly repeatable?: boolean;
-  /** Only this node is asked. */
+  /** If set, the request is sent only to this node. */
   readonly origin?: string;
-  /** The time until the answer begins. */
+  /** How long to wait for the response to begin. */
   readonly timeout_ms?: number;
 }
 
-/** A node has answered with an HTTP error. */
+/** The error for a request that a node has answered with an HTTP error status. */
 export class Refusal extends ApiCallError {
   readonly status: number;
   readonly body: Readonly<Record<string, unknown>>;
@@ -67,7 +73,7 @@ export class RemoteConnection {
     this.#origins = originsOf(settings);
   }
 
-  /** The node that is asked first. After a request has succeeded, it is the one that answered. */
+  /** The origin of the node that is tried first. After a successful request, it is the node that answered. */
   get origin(): string {
     return this.#origins[0]!;
   }
@@ -78,7 +84,10 @@ export class RemoteConnection {
     this.settings.remember?.(this.#origins);
   }
 
-  /** Resolves when a successful answer begins. The caller must read or destroy it. @throws ApiCallError */
+  /**
+   * Resolves with a successful response as soon as its headers arrive. The caller must read or destroy it.
+   * @throws ApiCallError
+   */
   async open(method: string, path: string, options: OpenOptions = {}): Promise<IncomingMessage> {
     const { repeatable = method === 'GET', signal } = options;
     const deadline_ms = performance.now() + search_timeout_ms;
@@ -155,7 +164,8 @@ export class RemoteConnection {
 
   #refusalOf({ host, pathname }: URL, status: number, answer: unknown): ApiCallError {
     const body = Object(answer) as Refusal['body'];
-    // A proxy may have passed the request on before it failed.
+    // This error is a timeout or comes from a proxy, which may already have forwarded the request. The
+    // outcome is therefore unknown.
     if (body['code'] !== status || status === 504) return connectionLost(`${host}: HTTP status ${status}`);
     if (status === 404 && pathname.startsWith('/skein/v1/calls/'))
       return new ApiCallError(
@@ -180,13 +190,17 @@ export class RemoteConnection {
     return new Refusal(status, body, why, name ? `skein remote login ${name}` : 'other credentials');
   }
 
-  /** Without a pinned CA, nothing would prove that an address belongs to this cluster. */
+  /**
+   * Moves the node that answered to the front, and learns the other nodes that it advertises. They are used
+   * only with a pinned CA, because nothing else would prove that an address belongs to this cluster.
+   */
   #learn(origin: string, advertised: string | undefined): void {
     const { ca, endpoints, remember } = this.settings;
     const nodes = (advertised ?? '')
       .split(',')
       .flatMap((node) => URL.parse(`https://${node}`)?.origin ?? [])
-      // Behind a tunnel, the addresses of the nodes belong to another network.
+      // If the cluster is reached through a tunnel on a loopback address, the advertised addresses belong to
+      // another network.
       .filter((node) => isLoopback(node) === isLoopback(origin));
     const others =
       ca && nodes.length > 0

@@ -10,7 +10,10 @@ const ping_ms = 3_000;
 const silence_ms = 12_000;
 const max_frame_bytes = 32 * 1024;
 const guest_ended = 4000;
-/** The agent is stopping, the connection broke, or the node has no leader. */
+/**
+ * The WebSocket close codes that mean that the agent is stopping, the connection broke, or the node has no
+ * leader.
+ */
 const node_failed = [1001, 1006, 4503];
 
 function asStream(socket: WebSocket, onNodeFailed: () => void): ConsoleStream {
@@ -60,7 +63,8 @@ export async function openConsole(
       headers: credentialHeaders(settings),
       createConnection: () => connection,
     });
-    // Every error is followed by `close`. The first output must wait for its handler.
+    // Errors can be ignored, because `close` follows each of them. The socket is paused, so that no output is
+    // lost before the caller sets its handler.
     socket.on('error', () => undefined).once('open', () => socket.pause());
     await once(socket, 'open');
     return asStream(socket, () => remote.avoid(origin));

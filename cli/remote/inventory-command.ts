@@ -31,7 +31,7 @@ interface Cells {
   readonly data: readonly (readonly (readonly [status: number, value: unknown])[])[];
 }
 
-/** It outlasts an election. */
+/** This is long enough to wait out an election. */
 const timeout_ms = 15_000;
 const help = 'skein inventory --help';
 

@@ -1,4 +1,4 @@
-/** Turns the cluster's instances into the JSON of an Ansible inventory script. Pure. */
+/** Turns the cluster's instances into the JSON of an Ansible inventory script. This module does no I/O. */
 
 import { isIPv4 } from 'node:net';
 
@@ -11,7 +11,7 @@ export interface InventoryRow {
   readonly os: string | null;
   readonly description: string | null;
   readonly tags: readonly string[];
-  /** An older cluster does not have it. */
+  /** Older clusters do not report this field. */
   readonly address?: string | null;
   readonly addresses: readonly string[] | null;
   readonly guest_addresses: readonly string[] | null;
@@ -31,12 +31,15 @@ export const inventory_fields: readonly (keyof InventoryRow)[] = [
   'address',
 ];
 
-/** Ansible would run tasks that are meant for the workstation on a host with such a name. */
+/**
+ * Instances with these names are left out. Ansible would otherwise run tasks on them that are meant for the
+ * workstation.
+ */
 export const isReservedName = (name: string): boolean => name === 'localhost' || name === '127.0.0.1';
 
 /**
- * Ansible evaluates templates in variables, so whoever edits a description could otherwise run commands on
- * the workstation.
+ * Marks text that could be a template as unsafe, so that Ansible does not evaluate it. Anyone who can edit a
+ * description could otherwise run commands on the workstation.
  */
 const literal = (text: string | null): unknown =>
   text && /\{|^#jinja2:/.test(text) ? { __ansible_unsafe: text } : text;

@@ -1,4 +1,7 @@
-/** The commands that cannot use a remote, each with the reason. A group stands for all of its commands. */
+/**
+ * The commands that cannot run through a remote, each with the reason. The name of a command group covers all
+ * of its commands.
+ */
 
 const as_root = 'it gives the rights of root on the hosts';
 const own_host = 'it acts on the host on which it runs';
@@ -23,7 +26,10 @@ export const local_commands: Readonly<Record<string, string>> = {
   'node restricted-command': as_root,
 };
 
-/** @param called the program and the words of its command */
+/**
+ * Returns the reason why a command must run on a host, or undefined if it can use a remote.
+ * @param called the program's name and the words of the command
+ */
 export function whyLocal(called: readonly string[]): string | undefined {
   const line = `${called.join(' ').replace(/^(skein |gnt-)/, '')} `;
   return Object.entries(local_commands).find(([words]) => line.startsWith(`${words} `))?.[1];

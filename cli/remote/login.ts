@@ -20,7 +20,7 @@ type Login = Pick<StoredRemote, 'token' | 'session' | 'user' | 'realm'>;
 type Realms = readonly { readonly name: string; readonly type: 'oidc' | 'ldap' }[];
 
 export const session_path = '/skein/v1/session';
-/** The node may have to ask a slow directory. */
+/** The timeout is long, because the node may have to query a slow LDAP directory. */
 const timeout_ms = 60_000;
 
 const cookieOf = ({ headers }: IncomingMessage): string =>
@@ -62,12 +62,12 @@ async function byPassword(
 }
 
 /**
- * Only this process has the cookie that can redeem the provider's answer, so the browser may run on any
- * machine.
+ * Logs in through an OpenID Connect provider. Only this process has the cookie that is needed to complete the
+ * login, so the browser may run on any machine.
  */
 async function byProvider(terminal: Terminal, remote: RemoteConnection, realm: string): Promise<Login> {
-  // The provider returns only to addresses that are registered with it, which those of other nodes may not
-  // be.
+  // Use the configured endpoint as the redirect address. The provider redirects only to registered addresses,
+  // and those of other nodes may not be registered.
   const body = { realm, command_line_origin: remote.settings.endpoints[0] };
   const begun = await remote.open('POST', `${session_path}/oidc/begin`, {
     body,
@@ -92,7 +92,7 @@ async function byProvider(terminal: Terminal, remote: RemoteConnection, realm: s
   return { realm, session: await sessionOf(finished) };
 }
 
-/** @param remote it has no credentials */
+/** @param remote a connection without credentials */
 export async function logIn(
   terminal: Terminal,
   remote: RemoteConnection,

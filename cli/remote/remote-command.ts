@@ -1,4 +1,7 @@
-/** `skein remote`: the clusters that a workstation knows (docs/guide/workstation.md). */
+/**
+ * `skein remote`: manages the clusters that a workstation can connect to, and the logins to them
+ * (docs/guide/workstation.md).
+ */
 import { type Command, Option } from 'commander';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { formatTime } from '../output/fields.ts';
@@ -75,7 +78,7 @@ async function logInAndStore(
   const login = await logIn(terminal, new RemoteConnection({ ...settings, known }), options);
   const remote = new RemoteConnection({ ...settings, ...login, known: origins });
   const caller = await remote.json<Caller>('GET', session_path);
-  // The answer to any call names the other nodes.
+  // Make any API call, because its response lists the cluster's other nodes.
   await remoteApi(remote).call('query.fields', { what: 'instance', fields: ['name'] });
   store.writeRemote(terminal.env, name, { ...pinned, ...login });
   store.storedSettings(terminal.env, name).remember?.(origins);
@@ -190,7 +193,10 @@ async function info(session: Session, given: string | undefined): Promise<void> 
   ]);
 }
 
-/** Users compare this with what the network shows them, so it comes from the configuration. */
+/**
+ * Returns the cluster's own CA. It is read from the configuration and not from the network, because users
+ * compare it with the CA that a server presents.
+ */
 async function ownAuthority(session: Session): Promise<string> {
   const { rapi_authority, rapi_pem } = (await session.call('config.get', {})).cluster;
   if (rapi_authority && rapi_pem === undefined) return rapi_authority;
@@ -221,7 +227,8 @@ const addLoginOptions = (command: Command): Command =>
     );
 
 export const register: Register = (program, plainWrap) => {
-  // The store and the settings also serve the Terraform provider, so they throw plain errors.
+  // Convert plain errors into `CliError`. The modules for the store and the settings throw plain errors,
+  // because the Terraform provider also uses them.
   const wrap: Wrap =
     (action) =>
     (...args) =>

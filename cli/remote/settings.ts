@@ -1,4 +1,4 @@
-/** Where a workstation finds a cluster's remote API, and how it authenticates. */
+/** The settings with which a workstation finds a cluster's remote API and authenticates to it. */
 
 import { isIPv6 } from 'node:net';
 import type { OutboundRequest } from '../../src/drivers/outbound/request.ts';
@@ -15,13 +15,16 @@ const default_port = 5080;
 export const isLoopback = (origin: string): boolean =>
   /^(localhost|127(\.\d+){3}|\[::1\])$/.test(new URL(origin).hostname);
 
-/** @throws Error */
+/**
+ * Converts an endpoint (`HOST`, `HOST:PORT` or a URL) into a URL.
+ * @throws Error if it is invalid, or uses plain HTTP for an address other than loopback
+ */
 export function endpointUrl(endpoint: string): URL {
-  // The pattern behind isIPv6 takes a tenth of a command's time to compile.
+  // Skip `isIPv6` for URLs, because compiling its regular expression takes a tenth of a command's run time.
   const host = !endpoint.includes('/') && isIPv6(endpoint) ? `[${endpoint}]` : endpoint;
   const port = /:\d+$/.test(host) ? '' : `:${default_port}`;
   const url = URL.parse(host.includes('://') ? host : `https://${host}${port}`);
-  // The text is not repeated, because a URL may contain a password.
+  // The error does not quote the endpoint, because a URL may contain a password.
   if (url === null || !/^https?:$/.test(url.protocol) || url.href !== `${url.origin}/`)
     throw new Error('an endpoint is invalid: expected HOST, HOST:PORT or https://HOST:PORT');
   if (url.protocol === 'http:' && !isLoopback(url.origin))
@@ -29,7 +32,7 @@ export function endpointUrl(endpoint: string): URL {
   return url;
 }
 
-/** @throws Error */
+/** @throws Error if the file cannot be read or has no certificate */
 export function readCaFile(path: string): string {
   try {
     const pem = cleanPem(readTextFileSync(path, input_limits.small_file));
@@ -40,7 +43,10 @@ export function readCaFile(path: string): string {
   }
 }
 
-/** The nodes in the order in which they are tried. @throws Error if a setting is invalid */
+/**
+ * Returns the origins of the nodes in the order in which they are tried.
+ * @throws Error if a setting is invalid
+ */
 export function originsOf({ endpoints, known = [], token = '' }: RemoteSettings): readonly string[] {
   if (endpoints.length === 0) throw new Error('no endpoint is given: name at least one node of the cluster');
   if (/[^!-~]/.test(token))
@@ -53,7 +59,10 @@ export function credentialHeaders({ token, session }: RemoteSettings): Record<st
   return session ? { cookie: session.cookie, 'x-csrf-token': session.csrf_token } : {};
 }
 
-/** The pinned certificate is the last one that the server showed, which need not be a root. */
+/**
+ * Returns the TLS options that trust the pinned CA. Partial chains are allowed, because the pinned
+ * certificate is the last one that the server presented, which need not be a root.
+ */
 export function trustOf({ ca, server_name }: RemoteSettings): Pick<OutboundRequest, 'ca' | 'tls'> {
   const tls = {
     rejectUnauthorized: true,

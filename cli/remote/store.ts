@@ -8,7 +8,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 export interface StoredRemote extends Pick<RemoteSettings, 'server_name' | 'token' | 'session'> {
   readonly url: string;
   readonly ca: string;
-  /** How the user last logged in, which the next login repeats. */
+  /** The user and the realm of the last login, which the next login uses by default. */
   readonly user?: string | undefined;
   readonly realm?: string | undefined;
 }
@@ -60,19 +60,19 @@ export function remoteNames(env: Environment): readonly string[] {
 export const hasRemote = (env: Environment, name: string): boolean =>
   readText(pathOf(env, name, '.json')) !== undefined;
 
-/** @throws Error */
+/** @throws Error if the remote does not exist, or its file is damaged or accessible to other users */
 export function readRemote(env: Environment, name: string): StoredRemote {
   const path = pathOf(env, name, '.json');
   const text = readText(path);
   if (text === undefined) throw new Error(`there is no remote "${name}"`);
-  // On Windows, the user's profile protects the file.
+  // The mode is not checked on Windows, where the user's profile directory protects the file.
   if (process.platform !== 'win32' && (statSync(path).mode & 0o077) !== 0)
     throw new Error(`other users have access to ${path}: change its mode to 600`);
   try {
     const stored = JSON.parse(text) as StoredRemote;
     if (URL.canParse(stored.url) && stored.ca.includes('CERTIFICATE')) return stored;
   } catch {
-    // The parser's message could quote the credentials.
+    // Discard the parser's error, because its message could quote the credentials.
   }
   throw new Error(`${path} is damaged: remove the remote, and add it again`);
 }
@@ -81,7 +81,10 @@ export function writeRemote(env: Environment, name: string, remote: StoredRemote
   writeText(pathOf(env, name, '.json'), JSON.stringify(remote, null, 2));
 }
 
-/** No other remote becomes the default, because the next command would surprise its user. */
+/**
+ * Deletes a remote. If it was the default, no other remote takes its place, because the next command would
+ * then go to an unexpected cluster.
+ */
 export function deleteRemote(env: Environment, name: string): void {
   if (defaultRemote(env) === name) rmSync(pathOf(env, 'default', ''));
   for (const suffix of ['.nodes', '.json'] as const) rmSync(pathOf(env, name, suffix), { force: true });
@@ -94,8 +97,8 @@ export const setDefaultRemote = (env: Environment, name: string): void =>
   writeText(pathOf(env, 'default', ''), name);
 
 /**
- * Any command may update the known nodes. They have their own file, so that it cannot undo a simultaneous
- * login.
+ * Returns the settings of a stored remote. Any command may update the list of known nodes. That list has its
+ * own file, so that an update cannot overwrite a concurrent login.
  */
 export function storedSettings(env: Environment, name: string): RemoteSettings {
   const { url, ca, server_name, token, session } = readRemote(env, name);

@@ -1,4 +1,4 @@
-/** Tells whoever grants rights that the cluster can also be read without any. */
+/** Warns an administrator who grants rights if the cluster can be read without authentication. */
 import type { Session } from './session.ts';
 
 export async function noteAnonymousReading(session: Session): Promise<void> {

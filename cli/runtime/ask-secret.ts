@@ -1,4 +1,7 @@
-/** Reads a password or a code. They are never arguments, which other users of the host can see. */
+/**
+ * Reads passwords and codes from the terminal or standard input. They are never passed as arguments, because
+ * other users of the host can see those.
+ */
 import { TextError } from '../../src/text/decode.ts';
 import { decodeFirstLines, passwordLine } from '../../src/text/password-line.ts';
 import { CliError, exit_status, usageError } from './exit-status.ts';
@@ -9,7 +12,8 @@ type Picker = (text: string) => string | null;
 
 async function typedLine(terminal: Terminal, prompt: string, hidden = true): Promise<string | null> {
   const { createInterface } = await import('node:readline');
-  // On a terminal, readline switches the echo off, and it has no output to write its own echo to.
+  // With `terminal: true`, readline turns off the terminal's echo. It is given no output stream, so it does
+  // not echo either.
   const lines = createInterface({ input: terminal.stdin, terminal: hidden, historySize: 0 });
   terminal.err(prompt);
   const line = await new Promise<string | null>((resolve) => {
@@ -44,7 +48,7 @@ async function ask(terminal: Terminal, prompt: string, pick: Picker): Promise<st
   );
 }
 
-/** Spaces around a one-time code cannot be part of it. */
+/** Reads a one-time code, without surrounding spaces. */
 export function askCode(terminal: Terminal): Promise<string> {
   return ask(terminal, 'Code from the app: ', (text) => /\S.*/.exec(text)?.[0].trim() ?? null);
 }
@@ -62,7 +66,7 @@ export async function askNewPassword(terminal: Terminal): Promise<string> {
   return password;
 }
 
-/** Reads a line that is no secret, and that the terminal shows. It is empty if the input ends. */
+/** Reads a line that is not secret, with echo. Returns '' if the input ends. */
 export async function askLine(terminal: Terminal, prompt: string): Promise<string> {
   return (await typedLine(terminal, prompt, false))?.trim() ?? '';
 }

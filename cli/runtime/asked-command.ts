@@ -1,12 +1,13 @@
 /**
- * The commands of a noun of which one was asked for. The others are known by name, and their options are
- * never read: that would take longer than all else a command line needs before it asks the agent.
+ * Speeds up the start by defining options only for the subcommand that was typed. The other subcommands of
+ * its group are registered by name only. Parsing their option definitions would take longer than everything
+ * else that happens before the agent is called.
  */
 import { Command, type Option } from 'commander';
 
 class Subcommand extends Command {
   private readonly asked: string;
-  /** What gives it its options; null: they have been read. */
+  /** The deferred calls that add this command's options, or null if options are added immediately. */
   private unread: (() => void)[] | null;
 
   constructor(name: string, asked: string) {
@@ -46,8 +47,9 @@ class Subcommand extends Command {
 }
 
 /**
- * Nouns that `program` gets from now on have such commands.
- * @param asked its name; null, or `help`: all are wanted
+ * Makes the command groups that are added to `program` from now on skip the options of all subcommands except
+ * `asked`.
+ * @param asked the name of the typed subcommand. If it is null or `help`, all options are defined.
  */
 export function expectCommand(program: Command, asked: string | null): void {
   if (asked === null || asked === 'help') return;

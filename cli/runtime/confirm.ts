@@ -1,12 +1,16 @@
 /**
- * Asks before something is lost. Without a terminal and without --force it refuses: silence is no consent.
+ * Asks for confirmation before a destructive command. Without a terminal and without `--force`, it refuses to
+ * continue.
  */
 
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { CliError, exit_status } from './exit-status.ts';
 import type { Session } from './session.ts';
 
-/** A host whose agent cannot tell the name must still be able to leave its cluster. */
+/**
+ * Returns " in cluster NAME" for the prompt. If the local agent cannot give the name, it returns '', because
+ * such a host must still be able to leave its cluster.
+ */
 async function inCluster(session: Session): Promise<string> {
   try {
     return ` in cluster ${await session.clusterName()}`;
@@ -17,8 +21,9 @@ async function inCluster(session: Session): Promise<string> {
 }
 
 /**
- * Resolves when the user said yes (or `force`); throws status 13 otherwise. `loss` names what will be lost.
- * @param flag the option that spares the question
+ * Resolves if the user confirms or `force` is true. Otherwise it throws a `CliError` with the exit status 13.
+ * @param loss the text that says what will be lost
+ * @param flag the option that skips the question
  */
 export async function confirm(
   session: Session,
@@ -37,7 +42,7 @@ export async function confirm(
     );
   }
   terminal.err(`${loss}\nContinue${where}? [y/N] `);
-  // Loaded when needed: every command would pay for it.
+  // This is imported only here, so that it does not slow down the start of every command.
   const { createInterface } = await import('node:readline');
   const lines = createInterface({ input: terminal.stdin, terminal: false });
   const answer = await new Promise<string>((resolve) => {
@@ -60,7 +65,7 @@ export async function confirm(
   }
 }
 
-/** {@link confirm} in Ganeti's programs alone, whose users count on the question. */
+/** Like {@link confirm}, but asks only in the `gnt-*` programs, whose users expect Ganeti's question. */
 export function confirmAsGaneti(session: Session, loss: string, force = false, flag?: string): Promise<void> {
   return confirm(session, loss, force || !session.globals.ganeti, flag);
 }

@@ -5,9 +5,9 @@
 import type { Command } from 'commander';
 
 export interface Example {
-  /** A whole command line as a shell takes it, on one line: `skein instance start web1`. Help wraps it. */
+  /** A complete shell command on one line, such as `skein instance start web1`. The help wraps it. */
   readonly line: string;
-  /** What it does, where the line does not say it: `Start all instances of a node`. */
+  /** What the example does, if that is not obvious from the line, such as `Start all instances of a node`. */
   readonly note?: string;
 }
 
@@ -31,7 +31,7 @@ export function examplesOf(command: Command): readonly Example[] {
   return declared.get(command) ?? [];
 }
 
-/** The words of an example's line. Quotes are kept, and a quoted blank does not end a word. */
+/** Splits an example's line into words. Quotes are kept, and a quoted space does not end a word. */
 export function shellWords(line: string): readonly string[] {
   return line.match(/(?:'[^']*'|"[^"]*"|\S)+/g) ?? [];
 }

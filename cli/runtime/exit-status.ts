@@ -1,6 +1,7 @@
 /**
- * The one table from error codes to exit statuses and advice. Statuses are Ganeti's where it has one: 1
- * failure, 2 usage, 5 no cluster, 11 no master to be found, 13 declined, 14 unknown field.
+ * The exit statuses of the CLI, and the mapping from API error codes to statuses and advice. The statuses
+ * match Ganeti's: 1 failure, 2 usage error, 5 no cluster, 11 no leader (master), 13 declined, 14 unknown
+ * field.
  */
 import type { ApiError } from '../../src/node/base/api/api-data.ts';
 
@@ -16,7 +17,10 @@ export const exit_status = {
 
 export type ExitStatus = (typeof exit_status)[keyof typeof exit_status];
 
-/** What ends a command: one line what was wrong, one line what to try, and the exit status. */
+/**
+ * An error that ends a command. It has a line that says what was wrong, a line that says what to try
+ * (`next`), and the exit status.
+ */
 export class CliError extends Error {
   readonly next: string;
   readonly exit: ExitStatus;
@@ -28,12 +32,15 @@ export class CliError extends Error {
   }
 }
 
-/** An error as it is printed. @param next what to try; '' if nothing would help */
+/**
+ * Formats an error for printing.
+ * @param next what to try, or '' if there is no advice
+ */
 export function errorText(message: string, next: string): string {
   return `skein: ${message}\n${next === '' ? '' : `Try: ${next}\n`}`;
 }
 
-/** A mistake in what was typed. */
+/** Creates the error for an invalid command line. */
 export function usageError(message: string, next: string): CliError {
   return new CliError(message, next, exit_status.usage);
 }
@@ -58,7 +65,10 @@ export function exitOfCode(code: ApiError['code']): ExitStatus {
   }
 }
 
-/** What to try when an agent gives no advice of its own; '' where only the message can tell. */
+/**
+ * Returns what to try if the agent gave no advice of its own, or '' if there is no general advice for the
+ * code.
+ */
 export function adviceOfCode(code: ApiError['code']): string {
   switch (code) {
     case 'no-cluster':

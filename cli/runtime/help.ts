@@ -51,7 +51,8 @@ function programName(command: Command): string {
 export const help_layout: HelpConfiguration = {
   showGlobalOptions: true,
   minWidthToWrap: 20,
-  // What a command takes is in its own help, which keeps lists of commands narrow.
+  // List subcommands without their arguments, to keep the list narrow. The arguments are in each command's
+  // own help.
   subcommandTerm: (command) => [command.name(), ...command.aliases()].join('|'),
   padWidth: (command, helper) => Math.min(Help.prototype.padWidth(command, helper), max_term_width),
   formatItem(term, term_width, description, helper) {

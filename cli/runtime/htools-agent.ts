@@ -1,6 +1,6 @@
 /**
- * The agent of this host, for an htool (cli/htools/agent.ts): over the same connection, with the same
- * retries, as the commands of `skein`.
+ * Implements the htools' `Agent` interface (cli/htools/agent.ts), with the same connection and retries as the
+ * commands of `skein`.
  */
 import type { Job } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
@@ -13,19 +13,19 @@ import { localUserReason } from './local-user.ts';
 import { Session } from './session.ts';
 import { processTerminal } from './terminal.ts';
 
-/** @param socket null: where `skein` would look for it. */
+/** @param socket the path of the agent's socket, or null to find the agent as `skein` does */
 export function openAgent(socket: string | null): Agent {
   return agentOf(new Session(processTerminal(), socket === null ? {} : { socket }));
 }
 
-/** The session ends with the agent. */
+/** Wraps a session as an `Agent`. Closing the `Agent` ends the session. */
 export function agentOf(session: Session): Agent {
   const { terminal } = session;
   const state = { detached: false };
   return {
-    cluster: () => said(async () => byName((await session.call('placement.cluster', {})).cluster)),
+    cluster: () => withAgentError(async () => byName((await session.call('placement.cluster', {})).cluster)),
     submit: (jobs) =>
-      said(async () => {
+      withAgentError(async () => {
         const time_ns = terminal.now_ms() * 1_000_000;
         const answer = await session.callAgain('submit', {
           request_id: process.getBuiltinModule('node:crypto').randomUUID(),
@@ -38,7 +38,7 @@ export function agentOf(session: Session): Agent {
         return answer.jobs;
       }),
     ended: (id) =>
-      said(async () => {
+      withAgentError(async () => {
         const watched = await followJob(session, id, new JobView(terminal, false), state);
         if (watched.type === 'ended') return endOf(watched.job);
         throw new AgentError(`stopped following job ${id}, which may still be running`);
@@ -57,8 +57,8 @@ function endOf({ id, status, ops }: Job): EndedJob {
   return { id, status: 'error', problem: (failed && opError(failed)) ?? 'no reason given' };
 }
 
-/** In one error, whoever says no. */
-async function said<T>(ask: () => Promise<T>): Promise<T> {
+/** Runs `ask`, and converts both API errors and CLI errors into `AgentError`. */
+async function withAgentError<T>(ask: () => Promise<T>): Promise<T> {
   try {
     return await ask();
   } catch (error) {
@@ -67,7 +67,10 @@ async function said<T>(ask: () => Promise<T>): Promise<T> {
   }
 }
 
-/** The engine has its nodes in an order of its own; people, and Ganeti, by name. */
+/**
+ * Sorts the nodes and instances by name, as users and Ganeti expect. The placement engine keeps them in
+ * another order.
+ */
 function byName(cluster: PlacementCluster): PlacementCluster {
   const order = [...cluster.nodes.keys()].sort((a, b) =>
     cluster.nodes[a]!.name < cluster.nodes[b]!.name ? -1 : 1,

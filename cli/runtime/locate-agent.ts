@@ -1,6 +1,6 @@
 /**
- * Which agent's socket a command talks to: --socket, SKEIN_SOCKET, -N NODE of a lab, this host's agent, and
- * last the lab of the current directory if there is one.
+ * Finds the socket of the agent that a command talks to. The order of preference is `--socket` or `-N NODE`
+ * of a lab, then SKEIN_SOCKET, then this host's agent, and last a lab in the current directory.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -15,7 +15,7 @@ export interface Whereabouts {
   readonly cwd: string;
 }
 
-/** Sockets of a lab's nodes by name, from its record; null when there is no lab in that directory. */
+/** Returns the sockets of a lab's nodes by node name, or null if there is no lab in the directory. */
 export function labSockets(dir: string): ReadonlyMap<string, string> | null {
   const path = join(dir, 'lab.json');
   if (!existsSync(path)) return null;
@@ -25,7 +25,7 @@ export function labSockets(dir: string): ReadonlyMap<string, string> | null {
   return new Map((record.nodes ?? []).map((node) => [node.name, node.socket]));
 }
 
-/** Path of the socket. Throws when -N names no node of a lab. */
+/** Returns the path of the socket. Throws if `-N` does not name a node of a lab. */
 export function locateAgent({ socket, on, env, cwd }: Whereabouts): string {
   if (socket !== undefined && on !== undefined)
     throw usageError('--socket and --on cannot be used together', 'only one of them');
@@ -49,7 +49,9 @@ export function locateAgent({ socket, on, env, cwd }: Whereabouts): string {
   return running ?? default_socket;
 }
 
-/** Names of the entries of a directory, none when it does not exist (for completion of lab nodes). */
+/**
+ * Returns the names of the lab's nodes for shell completion, or an empty list if there is no lab directory.
+ */
 export function labNodeNames(
   cwd: string,
   env: Readonly<Record<string, string | undefined>>,

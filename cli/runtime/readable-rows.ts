@@ -1,11 +1,15 @@
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import type { Row } from '../output/fields.ts';
 
-/** Its identity tells it from a result that is really empty. */
+/**
+ * The empty result of a forbidden query. Compare by identity to distinguish it from a result that is really
+ * empty.
+ */
 export const forbidden: readonly Row[] = [];
 
 /**
- * For a query that only adds to a command's result: a remote caller who lacks the right to it gets no rows.
+ * Wraps an optional query. If a remote caller lacks the right for it, it resolves with `forbidden` instead of
+ * failing the command.
  */
 export function readableRows(query: Promise<readonly Row[]>): Promise<readonly Row[]> {
   return query.catch((error: unknown) => {

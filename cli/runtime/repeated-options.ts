@@ -2,8 +2,9 @@ import type { Command } from 'commander';
 import type { Terminal } from './terminal.ts';
 
 /**
- * Commander keeps only the last value of an option, unless the option has a function that collects them.
- * Scripts may rely on that, so it is only a warning. The values are not shown, because they may be secrets.
+ * Warns if an option is given twice with different values. Commander keeps only the last value, unless the
+ * option has a function that collects them. Scripts may rely on that, so it is not an error. The values are
+ * not shown, because they may be secrets.
  */
 export function warnOfRepeatedOptions(command: Command, terminal: Terminal): void {
   for (const option of command.options) {

@@ -1,6 +1,6 @@
 /**
- * What a command works with: the terminal, the global options, and a connection to the agent made when first
- * needed.
+ * The context of a running command: the terminal, the global options, and a connection to the agent that is
+ * opened on first use.
  */
 
 import {
@@ -25,23 +25,25 @@ export interface GlobalOptions {
   readonly on?: string;
   readonly remote?: string;
   readonly json?: boolean;
-  /** Called by the name of a program of Ganeti's: speaks its words. */
+  /** True in the `gnt-*` programs, which use Ganeti's wording and behaviour. */
   readonly ganeti?: boolean;
 }
 
 /** How a broken connection is retried: pauses between attempts, in milliseconds. */
 export const retry_pauses_ms: readonly number[] = [100, 200, 400, 800, 1_600, 3_200, 5_000, 5_000, 5_000];
 
-const patience_ms = 3_000;
-const patience = 'skein: still waiting for an answer (skein status shows the leader and unreachable nodes)\n';
+const slow_notice_after_ms = 3_000;
+const slow_notice =
+  'skein: still waiting for an answer (skein status shows the leader and unreachable nodes)\n';
 
 export class Session {
   readonly terminal: Terminal;
   readonly globals: GlobalOptions;
-  /** The program, and the words of its command: `gnt-node`, `add`. */
+  /** The program's name and the words of the command, such as `['gnt-node', 'add']`. */
   readonly called: readonly string[];
   /**
-   * It is null for the local agent, and until {@link prepare} has run. That happens before a command begins.
+   * The remote cluster, or null for the local agent. It is also null until {@link prepare} has run, which
+   * happens before a command begins.
    */
   remote: RemoteConnection | null = null;
   /** The errors and findings that the command has printed. Links to their runbooks follow when it ends. */
@@ -65,7 +67,10 @@ export class Session {
     return chooseRemote(remote, { socket, on, env: this.terminal.env, cwd: this.terminal.cwd });
   }
 
-  /** Loads the remote, if the command goes to one. @throws CliError */
+  /**
+   * Sets `remote` if the command goes to a remote cluster.
+   * @throws CliError if the remote is invalid, or the command can run only on a host
+   */
   async prepare(): Promise<void> {
     try {
       const choice = this.remote === null ? this.remote_choice : null;
@@ -84,7 +89,10 @@ export class Session {
     }
   }
 
-  /** A local agent knows it without a quorum, and a remote one tells it to every caller. */
+  /**
+   * Returns the cluster's name. This works locally without a quorum, and remotely without any particular
+   * right.
+   */
   async clusterName(): Promise<string> {
     await this.prepare();
     if (this.remote)
@@ -100,7 +108,7 @@ export class Session {
       : connectApi(this.socket_path);
   }
 
-  /** The connection; made again after {@link disconnect}. */
+  /** Returns the connection. A new one is opened after {@link disconnect}. */
   connect(): Promise<ApiClient> {
     this.client ??= this.open();
     return this.client;
@@ -112,9 +120,10 @@ export class Session {
     options?: CallOptions,
   ): Promise<ApiMethods[M]['result']> {
     const client = await this.connect();
-    // Without a leader some calls wait half a minute. Whoever watches a job sees more than this.
+    // Print a notice if the call is slow, because some calls wait half a minute when there is no leader.
+    // Calls without a timeout, such as watching a job, show their own progress.
     const quiet = options?.timeout_ms === null || !this.terminal.err_is_tty;
-    const notice = quiet ? null : setTimeout(() => this.terminal.err(patience), patience_ms);
+    const notice = quiet ? null : setTimeout(() => this.terminal.err(slow_notice), slow_notice_after_ms);
     try {
       return await client.call(method, params, options);
     } finally {
@@ -123,9 +132,9 @@ export class Session {
   }
 
   /**
-   * Like {@link call}, again over a new connection when the old one broke or the outcome is unknown: only for
-   * calls that may be made twice. Bounded; says on standard error what it does. It does not retry once
-   * `isOver` is true.
+   * Like {@link call}, but retries over a new connection if the old one broke or the outcome is unknown. Use
+   * it only for calls that are safe to repeat. The retries are limited, and each is reported on standard
+   * error. It does not retry once `isOver` returns true.
    */
   async callAgain<M extends keyof ApiMethods>(
     method: M,
@@ -146,7 +155,10 @@ export class Session {
     }
   }
 
-  /** Rows of a resource, with all fields unless some are named; says how old they are when they are stale. */
+  /**
+   * Returns the rows of a resource, with all fields unless `fields` names some. For a stale read, it prints
+   * the age of the data.
+   */
   async query(
     resource: QueryKind,
     names: readonly string[],
@@ -165,8 +177,8 @@ export class Session {
   }
 
   /**
-   * Fields of a resource with the reasons where they have no value; says how old they are when they are
-   * stale.
+   * Runs a query whose cells have a status that says why a value is missing. For a stale read, it prints the
+   * age of the data.
    */
   async cells(question: ApiMethods['query2']['params']): Promise<ApiMethods['query2']['result']> {
     const answer = await this.call('query2', { ...question, ...this.words });
@@ -189,7 +201,7 @@ export class Session {
     );
   }
 
-  /** The one row of that name. */
+  /** Returns the row of the object with this name, and throws if there is none. */
   async queryOne(resource: QueryKind, name: string, stale = false): Promise<Row> {
     const rows = await this.query(resource, [name], stale);
     const row = rows[0];
@@ -220,19 +232,23 @@ export class Session {
       if (notice !== '') this.terminal.err(`skein: ${notice}\n`);
       connected.close();
     } catch (error) {
-      // A connection that was never made needs no closing; whoever asked for it was told.
+      // A connection that was never established needs no closing, and its error was already reported to the
+      // caller.
       if (!(error instanceof ApiCallError || error instanceof CliError)) throw error;
     }
   }
 
-  /** Ends it for good: what waits for an answer fails, and is not asked again. */
+  /** Ends the session permanently. Pending calls fail and are not retried. */
   async end(): Promise<void> {
     this.ended = true;
     await this.disconnect();
   }
 }
 
-/** A first attempt that finds no agent is an answer; one that did and lost it is not. */
+/**
+ * Returns whether to retry. If the first attempt finds no agent or no quorum, that error is final. If it
+ * loses its connection, later attempts may wait for the agent and the quorum to return.
+ */
 function mayRetry(error: unknown, attempt: number): boolean {
   if (!(error instanceof ApiCallError)) return false;
   return (

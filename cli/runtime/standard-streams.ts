@@ -1,7 +1,7 @@
 /**
- * Standard output and standard error of all programs. A failed write does not interrupt a command, so its
- * work is finished and its exit status tells the truth. A reader that has seen enough (`| head`) is no error,
- * but lost output is.
+ * Writes to standard output and standard error for all programs. A failed write does not interrupt a command,
+ * so the command finishes its work and its exit status stays accurate. A reader that closes the pipe early
+ * (`| head`) is not an error, but any other loss of output is.
  */
 import { getSystemErrorMessage } from 'node:util';
 
@@ -10,7 +10,10 @@ type Write = (text: string | Uint8Array) => void;
 let is_output_closed = false;
 let only_prints = false;
 
-/** It opens the stream at the first write, because that takes time, and drops what follows an error. */
+/**
+ * Returns a write function for a stream. It opens the stream only at the first write, because that takes
+ * time. After an error, it drops all further output.
+ */
 function writerTo(name: 'stdout' | 'stderr', onError: (error: NodeJS.ErrnoException) => void): Write {
   let stream: NodeJS.WriteStream | undefined;
   let has_failed = false;
@@ -24,7 +27,7 @@ function writerTo(name: 'stdout' | 'stderr', onError: (error: NodeJS.ErrnoExcept
   };
 }
 
-/** There is no place to report its errors. */
+/** Errors on standard error are ignored, because there is nowhere to report them. */
 export const writeErr: Write = writerTo('stderr', () => undefined);
 
 export const writeOut: Write = writerTo('stdout', ({ code, errno, message }) => {
@@ -40,8 +43,8 @@ export const writeOut: Write = writerTo('stdout', ({ code, errno, message }) => 
 });
 
 /**
- * For a command that from now on only prints, perhaps for ever: the process ends when its output takes no
- * more.
+ * Makes the process exit when its standard output is closed. Call it when a command has nothing left to do
+ * but print, possibly forever.
  */
 export function endWithOutput(): void {
   only_prints = true;

@@ -1,6 +1,6 @@
 /**
- * Hands jobs in and follows them. Every submission carries one request id, kept over all its retries, so that
- * a broken connection never makes a job twice.
+ * Submits jobs and follows them. A submission keeps the same request ID across all its retries, so that a
+ * broken connection never creates a job twice.
  */
 
 import type { Command } from 'commander';
@@ -19,19 +19,25 @@ export interface SubmitOptions {
   readonly priority?: string;
   readonly reason?: string;
   readonly dryRun?: boolean;
-  /** The jobs only prepare or clean up for another, so nothing is printed of those that succeed. */
+  /**
+   * If true, nothing is printed for jobs that succeed. This is for jobs that only prepare or clean up for
+   * another job.
+   */
   readonly quiet?: boolean;
-  /** Ganeti says `JobID: 17` on standard error for --submit, and scripts look for that. */
+  /**
+   * Whether to print `JobID: 17` on standard error with `--submit`. Ganeti does that, and scripts search for
+   * it.
+   */
   readonly sayJobId?: boolean;
-  /** Parameters of the opcodes that no option of Skein's sets, but one of Ganeti's. */
+  /** Further opcode parameters, from the options that only the `gnt-*` programs have. */
   readonly params?: Readonly<Record<string, unknown>>;
 }
 
 const priorities: Readonly<Record<string, number>> = { low: 10, normal: 0, high: -10 };
 
 /**
- * Ganeti's options of a command that submits jobs.
- * @param dry_run what --dry-run does, if the command has one
+ * Adds Ganeti's options for a command that submits jobs.
+ * @param dry_run the help text of `--dry-run`
  */
 export function addSubmitOptions(
   command: Command,
@@ -51,21 +57,21 @@ export function parsePriority(text: string): number {
   throw usageError(`--priority: invalid value "${text}"`, `one of ${Object.keys(priorities).join(', ')}`);
 }
 
-/** How jobs are waited for. */
+/** Callbacks and settings for waiting for the submitted jobs. */
 export interface Following {
-  /** Prints what a job brought; not with --json, which prints the jobs. */
+  /** Prints the result of a successful job. It is not called with `--json`, which prints the whole jobs. */
   readonly onSuccess?: (job: Job) => void;
   /** Gets each job that has succeeded, also with --json. */
   readonly onResult?: (job: Job) => void;
-  /** false: nothing else is shown. */
+  /** If false, the job's log is not printed. */
   readonly show_log?: boolean;
-  /** Ids of jobs that a job has submitted before it succeeded: they are waited for, too. */
+  /** Returns the IDs of the child jobs that a successful job has submitted. They are waited for too. */
   readonly left?: (job: Job) => readonly number[];
 }
 
 /**
- * Jobs that a job has made, in Ganeti's form of them in its result: `{jobs: [[true, id], …]}`. Most have made
- * none.
+ * Returns the IDs of the jobs that this job has submitted, if any. Its result lists them in Ganeti's format,
+ * `{jobs: [[true, id], …]}`.
  */
 export function childJobs({ ops }: Job): readonly number[] {
   const result = ops[0]?.result as { readonly jobs?: readonly (readonly [boolean, number])[] } | null;
@@ -85,7 +91,10 @@ export function jobReason(session: Session, options: SubmitOptions): [string, st
   return reason;
 }
 
-/** On a host, the kernel saves the 8 ms that node:crypto takes to load. */
+/**
+ * Returns a random UUID. On a host it is read from the kernel, which saves the 8 ms that node:crypto takes to
+ * load.
+ */
 function newRequestId({ remote }: Session): string {
   if (remote !== null || process.platform !== 'linux') return crypto.randomUUID();
   return process.getBuiltinModule('node:fs').readFileSync('/proc/sys/kernel/random/uuid', 'latin1').trim();
@@ -149,7 +158,7 @@ async function waitForJobs(
   const say = (said: readonly string[] = []): void => {
     for (const line of said) session.print(line);
   };
-  // A table or a document on standard output is not mixed with the log.
+  // If the command prints a table or a document on standard output, the job's log must not be mixed into it.
   const prints_data = onSuccess !== undefined && lines.result === undefined;
   say(lines.begun?.(submitted, false));
   const ids = [...submitted];
@@ -183,7 +192,10 @@ async function waitForJobs(
   return status;
 }
 
-/** The job cannot do this, because it sees user data only encrypted. */
+/**
+ * Warns about mistakes in cloud-init user data. The job cannot check it, because the job sees only the
+ * encrypted data.
+ */
 async function warnOfUserData({ terminal }: Session, ops: readonly OpInput[]): Promise<void> {
   for (const op of ops) {
     const params = { ...(op['osparams'] as object), ...(op['osparams_private'] as object) };

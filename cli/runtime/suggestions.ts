@@ -1,16 +1,16 @@
 /**
- * What to say about a command line that commander refused. Its own guesses go by spelling alone, and often
- * mislead.
+ * Builds the error message and the suggestions for a command line that commander has refused. Commander's own
+ * suggestions are based on spelling alone, and often mislead.
  */
 import type { Command } from 'commander';
 
 export interface UsageProblem {
   readonly message: string;
-  /** What to try; null: the help of the command. */
+  /** What to try, or null to refer to the command's help. */
   readonly next: string | null;
 }
 
-/** The words of other tools, by the command that they mean here. */
+/** For each of Skein's commands, the words that other tools use for it. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   instance: ['vm', 'vms', 'guest', 'guests', 'domain'],
   node: ['hosts'],
@@ -24,7 +24,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   'grow-disk': ['resize'],
 };
 
-/** Options that people expect, with the option that takes such a value and an example of its use. */
+/** Options that users expect but that do not exist, each with the real option and an example of its use. */
 const misplaced_options = [
   { typed: /^--(memory|mem|ram)$/, option: '--backend-parameters', use: '-B memory=1g' },
   { typed: /^--(v?cpus?|cores)$/, option: '--backend-parameters', use: '-B vcpus=2' },
@@ -33,7 +33,10 @@ const misplaced_options = [
 
 const initial = (word: string): string => word.replace(/^-+/, '').charAt(0).toLowerCase();
 
-/** @param error commander's message @param command the last command that was recognized */
+/**
+ * @param error commander's message
+ * @param command the last command that was recognized
+ */
 export function usageProblem(error: string, command: Command): UsageProblem {
   const message = error.replace(/^error: /, '');
   const [, kind, typed, guessed] =

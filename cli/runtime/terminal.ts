@@ -1,6 +1,6 @@
 /**
- * Everything a command has of its surroundings: streams, their width, the environment, signals. Handed in, so
- * that a test runs the whole command line in its own process.
+ * A command's interface to its process: the standard streams, the terminal's size, the environment and
+ * signals. It is passed in, so that a test can run a whole command line inside the test's process.
  */
 import type { Readable } from 'node:stream';
 import { isatty } from 'node:tty';
@@ -12,7 +12,10 @@ export interface Terminal {
   out(text: string | Uint8Array): void;
   /** Writes to standard error: notices, prompts, progress, errors. */
   err(text: string | Uint8Array): void;
-  /** A command that prints without end must call this, or it would outlive its reader. */
+  /**
+   * Makes the process exit when standard output is closed. A command that prints forever must call this, or
+   * it would outlive its reader.
+   */
   endWithOutput?(): void;
   readonly stdin: Readable & { setRawMode?: (raw: boolean) => unknown };
   readonly stdin_is_tty: boolean;
@@ -25,17 +28,21 @@ export interface Terminal {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
   now_ms(): number;
-  /** Calls `handler` at Ctrl-C, and at the signal `also`, instead of ending; returns what takes it back. */
+  /**
+   * Calls `handler` on Ctrl-C, and on the signal `also`, instead of ending the process. Returns a function
+   * that removes the handler.
+   */
   onInterrupt(handler: () => void, also?: 'SIGTERM'): () => void;
 }
 
 /**
- * The terminal that commands get: no string written to it can hold an escape sequence. Bytes pass unchanged,
- * for the guest console and for Skein's own cursor movements.
+ * Wraps a terminal so that strings written to it cannot contain escape sequences. Commands get this wrapper.
+ * Bytes pass unchanged, for the guest console and for Skein's own cursor movements.
  */
 export function escaping(terminal: Terminal): Terminal {
   const safe = (text: string | Uint8Array) => (typeof text === 'string' ? printable(text) : text);
-  // Not a copy, which would open the standard input.
+  // Inherit from the terminal instead of copying it. A copy would call the `stdin` getter, which opens
+  // standard input.
   return Object.assign(Object.create(terminal) as Terminal, {
     out: (text: string | Uint8Array) => terminal.out(safe(text)),
     err: (text: string | Uint8Array) => terminal.err(safe(text)),
@@ -55,7 +62,7 @@ export function processTerminal(): Terminal {
     out: writeOut,
     err: writeErr,
     endWithOutput,
-    // Opened when asked for: most commands read nothing, and it takes time.
+    // Standard input is opened only on first use, because that takes time and most commands read nothing.
     get stdin() {
       stdin_opened = true;
       return process.stdin;

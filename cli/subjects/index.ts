@@ -1,4 +1,7 @@
-/** All subjects. Every command loads them, so their files must import no other values. */
+/**
+ * All subjects. A subject defines the default list columns and the job success messages for one area, such as
+ * backups. Every command loads them, so their files must import no other runtime code.
+ */
 import { backup } from './backup.ts';
 import { cluster } from './cluster.ts';
 import { disk } from './disk.ts';

@@ -1,4 +1,7 @@
-/** Answers of the stand-in agent to queries with filters: the agent's own code for them, over fixed rows. */
+/**
+ * Answers `query2` requests for the fake agent of the tests. It runs the real agent's query code, including
+ * filters, on fixed rows.
+ */
 import { field, offline } from '../../src/node/services/query/field.ts';
 import type { QueryKind } from '../../src/node/services/query/fields/index.ts';
 import { parseFilter } from '../../src/node/services/query/filter-text.ts';
@@ -9,12 +12,15 @@ import { FakeError, type FakeHandler } from './fake-agent.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 
-/** null: there is no such thing; a field that the row lacks: no data. */
+/**
+ * Returns a cell's value. Null is reported as "unavailable", or as "offline" if the row is marked offline. A
+ * field that the row lacks is reported as "no data".
+ */
 function cellValue(row: Row, name: string): unknown {
   return row[name] === null && row['offline'] === true ? offline : row[name];
 }
 
-/** `query2` over rows by resource. */
+/** Returns a handler for `query2` that answers from these rows, which are keyed by resource. */
 export function cellsHandler(tables: Readonly<Record<string, readonly Row[]>>): FakeHandler {
   return ({ params }) => {
     const {

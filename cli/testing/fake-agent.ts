@@ -17,7 +17,7 @@ export interface FakeRequest {
   readonly socket: Socket;
 }
 
-/** Thrown by a handler: the error sent. */
+/** A handler throws this to make the fake agent send an error response. */
 export class FakeError extends Error {
   readonly code: string;
   readonly next: string;
@@ -28,7 +28,7 @@ export class FakeError extends Error {
   }
 }
 
-/** What a handler answers that gives no answer; one that gives it later answers a promise. */
+/** A handler returns this to send no response at all. To respond later, it returns a promise instead. */
 export const no_answer = Symbol('no answer');
 
 export type FakeHandler = (request: FakeRequest) => unknown;
@@ -102,7 +102,10 @@ export async function startFakeAgent(): Promise<FakeAgent> {
   };
 }
 
-/** A query handler over fixed rows by resource, as strict about names as the agent. */
+/**
+ * Returns a handler for `query` that answers from fixed rows, keyed by resource. Like the real agent, it
+ * refuses unknown names.
+ */
 export function rowsHandler(
   tables: Readonly<Record<string, readonly Record<string, unknown>[]>>,
 ): FakeHandler {
@@ -128,12 +131,12 @@ export function rowsHandler(
 export interface RunOptions {
   readonly tty?: boolean;
   readonly input?: string | Uint8Array;
-  /** Otherwise standard input stays open, as on a terminal. */
+  /** If set, standard input ends after `input`. Otherwise it stays open, as on a terminal. */
   readonly input_ends?: true;
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
   readonly columns?: number;
-  /** Gets the function that presses Ctrl-C. */
+  /** Called before the command runs, with a function that simulates Ctrl-C. */
   readonly onStart?: (interrupt: () => void, terminal: { readonly err: () => string }) => void;
 }
 
@@ -181,7 +184,7 @@ export async function runCli(
   );
   const [called = ''] = argv;
   const to_socket = socket === null ? [] : ['--socket', socket];
-  // The name by which Ganeti's programs are called comes first.
+  // For the `gnt-*` programs, the program's name must stay the first argument.
   const typed = called.startsWith('gnt-')
     ? [called, ...to_socket, ...argv.slice(1)]
     : [...to_socket, ...argv];

@@ -108,7 +108,10 @@ export const groups = [
   },
 ];
 
-/** Forgets what was asked, and answers queries, submissions and watches as a healthy cluster would. */
+/**
+ * Clears the recorded requests, and makes the agent answer queries, submissions and watches as a healthy
+ * cluster would.
+ */
 export function resetFakeCluster(agent: FakeAgent): void {
   agent.requests.length = 0;
   const tables = { instance: instances, node: nodes, job: jobs, os: oses, cluster, group: groups };
@@ -118,7 +121,7 @@ export function resetFakeCluster(agent: FakeAgent): void {
   agent.handle('job.watch', ({ params }) => fakeJob(Number(params.job), 'success'));
 }
 
-/** Answers both kinds of queries over rows by resource. */
+/** Makes the agent answer both `query` and `query2` from these rows, which are keyed by resource. */
 export function serveRows(agent: FakeAgent, rows: Parameters<typeof rowsHandler>[0]): void {
   agent.handle('query', rowsHandler(rows));
   agent.handle('query2', cellsHandler(rows));

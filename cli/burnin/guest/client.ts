@@ -28,13 +28,13 @@ export class GuestFault extends Error {}
 export class GuestSilent extends Error {}
 
 export interface GuestStatus {
-  /** It is 0 until the disk is initialized. */
+  /** The number from which the guest generates its test data, or 0 until the disk is initialized. */
   readonly seed: number;
-  /** The last record that is on stable storage. */
+  /** The guest keeps writing numbered records to its disk. This is the number of the last durable record. */
   readonly record: number;
   /** The last record that the guest found on its disk at this boot. */
   readonly boot_record: number;
-  /** The guest keeps it only in memory, so it is 0 after each boot. */
+  /** The number that `setMark` has set. The guest keeps it only in memory, so it is 0 after each boot. */
   readonly mark: number;
   readonly disk_mib: number;
 }
@@ -70,7 +70,8 @@ export class GuestClient {
   readonly #commands = createQueue();
 
   /**
-   * @param silence_ms limits silence and not the duration of a command, because long commands report progress
+   * @param silence_ms how long the guest may send nothing. It does not limit the duration of a command,
+   * because long commands report progress.
    */
   constructor(line: SerialLine, silence_ms: number) {
     this.#line = line;
@@ -92,8 +93,9 @@ export class GuestClient {
   }
 
   /**
-   * Fills the disk after its first MiB, and starts the records. Of a larger disk it fills 256 MiB, in pieces
-   * that include the last MiB. A repetition writes nothing and returns the same size.
+   * Fills the disk after its first MiB with test data, and makes the guest start writing records. On a large
+   * disk it fills only 256 MiB, in pieces that include the last MiB. A repeated call writes nothing and
+   * returns the same size.
    */
   async initialize(seed: number): Promise<{ bytes: number }> {
     const [covered_mib] = await this.#ask('initialize', inRange('seed', seed, 1, largest_word));
@@ -111,12 +113,15 @@ export class GuestClient {
     await this.#ask('use growth');
   }
 
-  /** The load rewrites 32 MiB at 5 MiB/s, and verifies each page first. It is off after a boot. */
+  /**
+   * Turns the memory load on or off. The load rewrites 32 MiB at 5 MiB/s, and verifies each page first. It is
+   * off after a boot.
+   */
   async setMemoryLoad(on: boolean): Promise<void> {
     await this.#ask('set memory load', Number(on));
   }
 
-  /** Verifies every page that the load has written since the boot. */
+  /** Verifies every page that the memory load has written since the boot. */
   async checkMemory(): Promise<void> {
     await this.#ask('check memory');
   }
@@ -137,7 +142,9 @@ export class GuestClient {
     for (const answer of lines.map(decodeAnswer)) if (answer) this.#pending?.onAnswer(answer);
   }
 
-  /** Commands take turns, because the guest remembers only its last answer. */
+  /**
+   * Sends a command after all earlier commands have ended, because the guest remembers only its last answer.
+   */
   #ask(command: Command, ...values: number[]): Promise<Values> {
     return this.#commands.take(() => this.#exchange(command, values));
   }
@@ -149,7 +156,8 @@ export class GuestClient {
     const giveUp = (reason: string, cause?: unknown): void =>
       reject(new GuestSilent(`The guest did not answer the command "${command}": ${reason}.`, { cause }));
     let resend: NodeJS.Timeout | undefined;
-    // The pause grows, so that a slow guest does not get copies faster than it can answer them.
+    // The pause between resends grows, so that a slow guest does not get requests faster than it can answer
+    // them.
     const send = (pause_ms: number): void => {
       resend = setTimeout(send, pause_ms, backoffDelay(pause_ms, longest_resend_ms, 1));
       try {
@@ -165,7 +173,8 @@ export class GuestClient {
     this.#pending = {
       onClose: () => giveUp('its console was closed'),
       onAnswer: (answer) => {
-        // Progress counts under any tag, because the guest may still work for an earlier connection.
+        // A progress report with any tag resets the timers, because the guest may still be working on a
+        // command from an earlier connection.
         if (answer.kind === 'working') for (const timer of [resend, silence]) timer?.refresh();
         else if (answer.tag !== tag) return;
         else if (answer.kind === 'done') resolve(answer.values);

@@ -2,7 +2,9 @@
 import { program_base64 } from './program.ts';
 
 export const least_disk_mib: number = 2;
-/** The memory load ends at 40 MiB, and the BIOS keeps tables at the end of the memory. */
+/**
+ * The guest's memory test uses addresses up to 40 MiB, and the BIOS keeps tables at the end of the memory.
+ */
 export const least_memory_mib: number = 48;
 
 /** Returns a raw image of exactly 1 MiB. The rest of the disk may hold anything. */

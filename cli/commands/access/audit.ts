@@ -1,4 +1,6 @@
-/** `skein audit`: who did what, when, from where and with what result. */
+/**
+ * `skein audit`: lists the audit trail, which records who did what, when, from where and with what result.
+ */
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { type Action, actionsOf } from '../../../src/text/audit/actions.ts';
 import { csvLines, readTrail, type TrailPage } from '../../../src/text/audit/export.ts';

@@ -1,4 +1,6 @@
-/** `skein token`: who may do what over the remote API (docs/reference/remote-api.md). */
+/**
+ * `skein token`: manages the access tokens of the remote API and their rights (docs/reference/remote-api.md).
+ */
 
 import { Option } from 'commander';
 import type { ApiToken } from '../../../src/config/model.ts';

@@ -1,4 +1,4 @@
-/** `skein user`: who may log in to the web interface (docs/guide/users.md). */
+/** `skein user`: manages the users who may log in to the web interface (docs/guide/users.md). */
 
 import { addInfo } from '../../output/info-command.ts';
 import { formatTable } from '../../output/table.ts';
@@ -50,7 +50,10 @@ async function remove(session: Session, name: string): Promise<void> {
   done(session, `Removed user ${name}`);
 }
 
-/** Draws two rows of modules a line, black on white whatever the colours of the terminal are. */
+/**
+ * Draws a QR code with two rows of squares in each line of text. It is black on white, regardless of the
+ * terminal's colours.
+ */
 function drawQrCode(qr: readonly (readonly boolean[])[]): Uint8Array {
   const size = qr.length + 2 * quiet_zone;
   const dark = (x: number, y: number) => Number(qr[y - quiet_zone]?.[x - quiet_zone] ?? false);

@@ -1,4 +1,7 @@
-/** `skein alert`: the current problems of the cluster, and who is told of them (docs/guide/alerts.md). */
+/**
+ * `skein alert`: shows the current problems of the cluster, and manages the targets that receive alerts
+ * (docs/guide/alerts.md).
+ */
 
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
@@ -15,7 +18,7 @@ import type { Session } from '../../runtime/session.ts';
 import { deliveryLines, problemLines, targetLines } from './alert-lines.ts';
 import { recipients, type TargetOptions, targetSettings } from './target-options.ts';
 
-/** It outlasts the agent's own limit for a mail server. */
+/** This is longer than the agent's own timeout for a mail server. */
 const test_timeout_ms = 60_000;
 const formats = ['json', 'teams', 'ntfy', 'alertmanager'];
 const severities = ['warning', 'critical'];

@@ -31,10 +31,16 @@ interface ExtractOptions extends BrowseOptions {
 const columns = ['Type', 'Bytes', 'Modified', 'Name'].map(
   (title): Column => ({ title, align: title === 'Bytes' ? 'right' : 'left' }),
 );
-/** A guest can store times that no date can show. */
+/**
+ * Later modification times are not shown. A guest can store timestamps that are too large to format as a
+ * date.
+ */
 const max_time_s = 2e11;
 
-/** Both are optional, and only a path begins with a slash. */
+/**
+ * Splits the arguments into a backup ID and a path. Both are optional. A single argument is the path if it
+ * contains a slash.
+ */
 function idAndPath(first?: string, second?: string): readonly [id: string | undefined, path: string] {
   const [id, path = '/'] =
     second === undefined && first?.includes('/') ? [undefined, first] : [first, second];
@@ -53,8 +59,11 @@ async function locate(
   return { instance: backup.former_name ?? backup.instance, target: backup.target, id: backup.id };
 }
 
-/** The agent ends a call that makes no progress. */
-function following(session: Session, onSocket?: (path: string) => void): CallOptions {
+/**
+ * Returns call options that print the agent's notices. They set no timeout, because the agent itself ends a
+ * call that makes no progress.
+ */
+function progressOptions(session: Session, onSocket?: (path: string) => void): CallOptions {
   return {
     timeout_ms: null,
     onEvent(event) {
@@ -65,7 +74,10 @@ function following(session: Session, onSocket?: (path: string) => void): CallOpt
   };
 }
 
-/** Only one other node is tried, because each must copy the whole backup first. */
+/**
+ * Repeats a remote read once if the connection to its node is lost. Only one other node is tried, because
+ * each node must copy the whole backup first.
+ */
 async function onceMoreIfLost<T>(session: Session, read: () => Promise<T>): Promise<T> {
   try {
     return await read();
@@ -86,7 +98,7 @@ async function browse(
   const [id, path] = idAndPath(first, second);
   const params = { ...(await locate(session, name, id, options)), path };
   const entries = await onceMoreIfLost(session, () =>
-    session.call('backup.browse', params, following(session)),
+    session.call('backup.browse', params, progressOptions(session)),
   );
   const rows = entries.map(({ type, size_bytes, mtime, name }) => [
     type,
@@ -112,8 +124,9 @@ async function receiveRemotely(
     void session.end();
   });
   try {
-    // This shows the progress while the node copies the backup, which a download cannot.
-    await session.call('backup.browse', { ...params, path: '/' }, following(session));
+    // Browse first, because that call reports progress while the node copies the backup. A download cannot
+    // report it.
+    await session.call('backup.browse', { ...params, path: '/' }, progressOptions(session));
     return await download(remote, session.terminal, params, write, stop.signal);
   } catch (error) {
     throw stop.signal.reason ?? error;
@@ -136,7 +149,10 @@ async function receive(session: Session, params: Params, write: Write): Promise<
     received.reject(new CliError('the extraction was interrupted', again)),
   );
   try {
-    const options = following(session, (path) => void read(path).then(received.resolve, received.reject));
+    const options = progressOptions(
+      session,
+      (path) => void read(path).then(received.resolve, received.reject),
+    );
     const [result, size_bytes] = await Promise.all([
       session.call('backup.extract', params, options),
       received.promise,

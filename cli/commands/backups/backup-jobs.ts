@@ -41,8 +41,8 @@ async function onlyTarget(session: Session): Promise<string> {
 }
 
 /**
- * The backups with these ids, or all of them. A target that cannot be read might have a newer one, so it is
- * an error.
+ * Returns the instance's backups with these IDs, or all of its backups if `ids` is empty. It throws if a
+ * target cannot be read and might hold a wanted or newer backup.
  */
 async function findBackups(
   session: Session,
@@ -55,8 +55,8 @@ async function findBackups(
     { instance, ...defined({ target }) },
     { timeout_ms: 600_000 },
   );
-  // Another site's recovery points would nearly always be the newest, so they count only if there is no
-  // backup.
+  // Recovery points received from another site would nearly always be the newest. They are therefore used
+  // only if the instance has no ordinary backup.
   const of_sites = targets.filter(({ reserved }) => reserved).map(({ name }) => name);
   const has_backup = backups.some((each) => !of_sites.includes(each.target) && !each.other_instance);
   const ignored = ids.length === 0 && has_backup ? of_sites : [];
@@ -77,7 +77,11 @@ async function findBackups(
   );
 }
 
-/** @param id undefined: the instance's own newest backup, or the newest with its name if it has none */
+/**
+ * Returns one backup of an instance.
+ * @param id if undefined, the instance's own newest backup is chosen. If it has none, the newest backup of
+ * another instance that had the same name is chosen.
+ */
 export async function findBackup(
   session: Session,
   instance: string,
@@ -88,14 +92,20 @@ export async function findBackup(
   return found.findLast((each) => options.otherInstance || !each.other_instance) ?? found.at(-1)!;
 }
 
-/** Whoever runs the CLI has all rights, but is told when a backup is not the instance's own. */
+/**
+ * Warns about each backup that belongs to another instance with the same name. It is only a warning, because
+ * the user of the CLI has all rights.
+ */
 export function tellOwners(session: Session, backups: readonly ListedBackup[]): void {
   for (const each of backups)
     if (each.other_instance)
       session.terminal.err(`skein: backup ${each.id} belongs to ${otherOwner(each)}\n`);
 }
 
-/** The parameters that lead a job to these backups, which are filed under one name in one target. */
+/**
+ * Returns the opcode parameters that locate these backups. They must all be stored under the same instance
+ * name in the same target.
+ */
 function seriesParams(backups: readonly ListedBackup[], options: BackupOptions): object {
   const { instance, target, former_name } = backups[0]!;
   // The owner of a backup whose manifest cannot be read is unknown.
@@ -199,7 +209,8 @@ async function remove(
   options: BackupOptions & { readonly all?: boolean },
 ): Promise<ExitStatus> {
   const { all = false, target } = options;
-  // This form is Ganeti's, whose `remove` does not ask.
+  // Without IDs, `--all` or `--target`, this is Ganeti's command that removes exports. As in Ganeti, `remove`
+  // does not ask for confirmation.
   if (ids.length === 0 && !all && target === undefined) {
     const loss = `This will delete the exports of ${name} from all nodes. Its backups in targets are kept; to delete those, give their IDs or --all.`;
     await confirm(session, loss, options.force === true || session.called.at(-1) === 'remove');

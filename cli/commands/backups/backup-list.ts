@@ -35,7 +35,7 @@ function verdict({ problem, verified }: ListedBackup): string {
   return verified.booted ? `${day}, booted` : day;
 }
 
-/** Completes "belongs to". */
+/** Describes the other instance that owns a backup. The text follows the words "belongs to". */
 export const otherOwner = ({ instance, renamed_to }: ListedBackup): string =>
   `another instance that had the name ${instance} (${renamed_to ? `now ${renamed_to}` : 'since removed'})`;
 
@@ -68,7 +68,7 @@ function warn(session: Session, { backups, targets }: Listing): ExitStatus {
   return unread.length > 0 ? exit_status.failure : exit_status.ok;
 }
 
-/** An agent of an earlier release has no targets. */
+/** Returns an empty listing if the agent is from an earlier release that has no backup targets. */
 const withoutTargets = (error: unknown): Listing => {
   if (hasReason(error, 'unknown-method')) return { backups: [], targets: [] };
   throw error;

@@ -1,4 +1,4 @@
-/** `skein backup target`: the directories and S3 buckets that backups go to. */
+/** `skein backup target`: manages the directories and S3 buckets that store backups. */
 
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';

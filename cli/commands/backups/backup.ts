@@ -1,4 +1,7 @@
-/** `skein backup`, as gnt-backup: images of an instance's disks, and what it is, kept on a node. */
+/**
+ * `skein backup`: registers all of its subcommands, and implements `export` and `import`. As in gnt-backup,
+ * an export is a copy of an instance's disks and settings that is stored on a node.
+ */
 
 import { type Command, Option } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
@@ -64,7 +67,8 @@ async function exportInstance(session: Session, name: string, options: ExportOpt
     const text = is_brief
       ? `This will restart instance ${instance}. With --noshutdown, it would keep running.`
       : `This will stop instance ${instance} while its disks are copied to node ${options.node}.`;
-    // Ganeti restarts a guest without asking, but wants permission to keep it down.
+    // Like Ganeti, `gnt-backup` restarts a guest without asking, but needs confirmation to keep the guest
+    // down during the copy.
     const is_allowed = admin_state !== 'up' || (ganeti === true && is_brief);
     await confirm(session, text, is_allowed, ganeti ? '--long-sleep' : '--force');
   }

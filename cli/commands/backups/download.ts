@@ -1,4 +1,4 @@
-/** Fetches a file of a backup through the remote API. */
+/** Downloads a file from a backup through the remote API. */
 
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
@@ -15,8 +15,8 @@ const start_timeout_ms = 300_000;
 const silence_ms = 60_000;
 
 /**
- * Asks the node that answered last, which must have opened the backup.
- * @throws ApiCallError `unknown-outcome` if it is lost
+ * Downloads from the node that answered the previous call. That node must already have opened the backup.
+ * @throws ApiCallError with the code `unknown-outcome` if the download breaks off
  */
 export async function download(
   remote: RemoteConnection,
@@ -40,7 +40,8 @@ export async function download(
   using progress = transferProgress(terminal, 'Downloading', Number(response.headers['content-length'] ?? 0));
   const timer = setTimeout(() => response.destroy(new Error('timeout')), silence_ms);
   let size_bytes = 0;
-  // Errors of `write` do not pass through this.
+  // The generator catches only errors of the response, so an error of `write` is not reported as a broken
+  // download.
   async function* chunks(): AsyncGenerator<Buffer> {
     try {
       yield* response;

@@ -1,4 +1,4 @@
-/** Writes a file of unknown size, which gets its name only when it is complete. */
+/** Writes a file of unknown size under a temporary name, and renames it when it is complete. */
 
 import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
@@ -8,12 +8,15 @@ import { CliError } from '../../runtime/exit-status.ts';
 export type Write = (bytes: Buffer) => void;
 
 const check_every_bytes = 4 << 20;
-const most_reserve_bytes = 2 ** 31;
+const max_reserve_bytes = 2 ** 31;
 
-/** A guest can make a sparse file of any size, and this file system may hold the cluster's state. */
+/**
+ * Throws if the file system is nearly full. A guest can create a sparse file of any size, and extracting it
+ * must not fill the file system, which may hold the cluster's state.
+ */
 function needSpace(directory: string): void {
   const { bavail, blocks, bsize } = fs.statfsSync(directory);
-  if (bavail * bsize < Math.min(most_reserve_bytes, (blocks * bsize) / 10))
+  if (bavail * bsize < Math.min(max_reserve_bytes, (blocks * bsize) / 10))
     throw new CliError(`${directory} is nearly full`, 'free some space, or choose another --output');
 }
 

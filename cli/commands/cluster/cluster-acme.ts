@@ -30,7 +30,7 @@ interface EnableOptions extends WaitOptions {
 
 const help = 'skein cluster acme enable --help';
 const status_command = 'skein cluster acme status';
-/** A little longer than the agent allows for an order. */
+/** How long to wait for a certificate order. It is a little longer than the agent's own limit. */
 const wait_ms = 31 * 60_000;
 const poll_ms = 500;
 

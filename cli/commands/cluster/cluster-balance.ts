@@ -1,4 +1,7 @@
-/** `skein cluster balance`: plans or runs the moves that balance the cluster. Also reads `--balancing`. */
+/**
+ * `skein cluster balance`: plans or runs the moves that balance the cluster. This file also parses
+ * `skein cluster modify --balancing`.
+ */
 import type { Command } from 'commander';
 import { parseKeyValues, parseWhole } from '../../options/key-values.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -46,7 +49,10 @@ function score(name: string, text: string): number {
   throw usageError(`--${name}: invalid value "${text}": expected a number, 0 or above`, `--${name} 0.01`);
 }
 
-/** `skein cluster modify --balancing`. The job checks the names and values of the settings. */
+/**
+ * Parses the value of `skein cluster modify --balancing`. The job checks the names and values of the
+ * settings.
+ */
 export function balancingChange(text: string): 'on' | 'off' | Record<string, number | boolean | string> {
   if (text === 'on' || text === 'off') return text;
   const settings = Object.entries(parseKeyValues(text, '--balancing')).map(([key, value]) => {

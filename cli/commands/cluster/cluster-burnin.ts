@@ -8,7 +8,8 @@ import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 
 /**
- * Ganeti's `burnin` has these. They concern its OS installation, or turn off steps that Skein does not take.
+ * Options of Ganeti's `burnin` that are accepted and ignored. They concern its OS installation, or turn off
+ * steps that Skein does not have.
  */
 const without_effect = [
   '-o, --os <os>',

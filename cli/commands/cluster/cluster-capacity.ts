@@ -1,4 +1,4 @@
-/** `skein cluster capacity`: what still fits, and what the loss of a node would do. */
+/** `skein cluster capacity`: shows how many more instances fit, and the effect of node failures. */
 
 import type { ClusterReport, SizeCount } from '../../../src/placement/capacity/cluster-report.ts';
 import { counted } from '../../../src/text/quantities.ts';

@@ -21,7 +21,10 @@ async function rename(session: Session, name: string, options: RenameOptions): P
   return submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_RENAME', name, ...ip }]], options);
 }
 
-/** The job checks this too, but not if the leader is itself one of the old nodes. */
+/**
+ * Throws if a node runs too old a version for the upgrade. The job checks this too, except when the leader is
+ * itself one of the old nodes.
+ */
 async function checkVersions(session: Session): Promise<void> {
   const nodes = (await session.query('node', [], false)).flatMap(
     ({ name, version, max_feature_level: newest }) =>

@@ -1,6 +1,6 @@
 /**
- * The text of `skein cluster info`: a summary, then the parameters by subject under the names that
- * `list-parameters` explains.
+ * Formats `skein cluster info`: a summary, and then the parameters grouped by subject. The parameters have
+ * the same names as in `list-parameters`.
  */
 import {
   type ClusterParameterName,

@@ -1,6 +1,7 @@
 /**
- * `skein cluster recover`: a new generation of a cluster that lost the majority of its voters for good. Says
- * what is known of the loss and what may come of it, and goes on only when the cluster's name was typed.
+ * `skein cluster recover`: starts a new generation of a cluster that has permanently lost the majority of its
+ * voters. It reports what will be lost and the risks, and continues only after the user has typed the
+ * cluster's name.
  */
 import type { Command } from 'commander';
 import type { AgentStatus, RecoverLook } from '../../../src/node/base/api/api-data.ts';
@@ -16,11 +17,11 @@ interface RecoverOptions {
   readonly yesILoseWhatOnlyTheyKnew?: string;
 }
 
-const look_timeout_ms = 15_000;
-/** Copying log and state may take as long as they are large. */
+const call_timeout_ms = 15_000;
+/** The timeout is long, because the agent copies the Raft log and the state, which may be large. */
 const recover_timeout_ms = 600_000;
-const back_timeout_ms = 60_000;
-const back_pause_ms = 250;
+const restart_timeout_ms = 60_000;
+const poll_ms = 250;
 
 function when(time_s: number): string {
   return new Date(time_s * 1000).toISOString().replace(/\.\d+Z$/, 'Z');
@@ -31,20 +32,20 @@ function list(names: readonly (string | number)[], most = 10): string {
   return names.length > most ? `${shown} and ${names.length - most} more` : shown;
 }
 
-/** Everything an operator must know before, one paragraph a question. */
+/** Returns the report that the administrator must read before confirming a recovery. */
 export function recoverReport(look: RecoverLook, off: readonly string[]): readonly string[] {
   const { last, nodes } = look;
-  const silent = nodes.filter((node) => !node.answers);
-  const lost = silent.filter((node) => node.voter).map((node) => node.name);
+  const unreachable = nodes.filter((node) => !node.answers);
+  const lost = unreachable.filter((node) => node.voter).map((node) => node.name);
   const survivors = nodes.slice(1).filter((node) => node.answers);
-  const there = look.instances.filter((one) => silent.some((node) => node.name === one.node));
+  const there = look.instances.filter((one) => unreachable.some((node) => node.name === one.node));
   const here = look.instances.filter((one) => one.node === look.name && one.guarded);
   const since = last.time === null ? '' : `, written at ${when(last.time)}`;
   return [
     `Cluster ${look.cluster_name} has no quorum. Recovering it on ${look.name} starts a new generation with ${look.name} as its only voter.`,
     '',
     'Unreachable nodes:',
-    ...silent.map(
+    ...unreachable.map(
       ({ name, voter, silent_since }) =>
         `  ${name}${voter ? ', a voter' : ''}, ${silent_since === null ? 'no heartbeat since this agent started' : `since ${when(silent_since)}`}`,
     ),
@@ -110,25 +111,31 @@ async function typedName(session: Session, given: string | undefined, what: stri
   return answer;
 }
 
-/** Asks the agent, which restarts, until its status is as wanted; null: not within a minute. */
-async function back(session: Session, wanted: (status: AgentStatus) => boolean): Promise<AgentStatus | null> {
-  const end_ms = Date.now() + back_timeout_ms;
+/**
+ * Polls the restarting agent until `wanted` accepts its status. Returns null if that does not happen within a
+ * minute.
+ */
+async function awaitStatus(
+  session: Session,
+  wanted: (status: AgentStatus) => boolean,
+): Promise<AgentStatus | null> {
+  const end_ms = Date.now() + restart_timeout_ms;
   while (Date.now() < end_ms) {
     await session.disconnect();
     try {
-      const status = await session.call('status', {}, { timeout_ms: look_timeout_ms });
+      const status = await session.call('status', {}, { timeout_ms: call_timeout_ms });
       if (wanted(status)) return status;
     } catch (error) {
       if (!(error instanceof ApiCallError)) throw error;
     }
-    await new Promise((resolve) => setTimeout(resolve, back_pause_ms));
+    await new Promise((resolve) => setTimeout(resolve, poll_ms));
   }
   return null;
 }
 
 async function recover(session: Session, options: RecoverOptions): Promise<void> {
   const off = (options.off ?? '').split(',').filter((name) => name !== '');
-  const look = await session.call('recover.look', {}, { timeout_ms: look_timeout_ms });
+  const look = await session.call('recover.look', {}, { timeout_ms: call_timeout_ms });
   const later = off.filter((name) => look.unseen.some((one) => one.name === name));
   if (look.refusal !== null && off.length > 0 && later.length === off.length) return confirmOff(session, off);
   if (look.refusal !== null) throw new CliError(`cannot recover: ${look.refusal}`, look.next);
@@ -139,7 +146,7 @@ async function recover(session: Session, options: RecoverOptions): Promise<void>
     { cluster_name, off },
     { timeout_ms: recover_timeout_ms },
   );
-  const status = await back(session, ({ role, established }) => role === 'leader' && established);
+  const status = await awaitStatus(session, ({ role, established }) => role === 'leader' && established);
   if (status === null)
     throw new CliError('the recovery has started, but this node is not the leader yet', 'skein status');
   if (session.globals.json) session.printJson(done);
@@ -149,7 +156,10 @@ async function recover(session: Session, options: RecoverOptions): Promise<void>
     );
 }
 
-/** After a recovery, gives the same fence confirmation as `--off` does during it. */
+/**
+ * Records a manual fence confirmation for these nodes after a recovery. It has the same effect as `--off`
+ * during the recovery.
+ */
 async function confirmOff(session: Session, off: readonly string[]): Promise<void> {
   for (const node of off) await session.call('recover.word', { node });
   if (session.globals.json) session.printJson({ off });
@@ -157,11 +167,11 @@ async function confirmOff(session: Session, off: readonly string[]): Promise<voi
 }
 
 async function follow(session: Session, options: RecoverOptions): Promise<void> {
-  const { warnings } = await session.call('status', {}, { timeout_ms: look_timeout_ms });
+  const { warnings } = await session.call('status', {}, { timeout_ms: call_timeout_ms });
   const what = `${warnings.join('\n')}\nThis will replace the Raft log and state of this node with those of the recovered cluster. A copy is kept.`;
   const cluster_name = await typedName(session, options.yesILoseWhatOnlyTheyKnew, what);
   const done = await session.call('cluster.follow', { cluster_name }, { timeout_ms: recover_timeout_ms });
-  const status = await back(session, ({ leader }) => leader !== '');
+  const status = await awaitStatus(session, ({ leader }) => leader !== '');
   if (status === null)
     throw new CliError(
       `this node is still waiting for the Raft log from ${done.recovered_by}`,

@@ -1,4 +1,4 @@
-/** `skein cluster renumber`: new addresses for several nodes, with or without a quorum. */
+/** `skein cluster renumber`: records new IP addresses for several nodes. It also works without a quorum. */
 
 import { isIP } from 'node:net';
 import type { Command } from 'commander';

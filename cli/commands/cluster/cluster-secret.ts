@@ -1,6 +1,6 @@
 /**
- * `skein cluster renew-crypto`: certificates of the remote API, and the secret that clusters have in common
- * between which instances move (docs/guide/migrating-from-ganeti.md).
+ * `skein cluster renew-crypto`: replaces the certificates of the remote API, or the cluster domain secret.
+ * Clusters must share that secret to move instances between them (docs/guide/migrating-from-ganeti.md).
  */
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
@@ -31,13 +31,14 @@ export function readText(option: string, path: string, hint: string): string {
   }
 }
 
-/** @throws CliError that does not tell what is in the file */
+/** @throws CliError if the file is invalid. The message never reveals the file's content. */
 function readSecret(path: string): string {
   const [first, ...more] = filledLines(readText('--cluster-domain-secret', path, example));
   if (first === undefined || more.length > 0)
     throw usageError(`${path}: expected one line`, 'openssl rand -hex 20');
   const secret = first.line.trim();
-  // Blanks cannot belong to a hexadecimal number, but they might belong to a passphrase.
+  // Surrounding whitespace cannot be part of a hexadecimal secret, so it is dropped. It might be part of a
+  // passphrase, so that case is refused.
   if (secret === first.line || /^[0-9a-f]+$/i.test(secret)) return secret;
   throw usageError(
     `${path}: the secret begins or ends with a blank, which may or may not be part of it`,

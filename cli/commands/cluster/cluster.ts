@@ -124,7 +124,9 @@ function printFindings(
   return failed ? exit_status.failure : exit_status.ok;
 }
 
-/** Notices are only in the job's log, in the form that Ganeti gives them. */
+/**
+ * Returns the notices of a verification. They appear only in the job's log, with Ganeti's prefix `NOTICE: `.
+ */
 const noticesOf = ({ ops }: Job): readonly string[] =>
   (ops[0]?.log ?? []).map((entry) => String(entry[3])).filter((line) => line.startsWith('NOTICE: '));
 

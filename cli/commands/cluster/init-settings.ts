@@ -1,4 +1,7 @@
-/** What `skein cluster init` asks of the agent. A lab starts from the same settings. */
+/**
+ * Turns the options of `skein cluster init` into the parameters of the API call. A lab cluster starts from
+ * the same settings.
+ */
 import { Command } from 'commander';
 import { default_host_settings } from '../../../src/node/base/api/api-data.ts';
 import type { ClusterInitParams } from '../../../src/node/services/api/api-types.ts';
@@ -19,7 +22,7 @@ export type InitSettings = Omit<ClusterInitParams, 'cluster_name' | 'node_name'>
 /** @throws CliError if the value of an option is invalid */
 export function initSettings(options: InitOptions): InitSettings {
   const ipolicy = ipolicyOf(options) as ClusterInitParams['ipolicy'];
-  // The agent takes these as fields of their own, and every other parameter in `settings`.
+  // The API call has a separate field for each of these parameters. All other parameters go into `settings`.
   const {
     master_ip,
     master_netdev,

@@ -12,7 +12,7 @@ import { defaultText } from './parameter-options.ts';
 const width = 80;
 const indent = '    ';
 
-/** Milliseconds in the largest unit that `--ha` takes and that needs no fraction. */
+/** Formats milliseconds in the largest unit that `--ha` accepts and that gives a whole number. */
 export function durationText(ms: number): string {
   for (const [unit, factor] of [
     ['h', 3_600_000],

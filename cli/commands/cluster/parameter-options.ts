@@ -18,7 +18,10 @@ type Verb = 'init' | 'modify';
 
 const unit_ms: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** Times may have a unit. Anything that is not a number is passed on, and the agent says what it expects. */
+/**
+ * Parses the value of an HA parameter. Times may have a unit. A value that is not a number is passed on as
+ * text, and the agent reports it if it is invalid.
+ */
 function haValue(key: string, text: string): string | number {
   const [, amount, unit = ''] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text) ?? [];
   if (amount !== undefined && key.endsWith('_ms')) return Math.round(Number(amount) * unit_ms[unit]!);
@@ -66,7 +69,7 @@ const structured_readers: { readonly [K in ClusterParameterName]?: Reader } = {
   balancing: balancingChange,
 } satisfies Record<ClusterParameterWith<{ type: { kind: 'structured' }; flag: string }>, Reader>;
 
-/** Ranges and choices are checked by the agent. */
+/** Returns the parser for a parameter's option. The agent checks ranges and choices. */
 function readerOf(name: ClusterParameterName, { type }: ClusterParameter): Reader {
   if (type.kind === 'boolean') return parseYesNo;
   if (type.kind === 'integer') return (text, option) => parseWhole(text, option, type.min);
@@ -75,7 +78,7 @@ function readerOf(name: ClusterParameterName, { type }: ClusterParameter): Reade
   return structured_readers[name] ?? ((text) => text);
 }
 
-/** A default as it would be typed; '' if there is nothing to type. */
+/** Returns a parameter's default as the user would type it, or '' if it is empty or an object. */
 export function defaultText({ default: value }: ClusterParameter): string {
   if (typeof value === 'boolean') return value ? 'yes' : 'no';
   if (value === null) return 'off';
@@ -108,7 +111,10 @@ export function addParameterOptions(command: Command, verb: Verb): Command {
   return command;
 }
 
-/** The parameters that the options of a command line give. @throws CliError */
+/**
+ * Returns the cluster parameters that the command-line options set.
+ * @throws CliError if a value is invalid
+ */
 export function parametersOf(options: object, verb: Verb): { [K in ClusterParameterName]?: unknown } {
   const entries = optionsOf(verb).flatMap(({ name, option, read }) => {
     const given: string | readonly string[] | undefined = Reflect.get(options, option.attributeName());

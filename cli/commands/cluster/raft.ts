@@ -1,4 +1,4 @@
-/** `skein raft`: the consensus group itself; who votes and why, and handing on the lead. */
+/** `skein raft`: shows which members of the Raft group vote and why, and transfers leadership. */
 
 import type { RaftStatus } from '../../../src/node/base/api/api-data.ts';
 import { formatTable } from '../../output/table.ts';
@@ -14,7 +14,7 @@ const columns = [
   { title: 'Status', align: 'left' },
 ] as const;
 
-/** Lines for people. */
+/** Formats the Raft status as human-readable lines. */
 export function raftLines({ leader, term, waits_for, members }: RaftStatus): readonly string[] {
   const rows = members.map((of) => [
     String(of.member),

@@ -1,5 +1,5 @@
 /**
- * Commands that have something done on the hosts of nodes: `cluster command`, `cluster copyfile`,
+ * Commands that run something on the hosts: `cluster command`, `cluster copyfile` and
  * `node restricted-command`.
  */
 import { resolve } from 'node:path';
@@ -24,13 +24,13 @@ interface CommandOptions extends Choice {
   readonly timeout: string;
 }
 
-/** Nodes that are asked at the same time. */
+/** The number of nodes that are contacted in parallel. */
 const at_once = 10;
 const ruler = '------------------------------------------------';
 
 /**
- * Names of the nodes that are meant and not marked offline, in order; that of this host comes last, in case
- * it goes down.
+ * Returns the names of the selected nodes that are not marked offline. This host comes last, in case the
+ * command takes it down.
  */
 async function chosenNodes(session: Session, { node = [], nodeGroup }: Choice): Promise<readonly string[]> {
   const rows = await session.query('node', node, false, ['name', 'offline', 'group']);
@@ -44,7 +44,10 @@ async function chosenNodes(session: Session, { node = [], nodeGroup }: Choice): 
   return [...names.filter((name) => name !== own), ...names.filter((name) => name === own)];
 }
 
-/** Some at a time, the last when all others have ended; `show` gets what came of each in their order. */
+/**
+ * Runs `act` for each name, `width` at a time. The last name starts only after all others have ended. `show`
+ * gets each result or error, in the order of `names`.
+ */
 async function forEach<T>(
   names: readonly string[],
   width: number,
@@ -75,12 +78,13 @@ async function command(
   let status: ExitStatus = exit_status.ok;
   const ask = (node: string) =>
     session.call('node.command', { node, command: line, timeout_s }, { timeout_ms: null });
-  // Who restarts a service with Ganeti's command counts on one host being without it at a time.
+  // `gnt-cluster command` runs on one node at a time, as in Ganeti. Users who restart a service with it rely
+  // on that.
   const width = session.globals.ganeti ? 1 : at_once;
   await forEach(await chosenNodes(session, options), width, ask, (name, outcome) => {
     const failed = outcome instanceof Error;
     if (failed) status = exit_status.failure;
-    // As Ganeti tells of a node that it cannot reach.
+    // Ganeti also reports an unreachable node with the return code 255.
     const { code, output } = failed ? { code: 255, output: outcome.message } : outcome;
     if (options.failureOnly && code === 0) return;
     session.print(ruler);
@@ -118,7 +122,7 @@ function addChoice(made: Command): Command {
 }
 
 export function registerRemoteCommands(cluster: Command, wrap: Wrap): void {
-  // What follows the first word of a command is its own.
+  // Options that follow the first word of the shell command belong to that command, and not to `skein`.
   cluster.enablePositionalOptions();
   addChoice(addExamples(cluster.command('command'), 'skein cluster command -M uptime'))
     .description('run a shell command as root on all nodes; only the end of a long output is shown')

@@ -22,7 +22,10 @@ function show(view: JobView, event: ShutdownEvent): void {
     view.line(`${event.level === 'warn' ? 'WARNING: ' : ''}${logText(event.text)}`);
 }
 
-/** Resolves with null if the agent is of an earlier release, as it is during an upgrade. */
+/**
+ * Prepares this host for being switched off. Resolves with null if the agent is from an earlier release that
+ * lacks this call, which happens during an upgrade.
+ */
 export async function prepareOwnHost(
   session: Session,
   request: ApiMethods['host.prepare-shutdown']['params'],
@@ -51,7 +54,8 @@ interface ShutdownOptions {
 async function shutDownCluster(session: Session, options: ShutdownOptions): Promise<void> {
   const { terminal } = session;
   const timeout_s = parseDuration(options.timeout, '--timeout');
-  // A UPS runs this without a terminal, and a refusal would then cost the guests their shutdown.
+  // Do not ask if there is no terminal. UPS software runs the command that way, and a refusal would leave the
+  // guests without a clean shutdown.
   const is_unattended = options.force === true || !terminal.stdin_is_tty;
   await confirm(
     session,
@@ -66,7 +70,8 @@ async function shutDownCluster(session: Session, options: ShutdownOptions): Prom
     show(view, event);
     if (event.type === 'powering-off') [is_powering_off, missed] = [true, event.missed];
   };
-  // The host may be switched off before its agent answers, and that must not be asked again when it is back.
+  // The host may be switched off before its agent answers. `isOver` then prevents a retry, which would shut
+  // the cluster down again when the host is back.
   const options_of_call = { timeout_ms: null, onEvent, isOver: () => is_powering_off };
   await session.callAgain('cluster.shutdown', { timeout_s }, options_of_call).catch((error: unknown) => {
     if (!(is_powering_off && error instanceof ApiCallError && error.code === 'unknown-outcome')) throw error;

@@ -27,12 +27,12 @@ const kinds: Readonly<Record<string, { readonly resource: TaggedResource; readon
 export interface Target {
   readonly resource: TaggedResource;
   readonly kind: TagKind;
-  /** null: the cluster. */
+  /** The name of the object, or null for the cluster. */
   readonly name: string | null;
   readonly rest: readonly string[];
 }
 
-/** `cluster TAG…` or `instance NAME TAG…`. */
+/** Parses arguments of the form `cluster TAG…` or `instance NAME TAG…`. */
 export function targetOf(words: readonly string[]): Target {
   const [word = '', ...rest] = words;
   const found = kinds[word];
@@ -79,7 +79,7 @@ export async function listTags(session: Session, words: readonly string[]): Prom
   else session.printLines(tags);
 }
 
-/** The exit status says whether there was any. */
+/** Prints the tags that match a regular expression. The exit status is a failure if none matches. */
 export async function searchTags(session: Session, pattern: string): Promise<ExitStatus> {
   let regex: RegExp;
   try {
@@ -118,7 +118,7 @@ interface ChangeOptions extends SubmitOptions {
   readonly from?: string;
 }
 
-/** Tags in a file, one a line; `-` is standard input. */
+/** Reads tags from a file with one tag per line. The path `-` means standard input. */
 async function tagsIn(session: Session, path: string): Promise<readonly string[]> {
   const { createReadStream } = await import('node:fs');
   const source = path === '-' ? session.terminal.stdin : createReadStream(path);
@@ -131,7 +131,10 @@ async function tagsIn(session: Session, path: string): Promise<readonly string[]
   return filledLines(content).map(({ line }) => line.trim());
 }
 
-/** Adds Ganeti's `list-tags`, `add-tags` and `remove-tags` to a noun; the cluster needs no name. */
+/**
+ * Adds Ganeti's `list-tags`, `add-tags` and `remove-tags` to a command group. For the cluster, they take no
+ * object name.
+ */
 export function registerTags(noun: Command, wrap: Wrap, word: TaggedResource): void {
   const example = (verb: string): string => `skein ${word} ${verb}-tags${word === 'cluster' ? '' : ' NAME'}`;
   const list = addExamples(noun.command('list-tags'), example('list')).description(

@@ -1,4 +1,4 @@
-/** `skein export ganeti`: this cluster in a file that Ganeti's tools read. */
+/** `skein export ganeti`: writes this cluster's configuration in a format that Ganeti's tools read. */
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { exportDocument, type Release, releases } from '../../../src/ganeti/export-document.ts';
@@ -43,7 +43,8 @@ function write(session: Session, path: string | undefined, text: string): void {
     return;
   }
   try {
-    // Never over another: the file beside it may be the only copy of a real cluster's.
+    // Never overwrite an existing file, because it may be the only copy of a real Ganeti cluster's
+    // configuration.
     writeFileSync(resolve(session.terminal.cwd, path), text, { flag: 'wx', mode: 0o600 });
   } catch (error) {
     throw new CliError(`${path} cannot be written: ${(error as Error).message}`, '--output with a new name');

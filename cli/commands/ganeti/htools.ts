@@ -1,7 +1,7 @@
 /**
- * `skein htools hbal ARGS…`: the htools as commands of `skein`. All that follows a tool's name is the tool's,
- * to the last dash, and so are its output and exit status; what is here only finds it, and says which agent
- * `-L` means.
+ * `skein htools hbal ARGS…`: offers Ganeti's placement tools (htools) as subcommands of `skein`. All
+ * arguments after the tool's name are passed to the tool unchanged, and so are its output and exit status on
+ * the way back. This file only looks up the tool, and chooses the agent that `-L` connects to.
  */
 import type { Command } from 'commander';
 import type { World } from '../../htools/program.ts';
@@ -30,16 +30,16 @@ function worldOf({ terminal, globals }: Session): World {
   };
 }
 
-/** What was typed behind the tool's name: commander takes a `--` away that comes first. */
+/** Returns the arguments after the tool's name. It restores a leading `--`, which commander removes. */
 function typed(command: Command, program: Command): readonly string[] {
   const { args } = command;
-  // Of commander's documented properties the one that its types leave out.
+  // The cast is needed because commander's type definitions leave out `rawArgs`.
   const { rawArgs: line } = program as Command & { readonly rawArgs: readonly string[] };
   return line[line.length - args.length - 1] === '--' ? ['--', ...args] : args;
 }
 
 export const register: Register = (program, wrap) => {
-  // What looks like an option of `skein` is the tool's if it stands behind the tool's name.
+  // Options after the tool's name belong to the tool, even if `skein` has an option of the same name.
   program.enablePositionalOptions();
   const htools = program
     .command('htools')

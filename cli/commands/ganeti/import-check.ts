@@ -14,7 +14,10 @@ export interface CheckedGuests {
   readonly lines: readonly string[];
 }
 
-/** The nodes work in parallel, each on one instance at a time. */
+/**
+ * Checks whether the guests would start. The nodes are checked in parallel, and each node checks one instance
+ * at a time.
+ */
 export async function checkGuests(session: Session, guests: readonly PendingGuest[]): Promise<CheckedGuests> {
   const refused = new Set<string>();
   const lines: string[] = [];

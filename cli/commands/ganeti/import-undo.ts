@@ -1,4 +1,4 @@
-/** `skein import undo`: gives an instance back to Ganeti. */
+/** `skein import undo`: gives an instance that was taken over in place back to Ganeti. */
 import type { Command } from 'commander';
 import { ganeti_config_path } from '../../../src/ganeti/takeover-steps.ts';
 import { wayBackProblems } from '../../../src/ganeti/way-back.ts';
@@ -16,7 +16,10 @@ interface ReleaseOptions extends SubmitOptions {
   readonly ignoreGaneti?: boolean;
 }
 
-/** Resolves to the primary node that was compared. */
+/**
+ * Throws unless Ganeti's configuration still matches the instance. Resolves with the primary node that the
+ * instance had during the comparison.
+ */
 async function compareWithGaneti(session: Session, name: string, path: string): Promise<string> {
   const { uuid } = await session.queryOne('instance', name);
   const document = readDocument(path, session.terminal.cwd);

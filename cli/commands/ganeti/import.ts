@@ -1,4 +1,7 @@
-/** `skein import ganeti`: what a Ganeti cluster would be here, and its entering, job by job. */
+/**
+ * `skein import ganeti`: previews the import of a Ganeti cluster's configuration, or imports it with a
+ * sequence of jobs.
+ */
 
 import { isTakenInPlace } from '../../../src/config/disk-templates.ts';
 import { isLeftOutNote } from '../../../src/errors/released-messages.ts';
@@ -31,8 +34,8 @@ interface ImportOptions {
 
 const lastStep = ({ inPlace }: ImportOptions): string =>
   `# When all guests are here, its job filters: skein import ganeti ${inPlace ? '--in-place ' : ''}--yes --filters FILE`;
-/** Of names behind one note. */
-const most_names = 4;
+/** The maximum number of names that the report shows in one list. */
+const max_names = 4;
 const columns = [
   { title: '', align: 'left' },
   ...['to import', 'already present', 'skipped'].map((title) => ({ title, align: 'right' }) as const),
@@ -47,13 +50,13 @@ function reportLines(document: GanetiDocument, plan: ImportPlan): readonly strin
   ]);
   return [
     `Cluster ${document.cluster.cluster_name} of Ganeti ${releaseOf(document)}, ${plan.nodes.length} node${plan.nodes.length === 1 ? '' : 's'}, ${plan.nodes.length - missing.length} of them members here`,
-    ...(missing.length === 0 ? [] : [`  not members yet: ${some(missing)} (skein node add)`]),
+    ...(missing.length === 0 ? [] : [`  not members yet: ${listNames(missing)} (skein node add)`]),
     '',
     ...formatTable(columns, kinds, { headers: true, separator: null }),
     '',
-    ...(pending.length === 0 ? [] : [`To be taken over in place later: ${some(pending)}`, '']),
+    ...(pending.length === 0 ? [] : [`To be taken over in place later: ${listNames(pending)}`, '']),
     ...(plan.notes.length === 0 ? [] : ['Differences after the import:']),
-    ...plan.notes.map(({ about, text }) => `  ${some(about)}: ${text}`),
+    ...plan.notes.map(({ about, text }) => `  ${listNames(about)}: ${text}`),
     ...(plan.notes.length === 0 ? [] : ['']),
     plan.steps.length === 0
       ? `There is nothing to import${plan.filters.length === 0 ? '' : ' except job filters'}.`
@@ -62,9 +65,9 @@ function reportLines(document: GanetiDocument, plan: ImportPlan): readonly strin
   ];
 }
 
-function some(names: readonly string[]): string {
-  const shown = names.slice(0, most_names).join(', ');
-  return names.length > most_names ? `${shown} and ${names.length - most_names} more` : shown;
+function listNames(names: readonly string[]): string {
+  const shown = names.slice(0, max_names).join(', ');
+  return names.length > max_names ? `${shown} and ${names.length - max_names} more` : shown;
 }
 
 function readExtent(text: string | undefined): number | undefined {
@@ -103,7 +106,7 @@ async function refusedByQemu(
 
 const notStartable = (names: ReadonlySet<string>, consequence: string): CliError =>
   new CliError(
-    `some instances would not start here (${some([...names])}); ${consequence}`,
+    `some instances would not start here (${listNames([...names])}); ${consequence}`,
     'set up the directories that are named above, or correct parameters with skein instance modify -H; then run this command again',
   );
 
@@ -121,7 +124,10 @@ function readInPlace(
   );
 }
 
-/** A script must not go on to start an instance that was not taken over. */
+/**
+ * Throws unless the instance is already imported or this plan takes it over. Otherwise a script would go on
+ * to start an instance that was not taken over.
+ */
 function needTakenOver(plan: ImportPlan, name: string, is_here: boolean): void {
   if (is_here || plan.takeovers?.taken.some((guest) => guest.name === name)) return;
   const state = plan.takeovers?.pending.find((guest) => guest.name === name)?.admin_state;

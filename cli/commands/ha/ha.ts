@@ -1,4 +1,7 @@
-/** `skein ha`: high availability as a whole; for work on the network it can be disarmed for a while. */
+/**
+ * `skein ha`: shows the state of high availability, and can disarm it for a while, such as for network
+ * maintenance.
+ */
 
 import type { HaStatus } from '../../../src/node/base/api/api-data.ts';
 import { parseDuration } from '../../options/sizes.ts';
@@ -14,13 +17,13 @@ interface DisarmOptions {
 
 const longest_s = 86_400;
 
-/** `90` as `90 s`, `1800` as `30 min`: the largest unit that loses nothing. */
+/** Formats seconds in the largest unit that gives a whole number: 90 as `90 s`, and 1800 as `30 min`. */
 function periodText(seconds: number): string {
   if (seconds === 0 || seconds % 60 !== 0) return `${seconds} s`;
   return seconds % 3_600 === 0 ? `${seconds / 3_600} h` : `${seconds / 60} min`;
 }
 
-/** Lines for people. */
+/** Formats the HA status as human-readable lines. */
 export function haLines(status: HaStatus): readonly string[] {
   const { too_few, held, disarmed, unconfirmed, shut_down = [], jobs = [], time_only } = status;
   const minutes = (s: number) => `${Math.ceil(s / 60)} min`;

@@ -13,17 +13,17 @@ import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/
 import { type Target, tagsOfTarget, targetOf } from '../cluster/tag.ts';
 
 const suspend_tag = 'ganeti:watcher:autorepair:suspend';
-/** As src/config/ha/watcher-pause.ts reads it. */
+/** The prefix must match the tag that src/config/ha/watcher-pause.ts reads. */
 const pause_prefix = 'ganeti:watcher:pause:until:';
 
-function wanted(words: readonly string[], verb: string): Target {
+function parseTarget(words: readonly string[], verb: string): Target {
   const target = targetOf(words.length === 0 ? ['cluster'] : words);
   if (target.rest.length > 0)
     throw usageError(`unexpected argument "${target.rest[0]}"`, `skein repair ${verb} node n1`);
   return target;
 }
 
-/** The tags that suspend repair, out of all. */
+/** Returns only the tags that suspend repair. */
 const suspensions = (tags: readonly string[]): readonly string[] =>
   tags.filter((tag) => tag === suspend_tag || tag.startsWith(`${suspend_tag}:`));
 
@@ -37,8 +37,9 @@ function tagsOp(OP_ID: string, { kind, name }: Target, tags: readonly string[]):
 }
 
 /**
- * The leader ends a suspension, so this host's clock must not set its length. Earlier releases cannot be
- * asked.
+ * Returns the leader's time in seconds. The leader's clock decides when a suspension ends, so the end must
+ * not be computed from this host's clock. The local time is only the fallback for earlier releases that lack
+ * this call.
  */
 function leaderTime(session: Session): Promise<number> {
   return session.call('cluster.time', {}).then(
@@ -52,14 +53,14 @@ export async function suspendRepair(
   words: readonly string[],
   options: SubmitOptions & { readonly for?: string; readonly pause_watcher?: true },
 ): Promise<ExitStatus> {
-  const target = wanted(words, 'suspend');
+  const target = parseTarget(words, 'suspend');
   const { for: duration } = options;
   const for_s = duration === undefined ? null : parseDuration(duration, '--for');
   const until_s = for_s === null ? null : Math.ceil(await leaderTime(session)) + for_s;
   const tag = until_s === null ? suspend_tag : `${suspend_tag}:${until_s}`;
   const tags = options.pause_watcher ? [tag, `${pause_prefix}${until_s}`] : [tag];
   const before = withPauses(await tagsOfTarget(session, target)).filter((other) => !tags.includes(other));
-  // The new one first: at no time is there none.
+  // Add the new tag before removing the old tags, so that repair stays suspended throughout.
   const ops = [
     tagsOp('OP_TAGS_SET', target, tags),
     ...(before.length === 0 ? [] : [tagsOp('OP_TAGS_DEL', target, before)]),
@@ -72,7 +73,7 @@ export async function resumeRepair(
   words: readonly string[],
   options: SubmitOptions,
 ): Promise<ExitStatus> {
-  const target = wanted(words, 'resume');
+  const target = parseTarget(words, 'resume');
   const tags = withPauses(await tagsOfTarget(session, target));
   if (tags.length > 0) return submitJobs(session, [[tagsOp('OP_TAGS_DEL', target, tags)]], options);
   session.terminal.err(`No repair suspension is set on ${target.name ?? 'the cluster'}.\n`);
@@ -107,7 +108,8 @@ async function status(session: Session): Promise<void> {
   if (session.globals.json) session.printJson(rows.map(([what, state]) => ({ what, state })));
   else if (rows.length === 0) session.print('No repairs are running or suspended.');
   else {
-    // JSON keeps the value of the node's health field.
+    // Only the table uses the display words. The JSON output keeps the raw value of the node's `health`
+    // field.
     const shown = rows.map(([what, state]) => [what, conditionText(state)]);
     session.printLines(formatTable(columns, shown, { headers: true, separator: null }));
   }

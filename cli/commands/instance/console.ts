@@ -1,6 +1,7 @@
 /**
- * `skein instance console`: joins the terminal to a guest's serial console, wherever it runs. ^] (or ~. at
- * the start of a line) leaves; the terminal is put back however it ends.
+ * `skein instance console`: connects the terminal to a guest's serial console, on whichever node the guest
+ * runs. Ctrl-], or `~.` at the start of a line, disconnects. The terminal's mode is restored however the
+ * session ends.
  */
 
 import { isIP } from 'node:net';
@@ -25,12 +26,15 @@ interface ConsoleOptions {
   readonly seconds?: string;
 }
 
-/** Finds the escape in typed bytes. Holds a `~` at the start of a line back until the next byte decides. */
+/**
+ * Detects the disconnect sequence in typed bytes. It holds back a `~` at the start of a line until the next
+ * byte shows whether it begins `~.`.
+ */
 export class EscapeFilter {
   private at_line_start = true;
   private tilde = false;
 
-  /** The bytes to send on, and whether the escape came. */
+  /** Returns the bytes to forward to the guest, and whether the user typed the disconnect sequence. */
   push(bytes: Uint8Array): { readonly send: Uint8Array; readonly leave: boolean } {
     const send: number[] = [];
     for (const byte of bytes) {
@@ -57,11 +61,11 @@ export class EscapeFilter {
 }
 
 /**
- * As in Ganeti, the console starts a guest that was started `--paused`. A job does it, with the checks of any
- * start.
+ * Resumes a guest that was started with `--paused`, as Ganeti's console does. It submits a start job, so the
+ * usual checks of a start apply.
  */
-async function wake({ terminal, globals }: Session, name: string): Promise<void> {
-  // The first connection has become the console.
+async function resumePaused({ terminal, globals }: Session, name: string): Promise<void> {
+  // A second connection is needed, because the first one now carries the console stream.
   const session = new Session(terminal, globals);
   try {
     const ops = [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: name, no_remember: true }];
@@ -76,8 +80,8 @@ async function wake({ terminal, globals }: Session, name: string): Promise<void>
 }
 
 /**
- * Keeps the text only: a guest's escape sequences would clear the screen, or make the terminal type an
- * answer.
+ * Removes escape sequences and control characters. A guest could use them to clear the screen, or to make the
+ * terminal type an answer.
  */
 export function plainText(output: string): string {
   return stripVTControlCharacters(output).replace(/[^\P{Cc}\n\t]/gu, '');
@@ -110,7 +114,8 @@ async function printCommands(session: Session, name: string): Promise<ExitStatus
   const bind = String(spice_bind || vnc_bind_address || '');
   if (bind !== '' && typeof row?.network_port === 'number') {
     const port = row.network_port;
-    // A wildcard or the name of an interface says nothing to a client.
+    // A client cannot connect to a wildcard address or an interface name, so use the node's name in those
+    // cases.
     const address = isIP(bind) !== 0 && !['0.0.0.0', '::'].includes(bind) ? bind : where.node;
     const host = address.includes(':') ? `[${address}]` : address;
     const has_tls = Boolean(spice_bind) && spice_use_tls === true;
@@ -181,7 +186,7 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
   }
   try {
     // A guest that was started paused must be resumed, even if nobody reads its console.
-    const woken = Promise.resolve(result.started_paused && wake(session, name));
+    const woken = Promise.resolve(result.started_paused && resumePaused(session, name));
     const [who] = await Promise.all([
       Promise.race([done.promise, relay()]),
       woken.then(() => terminal.endWithOutput?.()),
@@ -203,7 +208,8 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
 }
 
 /**
- * What `gnt-instance console` prints in the place of a serial console; null: there is one, and it is wanted.
+ * Returns the line that `gnt-instance console` prints instead of connecting, or null if it should connect to
+ * the serial console.
  */
 async function lineOfGaneti(
   session: Session,
@@ -213,7 +219,8 @@ async function lineOfGaneti(
   const [row] = await session.query('instance', [name], false, ['console']);
   const found = (row?.console ?? null) as ConsoleData | null;
   if (found === null) {
-    // A guest that is just being started is not reported yet: its node knows.
+    // A guest that is just starting is not yet reported as running. Try to connect anyway, because its node
+    // knows the real state.
     if (!showCmd) return null;
     throw new CliError(`instance ${name} is not reported as running`, `skein instance why ${name}`);
   }

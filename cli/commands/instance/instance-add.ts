@@ -1,4 +1,4 @@
-/** `skein instance add`: from Ganeti's options to one OP_INSTANCE_CREATE. */
+/** `skein instance add`: translates the options, which follow Ganeti's, into one OP_INSTANCE_CREATE. */
 
 import { type Command, Option } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
@@ -51,7 +51,7 @@ function diskParams(values: KeyValues, index: number): Record<string, unknown> {
   return { ...(typeof size === 'string' ? { size: parseSize(size, `--disk ${index}`) } : {}), ...rest };
 }
 
-/** The parameter `disks` of --disk or -s. */
+/** Builds the opcode's `disks` parameter from `--disk` or `-s`. */
 export function disksOf(
   options: Pick<InstanceAddOptions, 'disk' | 'osSize' | 'diskTemplate' | 'commit'>,
 ): readonly Record<string, unknown>[] {
@@ -85,7 +85,8 @@ function nicsOf(options: InstanceAddOptions): readonly KeyValues[] {
 }
 
 /**
- * The opcode of these options; keys that were not given are left out, so that the cluster's defaults hold.
+ * Builds the opcode from the options. Parameters that were not given are left out, so that the cluster's
+ * defaults apply.
  */
 export function instanceCreateOp(name: string, options: InstanceAddOptions): OpInput {
   const op: Record<string, unknown> & { OP_ID: string } = {
@@ -129,7 +130,8 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   }
   if (options.guest === 'windows')
     Object.assign(op, windowsGuest(op.hypervisor, op.hvparams as Params | undefined));
-  // Most installers need a screen. This address is reached through an SSH tunnel to the node.
+  // Most installers need a graphical console. It listens on localhost, so the user reaches it through an SSH
+  // tunnel to the node.
   if (options.iso !== undefined && !/vnc_bind_address|spice_bind/.test(options.hypervisorParameters ?? ''))
     op.hvparams = { vnc_bind_address: '127.0.0.1', ...(op.hvparams as object) };
   Object.assign(op, os);
@@ -146,7 +148,10 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   return op;
 }
 
-/** Sizes of memory and disks that are so small in MiB that GiB were probably meant. */
+/**
+ * Returns the memory and disk sizes below 100 that have no unit. They count as MiB, but the user probably
+ * meant GiB.
+ */
 function sizesWithoutUnit({
   osSize = '',
   disk = [],

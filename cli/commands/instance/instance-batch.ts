@@ -1,6 +1,6 @@
 /**
- * `skein instance batch-create`: many instances from a file, in the form of gnt-instance's and of the remote
- * API.
+ * `skein instance batch-create`: creates several instances from a JSON file. It accepts the formats of
+ * gnt-instance and of the remote API.
  */
 import type { Command } from 'commander';
 import type { Job, OpInput } from '../../../src/config/model.ts';
@@ -14,7 +14,7 @@ import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../
 
 const example =
   '[{"name": "web1", "disk_template": "file", "disks": [{"size": "1g"}], "nics": [{}], "os": "noop"}]';
-/** As the remote API has them. */
+/** Maps the key names of the remote API to the names of the opcode's parameters. */
 const names: Readonly<Record<string, string>> = { name: 'instance_name', os: 'os_type' };
 
 export function batchCreateOp(text: string, file: string): OpInput {

@@ -65,7 +65,8 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.runtimeMemory !== undefined) op.runtime_mem = parseSize(options.runtimeMemory, '-m');
   Object.assign(op, osParametersWithImage(options));
   if (options.userData !== undefined) {
-    // Text replaces binary user data, and the other way around.
+    // User data is stored in either a text or a binary parameter. Clear both, so that the new data replaces
+    // either kind.
     const cleared = Object.fromEntries(user_data_params.map((name) => [name, null]));
     op.osparams_private = { ...cleared, ...(op.osparams_private as object) };
   }
@@ -112,7 +113,7 @@ async function warnOfUnusedOptions(session: Session, name: string, options: Modi
     );
 }
 
-/** What Ganeti prints of a modification: each parameter with its new value. */
+/** Prints each changed parameter with its new value, as Ganeti does. */
 function printChanges(session: Session, job: Job): void {
   const result = job.ops[0]?.result;
   if (!Array.isArray(result)) return;
@@ -179,7 +180,7 @@ export function removeOp(name: string, options: RemoveOptions): OpInput {
   return op;
 }
 
-/** `disks of 1024 and 512 MiB`, for the question before a removal. */
+/** Returns the text that warns, before a removal, what will happen to the instance and its disks. */
 async function lossOfInstance(session: Session, name: string): Promise<string> {
   const row = await session.queryOne('instance', name);
   const sizes = Array.isArray(row['disk.sizes']) ? (row['disk.sizes'] as unknown[]) : [];
@@ -193,8 +194,9 @@ async function lossOfInstance(session: Session, name: string): Promise<string> {
 }
 
 /**
- * `web1 from n1 to n2`, for the question before it moves.
- * @throws ApiCallError if there is no such instance or node, CliError if the instance is already there
+ * Returns a text such as `web1 from n1 to n2`, for the confirmation prompt before a move.
+ * @throws ApiCallError if there is no such instance or node
+ * @throws CliError if the instance is already on the target node
  */
 async function routeOf(session: Session, name: string, target: string | undefined): Promise<string> {
   const row = await session.queryOne('instance', name);
@@ -323,7 +325,8 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
       wrap(async (session, name: string, options: FailoverOptions) => {
         const op = failoverOp(name, options);
         if (!options.force) {
-          // A cleanup (gnt-instance) may well name the node that has the instance.
+          // With `gnt-instance failover --cleanup`, the target may be the instance's current node, so it is
+          // not checked.
           const target = options.params?.cleanup ? undefined : options.targetNode;
           const route = await routeOf(session, name, target);
           const loss = options.ignoreConsistency

@@ -1,4 +1,4 @@
-/** `skein instance clone`. */
+/** `skein instance clone`: copies an instance, or one of its snapshots, into a new instance. */
 import type { Command } from 'commander';
 import { parseNodePair } from '../../options/node-pair.ts';
 import { addExamples } from '../../runtime/examples.ts';

@@ -1,4 +1,7 @@
-/** `skein instance activate-disks|deactivate-disks|recreate-disks`, as gnt-instance's. */
+/**
+ * `skein instance activate-disks`, `deactivate-disks` and `recreate-disks`, which follow the commands of
+ * gnt-instance.
+ */
 import type { Command } from 'commander';
 import type { Job } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
@@ -8,7 +11,7 @@ import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
-/** As Ganeti prints them: `node:disk/0:/path`. */
+/** Prints the activated disks in Ganeti's format, `node:disk/0:/path`. */
 function printDevices(session: Session, job: Job): void {
   const result = job.ops[0]?.result;
   if (!Array.isArray(result)) return;

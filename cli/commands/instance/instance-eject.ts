@@ -1,4 +1,4 @@
-/** `skein instance eject`. */
+/** `skein instance eject`: removes the ISOs from an instance's CD-ROM drives. */
 import type { Command } from 'commander';
 import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';

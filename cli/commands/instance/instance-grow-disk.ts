@@ -1,4 +1,4 @@
-/** `skein instance grow-disk`, as gnt-instance's. */
+/** `skein instance grow-disk`: enlarges a disk, like the same command of gnt-instance. */
 import type { Command } from 'commander';
 import { shellWord } from '../../../src/text/escape.ts';
 import { parseWhole } from '../../options/key-values.ts';

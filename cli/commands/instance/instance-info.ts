@@ -1,5 +1,5 @@
 /**
- * The text of `skein instance info`: what matters most comes first, and the rest is grouped under headings.
+ * Formats `skein instance info`. The most important facts come first, and the rest is grouped under headings.
  */
 
 import { mirrorText } from '../../../src/errors/released-messages.ts';
@@ -16,7 +16,7 @@ import {
   size,
 } from '../../output/sections.ts';
 
-/** Ganeti's statuses, which `instance list` shows, in words. */
+/** Plain descriptions of Ganeti's status values, which `instance list` shows. */
 const states: Readonly<Record<string, string>> = {
   ADMIN_down: 'stopped',
   ADMIN_offline: 'stopped and marked offline',
@@ -35,7 +35,7 @@ function stateOf({ status, forthcoming, condition }: Row): unknown {
   return words === undefined ? status : `${words} (${status})`;
 }
 
-/** The configured amount, and the present one where it differs. */
+/** Returns the configured amount, followed by the current amount if that differs. */
 const withCurrent = (configured: string, current: string): string =>
   current === '' || current === configured ? configured : `${configured} (currently ${current})`;
 
@@ -120,7 +120,8 @@ function disks(row: Row): readonly Fact[] {
       ['  Inherited', assignments(inherited)],
     ];
   });
-  // The field keeps its wording for the scripts that read it.
+  // The field `mirror` keeps its older wording, because scripts read it. Only the displayed text is
+  // translated.
   const replication = mirrorText(String(row.mirror ?? ''));
   return [
     ['Template', row.disk_template],
@@ -167,7 +168,8 @@ export function instanceInfoLines(row: Row): readonly string[] {
       ['CPU model', row.oper_cpu_type],
       ['Console port', row.network_port],
     ]),
-    // KVM has some sixty parameters: with all of them, the first lines would scroll off the screen.
+    // Show only the parameters set on this instance. KVM has about sixty, and all of them would scroll the
+    // summary off the screen.
     ...section(
       'Hypervisor parameters (set on this instance; --json shows all)',
       parameters(row.custom_hvparams),

@@ -6,7 +6,10 @@ import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 
-/** Three lines and not a table row, because lists of values are too long for a column. */
+/**
+ * Describes one parameter in three lines. A table would not work, because the lists of values are too long
+ * for a column.
+ */
 function describe(name: string, parameter: HypervisorParameter): string {
   const value = parameter.default === '' ? '""' : (parameter.default ?? 'not set');
   return `${name} (default: ${value})\n    ${parameter.help}\n    Values: ${parameter.syntax}\n`;

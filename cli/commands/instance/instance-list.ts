@@ -1,5 +1,6 @@
 /**
- * `skein instance list`. Scripts run it most, so it can be loaded without the other commands of `instance`.
+ * `skein instance list`. Scripts run this command most often, so it can be loaded without the other
+ * `instance` commands, which saves start-up time.
  */
 import type { Command } from 'commander';
 import { addListOptions, type ListOptions, printList } from '../../output/list.ts';
@@ -31,7 +32,7 @@ export function addList(parent: Command, wrap: Wrap): void {
     );
 }
 
-/** `skein list`. */
+/** Registers `skein list`, the short form of `skein instance list`. */
 export const registerShortList: Register = (program, wrap) => addList(program, wrap);
 
 export const registerListAlone: Register = (program, wrap) => addList(program.command('instance'), wrap);

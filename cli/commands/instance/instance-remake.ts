@@ -1,4 +1,6 @@
-/** `skein instance rename|reinstall|move|change-group`, as gnt-instance's. */
+/**
+ * `skein instance rename`, `reinstall`, `move` and `change-group`, which follow the commands of gnt-instance.
+ */
 
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';

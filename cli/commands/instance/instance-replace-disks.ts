@@ -1,6 +1,6 @@
 /**
- * `skein instance replace-disks`, as gnt-instance's, and `verify-disks`: the secondary replicas of mirrored
- * disks.
+ * `skein instance replace-disks` rebuilds the secondary replicas of mirrored disks, like the same command of
+ * gnt-instance. `skein instance verify-disks` compares the replicas.
  */
 
 import type { Command } from 'commander';
@@ -60,7 +60,8 @@ export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
           ...(options.earlyRelease ? { early_release: true } : {}),
           ...params,
         };
-        // What follows in Ganeti's scripts counts on both copies. A stopped instance is not waited for.
+        // `gnt-instance` also waits for the resync, because Ganeti scripts assume that both replicas are
+        // complete afterwards. It does not wait if the instance is stopped.
         const waits =
           ganeti &&
           !options.dryRun &&

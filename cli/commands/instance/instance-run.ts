@@ -1,4 +1,7 @@
-/** `skein instance startup|shutdown|reboot`: one job for each instance named or selected, as Ganeti does. */
+/**
+ * `skein instance startup`, `shutdown` and `reboot`. As in Ganeti, each named or selected instance gets its
+ * own job.
+ */
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
 import { parseHypervisorParams } from '../../options/key-values.ts';
@@ -12,7 +15,7 @@ import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
-/** Options that say what the arguments are, and whose instances are meant then. */
+/** The options that say how the arguments select instances, with their help texts. */
 const selectors = {
   instance: 'the arguments are instances (the default)',
   node: 'the arguments are nodes: select the instances that have them as primary or secondary node',
@@ -33,7 +36,7 @@ export interface SelectOptions extends SubmitOptions, Partial<Readonly<Record<Se
 const flagOf = (selector: string): string =>
   `--${selector.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 
-/** Options that say whose instances are meant: those named, of nodes, with tags, all. */
+/** Adds the options that select instances: by name, by node, by tag, or all. */
 export function addSelectOptions(command: Command): Command {
   addSubmitOptions(command);
   for (const [selector, help] of Object.entries(selectors)) command.option(flagOf(selector), help);
@@ -43,7 +46,9 @@ export function addSelectOptions(command: Command): Command {
   );
 }
 
-/** The one selector given, `instance` if none is. */
+/**
+ * Returns the selector option that was given, or `instance` if there is none. Throws if there are several.
+ */
 export function selectorOf(options: SelectOptions): Selector {
   const given = (Object.keys(selectors) as Selector[]).filter((selector) => options[selector] === true);
   if (given.length > 1)
@@ -51,10 +56,12 @@ export function selectorOf(options: SelectOptions): Selector {
   return given[0] ?? 'instance';
 }
 
-const some = (value: unknown, wanted: readonly string[]): boolean =>
+const includesAny = (value: unknown, wanted: readonly string[]): boolean =>
   Array.isArray(value) && (value as unknown[]).some((one) => wanted.includes(String(one)));
 
-/** Names of the instances that a selector other than `instance` means. */
+/**
+ * Returns the names of the instances that the selector matches. It does not handle the selector `instance`.
+ */
 async function matching(
   session: Session,
   selector: Selector,
@@ -63,13 +70,13 @@ async function matching(
   const by_tag = selector.endsWith('odeTags');
   const of_nodes = by_tag || ['node', 'primary', 'secondary'].includes(selector);
   const hosts = of_nodes ? await session.query('node', by_tag ? [] : args, false, ['name', 'tags']) : [];
-  const nodes = hosts.filter((row) => !by_tag || some(row.tags, args)).map((row) => String(row.name));
+  const nodes = hosts.filter((row) => !by_tag || includesAny(row.tags, args)).map((row) => String(row.name));
   const means: Readonly<Record<string, (row: Row) => boolean>> = {
     all: () => true,
-    tags: (row) => some(row.tags, args),
+    tags: (row) => includesAny(row.tags, args),
     primary: (row) => nodes.includes(String(row.pnode)),
-    secondary: (row) => some(row.snodes, nodes),
-    node: (row) => nodes.includes(String(row.pnode)) || some(row.snodes, nodes),
+    secondary: (row) => includesAny(row.snodes, nodes),
+    node: (row) => nodes.includes(String(row.pnode)) || includesAny(row.snodes, nodes),
   };
   const like = { nodeTags: 'node', priNodeTags: 'primary', secNodeTags: 'secondary' } as const;
   const fits = means[by_tag ? like[selector as keyof typeof like] : selector]!;
@@ -79,7 +86,10 @@ async function matching(
 
 const spoken: Readonly<Record<string, string>> = { startup: 'start', shutdown: 'shut down' };
 
-/** Names of the instances that arguments and selectors mean; asks when selectors found more than one. */
+/**
+ * Returns the names of the selected instances. It asks for confirmation, unless exactly one instance was
+ * given by name or nothing matches.
+ */
 async function selectInstances(
   session: Session,
   verb: string,
@@ -99,7 +109,7 @@ async function selectInstances(
   return chosen;
 }
 
-/** One job of one op for each instance that the arguments mean. */
+/** Submits one job with a single opcode for each selected instance. */
 export async function runOnAll(
   session: Session,
   verb: string,
@@ -110,7 +120,8 @@ export async function runOnAll(
   const names = await selectInstances(session, verb, args, options);
   if (names.length === 0) {
     session.terminal.err('skein: no instance matches: nothing to do\n');
-    // Ganeti's scripts take success to mean that the guests are down, or up.
+    // `gnt-instance` fails here, because Ganeti scripts take success to mean that the guests were stopped or
+    // started.
     return session.globals.ganeti && !options.all ? exit_status.failure : exit_status.ok;
   }
   return submitJobs(

@@ -20,10 +20,10 @@ const console_line_chars = 200;
 const console_timeout_ms = 5_000;
 
 /**
- * The guest's last console lines before it ended, made safe to print. `why` is useful without them, so errors
- * are ignored.
+ * Returns the last console lines from before the guest ended, made safe to print. Errors are ignored, because
+ * `skein instance why` is also useful without these lines.
  */
-async function lastWords(session: Session, instance: string): Promise<readonly string[]> {
+async function lastConsoleLines(session: Session, instance: string): Promise<readonly string[]> {
   const { base64 } = await session
     .call('instance.console-log', { instance, ended: true }, { timeout_ms: console_timeout_ms })
     .catch(() => ({ base64: '' }));
@@ -61,7 +61,7 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
     .action(
       wrap(async (session, name: string) => {
         const answer = await session.call('instance.why', { instance: name });
-        const words = 'has_last_words' in answer ? await lastWords(session, name) : [];
+        const words = 'has_last_words' in answer ? await lastConsoleLines(session, name) : [];
         if (session.globals.json) {
           session.printJson({ ...answer, ...(words.length > 0 && { console: words }) });
           return;

@@ -1,4 +1,4 @@
-/** `skein instance`: its commands, each in a file of its own where it is more than a few lines. */
+/** Registers the subcommands of `skein instance`, which are implemented in the other files of this folder. */
 
 import type { Register } from '../../runtime/register.ts';
 import { registerConsole } from './console.ts';

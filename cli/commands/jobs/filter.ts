@@ -1,4 +1,7 @@
-/** `skein filter`: rules of the job queue, which hold jobs, refuse them, or limit how many run at a time. */
+/**
+ * `skein filter`: manages the rules of the job queue, which pause jobs, reject them, or limit how many run at
+ * a time.
+ */
 import type { Command } from 'commander';
 import type { JobFilter } from '../../../src/config/model.ts';
 import { parseJson } from '../../../src/text/decode.ts';
@@ -19,7 +22,7 @@ interface RuleOptions {
 
 const actions = 'ACCEPT, PAUSE, REJECT, CONTINUE or "RATE_LIMIT 3"';
 
-/** `PAUSE`, `RATE_LIMIT 3`. */
+/** Parses the value of `--action`, such as `PAUSE` or `RATE_LIMIT 3`. */
 function parseAction(text: string): JobFilter['action'] {
   const word = text.trim().toUpperCase();
   if (word === 'ACCEPT' || word === 'PAUSE' || word === 'REJECT' || word === 'CONTINUE') return word;

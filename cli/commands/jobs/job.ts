@@ -29,7 +29,7 @@ interface SelectOptions {
 }
 
 interface CancelOptions extends SelectOptions {
-  /** Of gnt-job (ganeti/options.ts). */
+  /** The values of the options that only `gnt-job` has (see ganeti/options.ts). */
   readonly params?: { readonly kill?: boolean; readonly confirmed?: boolean };
 }
 
@@ -37,7 +37,7 @@ function jobId(text: string): number {
   return parseWhole(text, 'job', 1);
 }
 
-/** The jobs that the options are about; null: all. */
+/** Returns the query filter for the status options, or null if none was given. */
 function statusFilter(options: JobListOptions): readonly unknown[] | null {
   const wanted = [
     ...(options.pending ? ['queued', 'waiting', 'canceling'] : []),
@@ -48,7 +48,10 @@ function statusFilter(options: JobListOptions): readonly unknown[] | null {
   return wanted.length === 0 ? null : ['|', ...wanted.map((status) => ['==', 'status', status])];
 }
 
-/** Ids given, or those of all jobs in the states named. */
+/**
+ * Returns the job IDs that were given as arguments, or the IDs of all jobs in the states that the options
+ * select.
+ */
 async function selectJobs(
   session: Session,
   args: readonly string[],
@@ -79,7 +82,10 @@ async function selectJobs(
   return found.map((row) => Number(row.id));
 }
 
-/** `skein` also undoes jobs that run; `gnt-job` only with Ganeti's words for ending those. */
+/**
+ * Cancels jobs. `skein` also rolls back running jobs. `gnt-job` does that only with Ganeti's options
+ * `--kill --yes-do-it`.
+ */
 async function cancel(
   session: Session,
   args: readonly string[],
@@ -99,7 +105,7 @@ async function cancel(
   return answers.every(({ canceled }) => canceled) ? exit_status.ok : exit_status.failure;
 }
 
-/** @param announce false: it only waits, as `gnt-job wait` does */
+/** @param announce if false, it waits without printing the job's progress, as `gnt-job wait` does */
 async function watch(session: Session, id: number, announce: boolean): Promise<ExitStatus> {
   if (session.globals.ganeti && !session.globals.json && announce) {
     const head = `Output from job ${id} follows`;
@@ -154,7 +160,7 @@ export const register: Register = (program, wrap) => {
     .action(
       wrap(async (session, ids: string[], options: { readonly stale?: boolean }) => {
         const names = ids.map((id) => String(jobId(id)));
-        // Loaded when needed: every command would pay for it.
+        // This module is imported only here, so that it does not slow down the start of the other commands.
         const { described } = await import('../../ganeti/describe.ts');
         await printInfo(session, 'job', names, false, options.stale === true, (row) =>
           dumpLines(session.globals.ganeti ? described.job(row) : withSubmitter(described.job(row), row)),

@@ -1,5 +1,6 @@
 /**
- * `skein firewall counters` and `skein firewall log`: what the filter of an instance does with its packets.
+ * `skein firewall counters` and `skein firewall log`: show how often an instance's rules have matched, and
+ * which of its packets are dropped.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -58,7 +58,7 @@ function readMtu(text: string): number {
   return Number(text);
 }
 
-/** The opcode's parameters. Those that were not given are undefined. */
+/** Converts the options into opcode parameters. A parameter is undefined if its option was not given. */
 export function serviceParameters(options: ServiceOptions): Record<string, unknown> {
   return {
     skein_firewall: options.firewall && listOrNone(options.firewall),

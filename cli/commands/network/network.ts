@@ -1,4 +1,4 @@
-/** `skein network`: networks, the addresses that instances are given, and where they are connected. */
+/** `skein network`: manages networks, their pools of IP addresses, and their connections to node groups. */
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
@@ -33,7 +33,7 @@ interface ConnectOptions extends SubmitOptions {
 const commaList = (texts: readonly string[]): readonly string[] =>
   texts.flatMap((text) => text.split(',')).filter((part) => part !== '');
 
-/** What `add` and `modify` have in common; what was not given is left out. */
+/** Returns the opcode parameters that `add` and `modify` share. Options that were not given are left out. */
 function parametersOf(options: NetworkOptions): Record<string, unknown> {
   const { network, gateway, network6, gateway6, macPrefix: mac_prefix, addReservedIps } = options;
   const add_reserved_ips = addReservedIps && commaList(addReservedIps);
@@ -72,19 +72,25 @@ export function networkModifyOp(name: string, options: NetworkOptions): OpInput 
   return { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: name, ...changes };
 }
 
-/** The groups named, or all. */
+/** Returns the given node groups, or all groups if none is given. */
 async function groupsOf(session: Session, names: readonly string[]): Promise<readonly string[]> {
   if (names.length > 0) return names;
   return (await session.query('group', [], false, ['name'])).map(({ name }) => String(name));
 }
 
-/** The link of a private network, which a change of its rate limits must repeat. */
+/**
+ * Returns the VXLAN ID of a private network, or null. It is the network's link, which a `connect` that
+ * changes only the rate limits must specify again.
+ */
 async function vniOf(session: Session, network: string): Promise<unknown> {
   const [row] = await session.query('network', [network], false);
   return row?.vni ?? null;
 }
 
-/** Unlike `vniOf`, it needs no right to read the whole cluster. */
+/**
+ * Returns whether the network is private (an overlay). Unlike `vniOf`, it needs no right to read the whole
+ * cluster.
+ */
 async function isPrivate(session: Session, network: string): Promise<boolean> {
   const { data } = await session.cells({
     what: 'network',
@@ -99,12 +105,15 @@ async function isPrivate(session: Session, network: string): Promise<boolean> {
 const removedGateways = (options: NetworkOptions): readonly string[] =>
   (['gateway', 'gateway6'] as const).filter((key) => options[key] === 'none');
 
-/** A private network is always created with its routes, so a second opcode removes them. */
+/**
+ * Returns the opcodes that create a network. A private network is always created with gateways, so
+ * `--gateway none` and `--gateway6 none` need a second opcode that turns them off.
+ */
 function addOps(name: string, options: NetworkOptions): readonly OpInput[] {
   const removed = removedGateways(options);
   const setTo = (value: string | undefined): object => Object.fromEntries(removed.map((key) => [key, value]));
   const add = networkAddOp(name, { ...options, ...setTo(undefined) });
-  // A dry run creates no network that could be changed.
+  // A dry run omits the second opcode, because the network that it would change is not created.
   if (removed.length === 0 || !options.overlay || options.dryRun) return [add];
   return [add, { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: name, ...setTo('off') }];
 }
@@ -112,8 +121,8 @@ function addOps(name: string, options: NetworkOptions): readonly OpInput[] {
 async function modify(session: Session, name: string, options: NetworkOptions) {
   const op = networkModifyOp(name, options);
   const removed = removedGateways(options);
-  // On a private network, the opcode's `none` only resets the gateway's address. The job reports a wrong
-  // name.
+  // On a private network, the opcode's value `none` only resets the gateway's address, so `off` is sent
+  // instead. An unknown network name is reported by the job.
   const is_private = removed.length > 0 && (await isPrivate(session, name));
   const turned_off = is_private ? Object.fromEntries(removed.map((key) => [key, 'off'])) : {};
   return submitJobs(session, [[{ ...op, ...turned_off }]], options);

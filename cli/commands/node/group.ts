@@ -24,7 +24,7 @@ interface ParamOptions extends SubmitOptions, IPolicyOptions {
   readonly diskParameters?: readonly string[];
 }
 
-/** What `add` and `modify` have in common. */
+/** Returns the opcode parameters that `add` and `modify` share. */
 function groupParams(options: ParamOptions): Readonly<Record<string, unknown>> {
   const { allocPolicy, nodeParameters, diskParameters } = options;
   const ipolicy = ipolicyOf(options);

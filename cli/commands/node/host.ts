@@ -30,11 +30,15 @@ async function askAgent(
   return (await session.call('host.check', settings, { timeout_ms: check_timeout_ms })).findings;
 }
 
-/** Prints this host's problems on standard error. They stop nothing: all of them can be fixed later. */
+/**
+ * Checks this host and prints its problems on standard error. They are only warnings, because all of them can
+ * be fixed later.
+ */
 export async function warnOfHostProblems(session: Session): Promise<void> {
   let findings: readonly Finding[];
   try {
-    // A host that has only just joined has no lease yet, and the others may not know it.
+    // Skip the health checks. A host that has just joined has no lease yet, and the other nodes may not know
+    // it.
     findings = await askAgent(session, { probes: false });
   } catch (error) {
     if (!(error instanceof ApiCallError)) throw error;
@@ -50,7 +54,7 @@ async function checkWithoutAgent(
   error: Error,
 ): Promise<readonly Finding[]> {
   const { checkHost } = await import('../../../src/drivers/host/host-check.ts');
-  // An agent that only refuses this user has the ports itself.
+  // If the agent is running but denies this user access, it holds the ports itself, so they are not checked.
   const denied = hasReason(error, 'agent-socket-denied');
   const reason = error.message;
   const fix = denied ? 'sudo skein host check' : 'systemctl start skeind';

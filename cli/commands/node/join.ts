@@ -1,4 +1,4 @@
-/** `skein join TOKEN`: makes this host a member of the cluster that made the token. */
+/** `skein join TOKEN`: adds this host to the cluster that issued the token. */
 
 import { parseDuration } from '../../options/sizes.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -32,7 +32,7 @@ export const register: Register = (program, wrap) => {
           ...(options.name === undefined ? {} : { name: options.name }),
           ...(options.primaryIp === undefined ? {} : { primary_ip: options.primaryIp }),
         };
-        // The same peer may use its token again: joining twice is joining once.
+        // The call is safe to repeat, because the same host may use its token again.
         const joined = await session.callAgain('cluster.join', params, { timeout_ms: timeout_ms + 5_000 });
         await warnOfHostProblems(session);
         if (session.globals.json) session.printJson(joined);

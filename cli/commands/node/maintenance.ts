@@ -1,4 +1,4 @@
-/** `skein maintenance`: hosts rebooted group after group, what runs on them put elsewhere meanwhile. */
+/** `skein maintenance`: reboots hosts in batches, and moves their instances to other nodes meanwhile. */
 
 import type { Command } from 'commander';
 import type { OpInput, OpLogLine } from '../../../src/config/model.ts';
@@ -12,7 +12,10 @@ import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
 const opcode = 'OP_MAINTENANCE_RUN';
-/** The values of `--reboot-by`, and what the opcode calls them. The opcode's names are accepted too. */
+/**
+ * Maps the values of `--reboot-by` to the values of the opcode's parameter. The option also accepts the
+ * opcode's values.
+ */
 const reboot_methods: ReadonlyMap<string, string> = new Map([
   ['script', 'program'],
   ['oob', 'oob'],
@@ -44,7 +47,7 @@ function addWhich(command: Command): Command {
     .option('--offline', 'shut instances down instead of moving them');
 }
 
-/** What is shown of a job. */
+/** The fields of a job that these commands use. */
 interface JobRow {
   readonly id: number;
   readonly status: string;
@@ -54,8 +57,11 @@ interface JobRow {
   readonly oplog: readonly (readonly OpLogLine[])[];
 }
 
-/** The maintenance meant: the one named, or the only one that has not ended. */
-async function theJob(session: Session, text: string | undefined): Promise<JobRow> {
+/**
+ * Returns the maintenance job with the given ID. Without an ID, it returns the only unfinished maintenance
+ * job.
+ */
+async function findMaintenanceJob(session: Session, text: string | undefined): Promise<JobRow> {
   const rowsOf = async (names: readonly string[]): Promise<readonly JobRow[]> =>
     (await session.query('job', names, false)) as unknown as readonly JobRow[];
   if (text !== undefined) {
@@ -80,7 +86,7 @@ function isMaintenance({ ops }: JobRow): boolean {
 }
 
 async function hold(session: Session, text: string | undefined, why: string | null): Promise<void> {
-  const { id } = await theJob(session, text);
+  const { id } = await findMaintenanceJob(session, text);
   await session.call('job.hold', { job: id, why });
   if (session.globals.json) session.printJson({ job: id, hold: why });
   else if (why === null) session.print(`job ${id} resumed`);
@@ -89,7 +95,7 @@ async function hold(session: Session, text: string | undefined, why: string | nu
 }
 
 async function status(session: Session, text: string | undefined): Promise<ExitStatus> {
-  const job = await theJob(session, text);
+  const job = await findMaintenanceJob(session, text);
   if (session.globals.json) {
     session.printJson(job);
     return exit_status.ok;

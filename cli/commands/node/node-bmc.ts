@@ -21,7 +21,7 @@ interface SetOptions {
   readonly cipher?: string;
 }
 
-/** It outlasts the logins from this node and from six other voters. */
+/** The timeout allows for test logins to the BMC from this node and from six other voters. */
 const set_timeout_ms = 150_000;
 
 /** The errors do not quote the text, because it may contain a password. */

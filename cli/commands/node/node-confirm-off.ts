@@ -24,8 +24,8 @@ export function describeConfirmOff(command: Command): Command {
     .option('--reason <text>', 'how you know; recorded with the confirmation');
 }
 
-/** Who types: behind sudo, the one who became root. */
-function typist({ env }: { readonly env: Readonly<Record<string, string | undefined>> }): string {
+/** Returns the name of the user who runs the command. Under sudo, that is the original user and not root. */
+function currentUser({ env }: { readonly env: Readonly<Record<string, string | undefined>> }): string {
   const { userInfo } = process.getBuiltinModule('node:os');
   return env.SUDO_USER ?? userInfo().username;
 }
@@ -56,9 +56,9 @@ export async function confirmOffCommand(
 ): Promise<ExitStatus> {
   const preview = await session.call('node.vouch-look', { node });
   await confirm(session, lossOf(preview), options.yes === true || options.force === true);
-  // The cluster records the login of a remote caller, whatever it is told.
+  // For a remote caller, the cluster records the name of the login and ignores `--by`.
   const login = await session.remote?.json<{ kind: string; name: string }>('GET', '/skein/v1/session');
-  const by = login ? `${login.kind} ${login.name}` : (options.by ?? typist(session.terminal));
+  const by = login ? `${login.kind} ${login.name}` : (options.by ?? currentUser(session.terminal));
   const { horizon_ms } = await session.call('node.vouch', {
     node: preview.name,
     boot: preview.boot,

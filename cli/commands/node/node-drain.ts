@@ -1,4 +1,4 @@
-/** `skein node drain` and `undrain`: everything off a node, and back. */
+/** `skein node drain`, `undrain` and `prepare-shutdown`: move the instances off a node, and later back. */
 import { type Command, Option } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
 import { parseDuration } from '../../options/sizes.ts';
@@ -76,7 +76,7 @@ export function describeGoDown(command: Command): Command {
     .option('--shutdown-timeout <time>', 'how long to wait for a guest to shut down (default: 2m)');
 }
 
-/** For the service manager, before it stops `skeind`. */
+/** Runs `skein node prepare-shutdown`. The service manager calls it before it stops `skeind`. */
 export async function goDownCommand(
   session: Session,
   name: string | undefined,

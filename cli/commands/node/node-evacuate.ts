@@ -1,4 +1,6 @@
-/** `skein node evacuate`: everything off a node, after one plan that is shown and asked about first. */
+/**
+ * `skein node evacuate`: moves all instances off a node. It first shows the plan and asks for confirmation.
+ */
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
 import { blamesLocalDisks } from '../../../src/errors/released-messages.ts';
@@ -41,14 +43,14 @@ export function describeEvacuate(command: Command): Command {
     .option('-f, --force', 'do not ask for confirmation');
 }
 
-/** What is asked for, as the job and the plan of it take it. */
-interface Asked {
+/** The request in the form that both the opcode and the `evacuation.plan` call take. */
+interface EvacuationRequest {
   readonly mode: 'all' | 'primary-only' | 'secondary-only';
   readonly to: string | undefined;
   readonly allow_restart: boolean;
 }
 
-function askedBy(options: EvacuateOptions): Asked {
+function requestOf(options: EvacuateOptions): EvacuationRequest {
   const { primaryOnly, newSecondary, to } = options;
   const secondaryOnly = options.secondaryOnly || newSecondary !== undefined;
   if (primaryOnly && secondaryOnly)
@@ -66,7 +68,7 @@ function askedBy(options: EvacuateOptions): Asked {
 }
 
 export function evacuateOp(name: string, options: EvacuateOptions): OpInput {
-  const { mode, to, allow_restart } = askedBy(options);
+  const { mode, to, allow_restart } = requestOf(options);
   return {
     OP_ID: 'OP_NODE_EVACUATE',
     node_name: name,
@@ -98,8 +100,8 @@ export async function evacuateCommand(
 }
 
 /**
- * Shows the plan, if that is all that was asked for; else asks whether it is to be carried out. To the node's
- * name then, else null.
+ * With `--dry-run`, shows the plan and resolves with null. Otherwise it asks for confirmation, unless
+ * `--force` was given, and resolves with the node's full name.
  */
 export async function proposeEvacuation(
   session: Session,
@@ -120,7 +122,7 @@ export async function proposeEvacuation(
 }
 
 function askPlan(session: Session, node: string, options: EvacuateOptions): Promise<Answer> {
-  const { mode, to, allow_restart } = askedBy(options);
+  const { mode, to, allow_restart } = requestOf(options);
   return session.call('evacuation.plan', {
     node,
     mode,
@@ -130,7 +132,7 @@ function askPlan(session: Session, node: string, options: EvacuateOptions): Prom
   });
 }
 
-/** It ends as the command itself would begin. */
+/** Prints the plan. If the evacuation would be refused, it throws the same error as the real command. */
 async function dryRunOf(session: Session, name: string, options: EvacuateOptions): Promise<ExitStatus> {
   const { plan, refused, needs_local_disks } = await askPlan(session, name, options);
   if (session.globals.json) session.printJson({ plan, refused });
@@ -150,7 +152,7 @@ function refusalError(refused: string, node: string, needs_local_disks?: readonl
   return new CliError(`nothing was done: ${refused}`, next, exit_status.failure);
 }
 
-const told: { readonly [how in Plan['moves'][number]['how']]: string } = {
+const move_texts: { readonly [how in Plan['moves'][number]['how']]: string } = {
   migrates: 'live migration',
   restarts: 'shutdown and restart',
   'stays-down': 'stays stopped',
@@ -158,7 +160,7 @@ const told: { readonly [how in Plan['moves'][number]['how']]: string } = {
 
 const shown = (warning: string | null): string => (warning === null ? '' : ` (${warning})`);
 
-const told_local: { readonly [action in LocalAction]: string } = {
+const local_action_texts: { readonly [action in LocalAction]: string } = {
   move: 'moved with its local disks',
   stop: 'stopped until the node is undrained',
   skip: 'stays as it is',
@@ -170,7 +172,7 @@ const stepCount = ({ moves, copies, local = [] }: Plan): number =>
 const localText = ({ local = [] }: Plan): string =>
   local.length === 0
     ? ''
-    : ` Instances with local disks: ${local.map(({ instance, action }) => `${instance.name} (${told_local[action]})`).join(', ')}.`;
+    : ` Instances with local disks: ${local.map(({ instance, action }) => `${instance.name} (${local_action_texts[action]})`).join(', ')}.`;
 
 function planLines({ moves, copies, stuck, local = [] }: Plan): readonly string[] {
   const columns = ['Instance', 'To', 'How'].map((title) => ({ title, align: 'left' as const }));
@@ -178,14 +180,14 @@ function planLines({ moves, copies, stuck, local = [] }: Plan): readonly string[
     ...moves.map(({ instance, to, how, warning }) => [
       instance.name,
       to.name,
-      `${told[how]}${shown(warning)}`,
+      `${move_texts[how]}${shown(warning)}`,
     ]),
     ...copies.map(({ instance, to, warning }) => [
       instance.name,
       to.name,
       `new secondary replica${shown(warning)}`,
     ]),
-    ...local.map(({ instance, action }) => [instance.name, '-', told_local[action]]),
+    ...local.map(({ instance, action }) => [instance.name, '-', local_action_texts[action]]),
     ...stuck.map(({ instance, reason }) => [instance.name, '-', `cannot move: ${reason}`]),
   ];
   return formatTable(columns, rows, { headers: true, separator: null });

@@ -1,4 +1,4 @@
-/** `skein node fence-test`: has a host reset by its watchdog, once, as the proof that it can be. */
+/** `skein node fence-test`: lets a host's watchdog reset the host once, to prove that the watchdog works. */
 import type { Command } from 'commander';
 import { confirm } from '../../runtime/confirm.ts';
 import type { ExitStatus } from '../../runtime/exit-status.ts';

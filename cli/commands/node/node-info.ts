@@ -1,4 +1,4 @@
-/** The text of `skein node info`: what matters most comes first, and the rest is grouped under headings. */
+/** Formats `skein node info`. The most important facts come first, and the rest is grouped under headings. */
 
 import { watchdogText } from '../../../src/errors/released-messages.ts';
 import { conditionTerm } from '../../../src/text/terms.ts';
@@ -28,7 +28,8 @@ function summary(row: Row): readonly Fact[] {
 }
 
 function availability(row: Row): readonly Fact[] {
-  // These two fields keep their wording for the scripts that read them.
+  // The fields `watchdog` and `word` (the manual fence confirmation) keep their older wording, because
+  // scripts read them. Only the displayed text is translated.
   const fencing = watchdogText(String(row.watchdog ?? ''));
   const confirmed_by = String(row.word ?? '').replace(/^off, says /, 'by ');
   return [

@@ -1,5 +1,6 @@
 /**
- * `skein node migrate`: what runs on a node goes elsewhere while it runs, each instance by a job of its own.
+ * `skein node migrate`: live-migrates the running instances of a node to other nodes, with one job for each
+ * instance.
  */
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';

@@ -60,7 +60,10 @@ function oobOp(command: string, nodes: readonly string[], { oobTimeout }: Health
   };
 }
 
-/** @throws CliError */
+/**
+ * Runs `skein node power`.
+ * @throws CliError if the arguments are invalid or the user declines
+ */
 export async function powerCommand(
   session: Session,
   word: string,
@@ -88,10 +91,13 @@ export async function powerCommand(
   return submitTable(session, [...(marks ? await markOffline(session, nodes) : []), op], options, cellOf);
 }
 
-/** What Ganeti's command does first. Never forced: `-f` spares a question here, and gives up no instance. */
+/**
+ * Returns the opcodes that mark the nodes offline, as Ganeti does before it powers them off. They never set
+ * `force`, because `-f` here only skips the confirmation and must not abandon any instance.
+ */
 async function markOffline(session: Session, names: readonly string[]): Promise<readonly OpInput[]> {
   const rows = await session.query('node', names, false, ['name', 'master', 'offline']);
-  // The job will refuse the leader, and nothing is to have changed by then.
+  // The job will refuse to power off the leader, and no node should have been marked offline by then.
   if (rows.some(({ master }) => master === true)) return [];
   return rows
     .filter(({ offline }) => offline !== true)
@@ -137,7 +143,9 @@ function parseDelay(text: string): number {
   throw usageError(`invalid --power-delay "${text}": expected a number of seconds`, '--power-delay 2.5');
 }
 
-/** Which nodes, and what runs there or may. */
+/**
+ * Returns the confirmation text. It lists the affected nodes and the instances that may be running on them.
+ */
 async function lossOf(session: Session, what: string, names: readonly string[]): Promise<string> {
   const rows = await session.query('node', names, false, ['name', 'master', 'heard_ms', 'health']);
   const meant = names.length > 0 ? rows : rows.filter((row) => row.master !== true);
@@ -159,7 +167,7 @@ function mayRun({ status, admin_state }: Row): boolean {
 
 type NodeResult = readonly [readonly [number, string], readonly [number, unknown]];
 
-/** As Ganeti shows results that are none. */
+/** Ganeti's placeholders for a missing result, by result status. */
 const no_result: Readonly<Record<number, string>> = { 2: '(nodata)', 3: '(unavail)' };
 
 async function submitTable(

@@ -9,18 +9,21 @@ import type { Session } from '../../runtime/session.ts';
 const poll_ms = 500;
 
 const isDown = ({ health }: Row): boolean => health === 'lost' || health === 'fenced';
-/** A node that was disarmed by a shutdown is not declared lost, however long it is silent. */
-const isSilent = ({ condition }: Row): boolean => String(condition).startsWith('suspect');
+/**
+ * Whether the node is unreachable but not declared lost. If HA was disarmed for a node by its shutdown, it
+ * stays in this state however long it is unreachable.
+ */
+const isUnreachable = ({ condition }: Row): boolean => String(condition).startsWith('suspect');
 const isConfirmedOff = ({ word }: Row): boolean => typeof word === 'string';
 
 /**
- * Whether a reinstalled host is to take the node's place. If so, this resolves when the confirmation has
- * taken effect.
- * @throws CliError if the node is down or silent, but not confirmed to be off
+ * Returns whether a reinstalled host will replace the node, which is the case if the node is confirmed to be
+ * powered off. It then waits until that confirmation has taken effect.
+ * @throws CliError if the node is down or unreachable, but not confirmed to be off
  */
 export async function awaitsNewHost(session: Session, name: string): Promise<boolean> {
   let node = await session.queryOne('node', name);
-  if (!isDown(node) && !isSilent(node) && !isConfirmedOff(node)) return false;
+  if (!isDown(node) && !isUnreachable(node) && !isConfirmedOff(node)) return false;
   if (!isDown(node) && isConfirmedOff(node))
     session.terminal.err(`Waiting until ${name} has been unreachable for the failover timeout.\n`);
   while (!isDown(node) && isConfirmedOff(node)) {
@@ -29,7 +32,7 @@ export async function awaitsNewHost(session: Session, name: string): Promise<boo
   }
   if (!isConfirmedOff(node))
     throw new CliError(
-      isDown(node) || isSilent(node)
+      isDown(node) || isUnreachable(node)
         ? `node ${name} is ${isDown(node) ? node.health : 'unreachable'}: it must be reachable or confirmed to be powered off before it can be re-added`
         : `node ${name} has sent a heartbeat, so its old system is still running`,
       `start skeind on it; if the host was reinstalled: skein node confirm-off ${name}, then this command again`,

@@ -1,4 +1,7 @@
-/** `list-storage`, `modify-storage`, `repair-storage` and `volumes` of nodes, as gnt-node's. */
+/**
+ * `skein node list-storage`, `modify-storage`, `repair-storage` and `volumes`, which follow the commands of
+ * gnt-node.
+ */
 
 import type { Command } from 'commander';
 import type { FieldDefinition } from '../../../src/node/services/api/api-types.ts';
@@ -61,7 +64,7 @@ function chosenFields(known: Titles, output: string | undefined): readonly Field
   });
 }
 
-/** The job's result is the table. */
+/** Runs the query opcode as a job, and prints its result as a table. */
 function printTable(
   session: Session,
   op: { readonly OP_ID: string; readonly [key: string]: unknown },

@@ -1,4 +1,7 @@
-/** `skein node`: members of the cluster. */
+/**
+ * `skein node`: adds, lists, modifies and removes the nodes of the cluster, and registers the other node
+ * commands.
+ */
 
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
@@ -97,7 +100,10 @@ export function nodeModifyOp(name: string, options: ModifyOptions): OpInput {
   return op;
 }
 
-/** A host that is back catches up by itself: of Ganeti's `--readd` only the flags are left to do. */
+/**
+ * Handles `--readd` for a node that is up. Such a node catches up by itself, so only its offline and drained
+ * flags need to be cleared.
+ */
 function clearFlags(session: Session, name: string, options: AddOptions): Promise<ExitStatus> {
   const { masterCapable: _, vmCapable: __, ...given } = options;
   if (!session.globals.ganeti)
@@ -107,7 +113,10 @@ function clearFlags(session: Session, name: string, options: AddOptions): Promis
   return submitJobs(session, [[nodeModifyOp(name, { ...given, offline: 'no', drained: 'no' })]], given);
 }
 
-/** Spares the question when the job is certain to refuse. The job makes the full check. */
+/**
+ * Throws if the node still has instances, so that the user is not asked to confirm a job that is certain to
+ * fail. The job does the full check.
+ */
 function checkRemovable({ name, pinst_list, sinst_list }: Row): void {
   const [primaries, secondaries] = [list(pinst_list), list(sinst_list)];
   if (primaries.length + secondaries.length === 0) return;
@@ -193,7 +202,7 @@ export const register: Register = (program, wrap) => {
     .argument('[nodes...]')
     .action(
       wrap((session, names: string[], options: ListOptions, command: Command) =>
-        // Scripts know the columns of gnt-node.
+        // Only `skein node list` adds columns. Scripts rely on the default columns of `gnt-node list`.
         printList(
           session,
           'node',
@@ -317,7 +326,7 @@ export const register: Register = (program, wrap) => {
     .option('-f, --force', 'do not ask for confirmation')
     .action(
       wrap(async (session, name: string, options: SubmitOptions & { readonly force?: boolean }) => {
-        // Ganeti's does not ask, and scripts count on that.
+        // `gnt-node remove` does not ask for confirmation, as in Ganeti, because scripts rely on that.
         if (!options.force && !session.globals.ganeti) {
           const row = await session.queryOne('node', name);
           checkRemovable(row);

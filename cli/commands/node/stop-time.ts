@@ -1,6 +1,6 @@
 /**
- * When systemd stops the service, it kills the guests after a timeout. The shutdown of a host must end before
- * that.
+ * Fits the preparation of a host's shutdown into systemd's stop timeout. After that timeout, systemd kills
+ * the service and its guests.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -9,7 +9,7 @@ import type { Session } from '../../runtime/session.ts';
 
 /** `TimeoutStopSec` in scripts/skeind.service. */
 export const unit_timeout_s = 600;
-/** For the waits for the leader and for other hosts. */
+/** The time reserved for waiting for the leader and for other hosts. */
 const waits_s = 180;
 const ask_timeout_ms = 10_000;
 
@@ -20,15 +20,16 @@ interface Limits {
 
 async function configuredLimit(session: Session): Promise<number> {
   const question = { resource: 'cluster', fields: ['ha'], stale: true } as const;
-  // The shutdown must be tried even if this fails.
+  // Ignore errors, because the shutdown must be attempted even if this query fails.
   const answer = await session.call('query', question, { timeout_ms: ask_timeout_ms }).catch(() => null);
   const { host_shutdown_ms = 300_000 } = (answer?.rows[0]?.['ha'] ?? {}) as { host_shutdown_ms?: number };
   return Math.ceil(host_shutdown_ms / 1000);
 }
 
 /**
- * Node cannot write to systemd's datagram socket. The tool sends in the name of its parent, which the unit
- * permits.
+ * Asks systemd to extend the stop timeout, and returns whether that worked. Node.js cannot write to systemd's
+ * datagram socket, so `systemd-notify` is used. It sends the message on behalf of its parent process, which
+ * the unit permits.
  */
 function askForTime({ terminal }: Session, seconds: number): Promise<boolean> {
   const options = { env: terminal.env, timeout: ask_timeout_ms };
@@ -38,7 +39,10 @@ function askForTime({ terminal }: Session, seconds: number): Promise<boolean> {
   );
 }
 
-/** Asks systemd for the time that the shutdown needs. If it cannot have that much, the moves get less. */
+/**
+ * Asks systemd for the time that the shutdown needs. If that much is not available, the returned limits allow
+ * less time for moving guests.
+ */
 export async function fitStopTime(session: Session, limits: Limits): Promise<Limits> {
   if (!session.terminal.env['NOTIFY_SOCKET']) return limits;
   const wanted_s = limits.time_limit ?? (await configuredLimit(session));

@@ -1,7 +1,7 @@
 /**
- * Reads the shape of the running cluster through the local agent, for a simulation of one like it. What
- * leaves the cluster are sizes, counts and settings: never a name, an address, a parameter of an OS, or a tag
- * of people's own.
+ * Reads the shape (sizes, counts and settings) of the running cluster through the local agent, so that a
+ * similar cluster can be simulated. The result never contains names, addresses, OS parameters or user-defined
+ * tags.
  */
 
 import { isReplicated, templatesWhere } from '../../../src/config/disk-templates.ts';
@@ -11,10 +11,13 @@ import type { Session } from '../../runtime/session.ts';
 
 const templates: readonly unknown[] = templatesWhere((template) => !isReplicated(template));
 const known_tag = /^(skein:priority:-?\d+|ganeti:watcher:autorepair:[a-z-]+)$/;
-/** A longer lease than this is nearer to the default ones than to the scaled. */
-const most_scaled_lease_ms = 5_000;
+/**
+ * The simulator has two lease timings, `default` and the shorter `scaled`. A cluster whose lease is longer
+ * than this is simulated with `default`.
+ */
+const max_scaled_lease_ms = 5_000;
 
-/** Ready to be written as JSON; sim/swarm/shape.ts reads it. */
+/** The content of the JSON file that sim/swarm/shape.ts reads. */
 export interface ShapeFile {
   readonly version: 1;
   readonly nodes: number;
@@ -31,7 +34,9 @@ export interface ShapeFile {
   }[];
 }
 
-/** @throws CliError when the cluster has what the simulator does not */
+/**
+ * @throws CliError if this host is in no cluster, or the cluster uses a disk template that is not simulated
+ */
 export async function readShape(session: Session): Promise<ShapeFile> {
   const [cluster] = await session.query('cluster', [], false);
   if (cluster === undefined)
@@ -49,7 +54,7 @@ export async function readShape(session: Session): Promise<ShapeFile> {
     version: 1,
     nodes: names.length,
     candidate_pool_size: Number(cluster.candidate_pool_size),
-    lease: lease_ms > most_scaled_lease_ms ? 'default' : 'scaled',
+    lease: lease_ms > max_scaled_lease_ms ? 'default' : 'scaled',
     instances: rows.map((row) => instanceShape(row, names)),
   };
 }

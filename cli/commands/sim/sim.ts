@@ -1,6 +1,7 @@
 /**
- * `skein sim`: the whole cluster in one process and virtual time, with every fault that it must survive. Only
- * starts the simulator of a checkout; no agent is asked or touched, unless its shape is to be read.
+ * `skein sim`: simulates a whole cluster in one process and in virtual time, with the faults that it must
+ * survive. This file only starts the simulator, which exists only in a source checkout. No agent is
+ * contacted, except to read the cluster's shape for `--from-cluster`.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -30,7 +31,10 @@ interface SimOptions {
   readonly shape?: string;
 }
 
-/** The simulator's program. @throws CliError when this is no checkout that has it */
+/**
+ * Returns the path of the simulator's program.
+ * @throws CliError if this installation is not a source checkout that can run it
+ */
 export function simProgram(root = packageRoot()): string {
   const program = join(root, 'sim', 'run-swarm.ts');
   if (!existsSync(program))
@@ -67,13 +71,13 @@ function argumentsOf(session: Session, options: SimOptions): readonly string[] {
 }
 
 /**
- * Resolves to the simulator's exit status. Signals are its business: it ends in order, and this command with
- * it.
+ * Runs the simulator and resolves with its exit status. The simulator handles signals itself and shuts down
+ * cleanly, and this command ends when it does.
  */
 function run(program: string, args: readonly string[]): Promise<number> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [program, ...args], { stdio: 'inherit' });
-    // Ctrl-C reaches both; this one waits.
+    // Ctrl-C is sent to both processes. This process ignores it and waits for the simulator.
     const wait = () => undefined;
     const pass = () => void child.kill('SIGTERM');
     process.on('SIGINT', wait);

@@ -1,4 +1,4 @@
-/** `skein replication`: the rules that choose which instances another site keeps a standby of. */
+/** `skein replication`: manages the rules that choose which instances have a standby at another site. */
 
 import type { Command } from 'commander';
 import { parseWhole } from '../../options/key-values.ts';

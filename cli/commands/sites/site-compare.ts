@@ -1,6 +1,7 @@
 /**
- * `skein site compare`. A copy submits what was shown, so the other site cannot change it after the
- * confirmation.
+ * `skein site compare`: shows how the objects that standby instances need differ between the sites, and can
+ * copy them to this site. `--copy` submits exactly what was shown, so the other site cannot change it after
+ * the confirmation.
  */
 
 import type { Command } from 'commander';
@@ -76,7 +77,10 @@ function chosen({ name, here, there }: Comparison, { only }: Options): readonly 
   );
 }
 
-/** It stops at a failure, because later objects may need the earlier ones. */
+/**
+ * Submits the copy jobs in order. It stops at the first failure, because later objects may depend on earlier
+ * ones.
+ */
 async function submitAll(
   session: Session,
   site: string,

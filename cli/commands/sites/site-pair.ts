@@ -17,9 +17,9 @@ interface PairOptions extends SiteOptions {
   readonly advertise?: readonly string[];
 }
 
-const patient = { timeout_ms: 180_000 };
+const long_timeout = { timeout_ms: 180_000 };
 
-/** The file may also hold the whole output of `skein site add`. */
+/** Reads the pairing token from a file. The file may also hold the whole output of `skein site add`. */
 export function readTokenFile(path: string): string {
   const hint = 'a file with the token from skein site add, or - for standard input';
   let text: string;
@@ -63,7 +63,7 @@ async function add(
   options: PairOptions & { readonly expires: string },
 ): Promise<void> {
   const expires_s = parseDuration(options.expires, '--expires');
-  const answer = await session.call('site.add', { ...paramsOf(name, options), expires_s }, patient);
+  const answer = await session.call('site.add', { ...paramsOf(name, options), expires_s }, long_timeout);
   if (session.globals.json) return session.printJson(answer);
   const [own_name] = answer.cluster_name.split('.');
   session.printLines([
@@ -87,7 +87,7 @@ async function join(
       'skein site join prod TOKEN',
     );
   const token = typed === undefined || typed === '-' ? readTokenFile(options.tokenFile ?? '-') : typed.trim();
-  const site = await session.call('site.join', { ...paramsOf(name, options), token }, patient);
+  const site = await session.call('site.join', { ...paramsOf(name, options), token }, long_timeout);
   if (session.globals.json) return session.printJson(site);
   session.printLines([
     `This cluster is paired with site ${name}.`,

@@ -1,4 +1,4 @@
-/** `skein site rehearse`. */
+/** `skein site rehearse`: tests the standby instances by booting copies of them on isolated networks. */
 
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';

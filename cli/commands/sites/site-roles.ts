@@ -42,7 +42,10 @@ function roleCommand(site: Command, verb: string, ...examples: string[]): Comman
 
 const showsDryRun = ({ terminal, globals }: Session): boolean => terminal.stdin_is_tty && !globals.json;
 
-/** A person who is asked first sees a dry run, which names the instances. */
+/**
+ * Asks for confirmation and submits the opcode. On a terminal, it first shows a dry run, which names the
+ * affected instances.
+ */
 async function confirmAndSubmit(
   session: Session,
   op: OpInput,
@@ -58,7 +61,10 @@ async function confirmAndSubmit(
   return submitJobs(session, [[op]], options);
 }
 
-/** In seconds. A date without a zone is in this host's time. */
+/**
+ * Parses `--before`, an age or a date, into seconds since 1970. A date without a time zone is in this host's
+ * local time.
+ */
 export function parseBefore(text: string, now_ms: number): number {
   if (/^\d+[smhdw]$/.test(text)) return now_ms / 1000 - parseDuration(text, '--before');
   const time_ms = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(text)
@@ -131,7 +137,10 @@ function addPromote(site: Command, wrap: Wrap): void {
     );
 }
 
-/** The job warns too, but a question that no dry run precedes must say it by itself. */
+/**
+ * Returns the warning about standbys that were promoted without having been compared. The job gives the same
+ * warning, so it is needed only if the confirmation prompt is not preceded by a dry run.
+ */
 async function releaseWarnings(
   session: Session,
   site: string,

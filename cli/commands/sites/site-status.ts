@@ -85,7 +85,8 @@ const pointRows = ({ name, points, before_restores = [] }: Replica, now_s: numbe
   points.map(({ id, time, size_bytes, local }) => [
     name,
     id,
-    // Its data is from when the guest last ran here, which may be long before it was saved.
+    // The data of a recovery point made at this site dates from when the guest last ran here, which may be
+    // long before the point was saved.
     `${local ? 'at least ' : ''}${span(now_s - time)}`,
     `${(size_bytes / bytes_per_mib).toFixed(1)} MiB`,
     `${local ? 'this site' : 'other site'}${before_restores.includes(id) ? ', before a restore' : ''}`,

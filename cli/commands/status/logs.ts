@@ -18,12 +18,13 @@ const poll_interval_ms = 500;
 
 async function showLog(session: Session, given: string | undefined, options: LogsOptions): Promise<void> {
   const lines = parseWhole(options.lines, '--lines', 0);
-  // Another node may answer later, and a cursor is valid for only one log.
+  // When following through a remote, fix the node by name. Another node may answer later requests, and a
+  // cursor is valid for only one node's log.
   const node =
     given ?? (session.remote && options.follow ? (await session.call('status', {})).name : undefined);
   let request: ApiMethods['node.log']['params'] = { lines, ...(node === undefined ? {} : { node }) };
   for (;;) {
-    // While following, an agent that restarts is asked again.
+    // While following, retry the call, so that a restart of the agent does not end the command.
     const page = await (request.cursor
       ? session.callAgain('node.log', request)
       : session.call('node.log', request));

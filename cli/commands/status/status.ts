@@ -1,4 +1,4 @@
-/** `skein status`: what this host’s agent knows of itself, with or without a quorum. */
+/** `skein status`: shows the state of this host’s agent. It also works without a quorum. */
 
 import { releasedReasons } from '../../../src/errors/released-messages.ts';
 import type { AgentStatus } from '../../../src/node/base/api/api-data.ts';
@@ -6,7 +6,7 @@ import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
 
-/** Lines for people. */
+/** Formats the agent's status as human-readable lines. */
 export function statusLines(status: AgentStatus): readonly string[] {
   const head = `${status.name}: skein ${status.version}, Node ${status.node_version}`;
   const ids = `agent ${status.pid}, keeper ${status.keeper ? status.keeper_pid : 'NONE'}`;

@@ -1,4 +1,4 @@
-/** `skein watch`: events of the cluster as they happen, over new connections when one breaks. */
+/** `skein watch`: prints the cluster's events as they happen, and reconnects if the connection breaks. */
 
 import type { ClusterEvent } from '../../../src/node/base/api/api-data.ts';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
@@ -22,8 +22,8 @@ export function eventLine(event: ClusterEvent): string {
 async function follow(session: Session, since: number, state: { readonly ended: boolean }): Promise<void> {
   session.terminal.endWithOutput?.();
   let next = since;
-  // If the node dies before the first event, another one must know where to continue. Every caller may query
-  // jobs.
+  // Get the current Raft log index, so that another node can continue from there if this node dies before the
+  // first event. A job query is used because every caller has the right to make it.
   if (since === 0 && session.remote)
     next = (
       await session.call('query2', { what: 'job', fields: ['id'], filter: ['==', 'status', 'running'] })

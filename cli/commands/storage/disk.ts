@@ -1,4 +1,7 @@
-/** `skein disk`: disks as objects of their own. `instance modify --disk` attaches and detaches them. */
+/**
+ * `skein disk`: lists disks and removes detached disks. Disks are attached and detached with
+ * `skein instance modify --disk`.
+ */
 
 import { addInfo } from '../../output/info-command.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';

@@ -37,7 +37,10 @@ function readChecksum(given: string, source: string, cwd: string): string {
   }
 }
 
-/** A file is on the machine where the command runs, unless `--node` names a host. */
+/**
+ * Runs `skein image add`. A source file is on the machine where the command runs, unless `--node` names a
+ * host.
+ */
 export async function addImage(
   session: Session,
   name: string,

@@ -1,4 +1,4 @@
-/** `skein os`: the OS definitions that the nodes have, and what the cluster says of them. */
+/** `skein os`: lists the OS definitions on the nodes, and changes their cluster-wide settings. */
 import type { OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { parseYesNo } from '../../options/key-values.ts';
@@ -17,7 +17,7 @@ import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
-/** One name for each variant; a definition without variants is its own only one. */
+/** Returns `NAME+VARIANT` for each variant of an OS definition, or just its name if it has no variants. */
 export function osNames(row: Row): readonly string[] {
   const name = String(row.name);
   const variants = Array.isArray(row.variants) ? (row.variants as unknown[]).map(String) : [];
@@ -43,7 +43,7 @@ interface ModifyOptions extends SubmitOptions, OsParameterOptions {
   readonly hypervisorParameters?: readonly string[];
 }
 
-/** `-kvm` takes back all of that hypervisor. */
+/** Parses the values of `-H`. A value such as `-kvm` removes all parameters of that hypervisor. */
 function osHvParams(texts: readonly string[]): object {
   const dropped = texts.filter((text) => text.startsWith('-'));
   return {

@@ -1,4 +1,4 @@
-/** `skein snapshot`: the disks of an instance at one instant. */
+/** `skein snapshot`: takes, lists, rolls back and removes snapshots of an instance's disks. */
 
 import type { Command } from 'commander';
 import { printQueried } from '../../output/info-command.ts';
@@ -44,7 +44,10 @@ function registerCreate(parent: Command, wrap: Wrap): void {
     );
 }
 
-/** @param instances undefined for all */
+/**
+ * Returns whether any snapshot of these instances is marked `may_be_damaged`.
+ * @param instances the names of the instances, or undefined for all instances
+ */
 async function hasDamaged(
   session: Session,
   instances: readonly unknown[] | undefined,

@@ -1,4 +1,4 @@
-/** Sends a file of the workstation to a node, for a job that adds it to the catalog. */
+/** Uploads an image file from the workstation to a node, where a job adds it to the image catalog. */
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -34,14 +34,18 @@ const min_part_bytes = 64 << 10;
 const max_part_bytes = 32 << 20;
 const retry_pause_ms = 2_000;
 const max_nodes = 3;
-/** A node that does not answer so many times in a row is given up. */
-const max_silences = 3;
-/** A node refuses parts for up to 30 s while it still waits for the rest of a broken request. */
+/** The upload gives up on a node after this many unanswered requests in a row. */
+const max_unanswered = 3;
+/**
+ * The limit for consecutive 409 responses. A node refuses new parts for up to 30 s while it still waits for
+ * the rest of a broken request.
+ */
 const max_conflicts = 20;
 
 const hasStatus = (error: unknown, status: number): boolean =>
   error instanceof Refusal && error.status === status;
-const isSilence = (error: unknown): boolean => error instanceof ApiCallError && !(error instanceof Refusal);
+const isUnanswered = (error: unknown): boolean =>
+  error instanceof ApiCallError && !(error instanceof Refusal);
 
 async function readPart({ file, path, stats }: Transfer, offset: number, length: number): Promise<Buffer> {
   const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset);
@@ -51,8 +55,8 @@ async function readPart({ file, path, stats }: Transfer, offset: number, length:
 }
 
 /**
- * Sizes the parts to take about a second, and continues after a broken connection. Returns false if the node
- * is lost.
+ * Sends the file in parts that take about a second each, and resumes after a broken connection. Returns false
+ * if it has given up on the node.
  */
 async function sendParts(transfer: Transfer, { id, size_bytes }: Upload, origin: string): Promise<boolean> {
   const { remote, terminal, signal } = transfer;
@@ -76,8 +80,8 @@ async function sendParts(transfer: Transfer, { id, size_bytes }: Upload, origin:
     } catch (error) {
       if (hasStatus(error, 410))
         throw new CliError('the upload was canceled, or its node has lost it', 'the same command again');
-      if (!isSilence(error) && !hasStatus(error, 409)) throw error;
-      if (++failures >= (isSilence(error) ? max_silences : max_conflicts)) return false;
+      if (!isUnanswered(error) && !hasStatus(error, 409)) throw error;
+      if (++failures >= (isUnanswered(error) ? max_unanswered : max_conflicts)) return false;
       length = min_part_bytes;
       await sleep(retry_pause_ms);
     }
@@ -93,12 +97,15 @@ async function begin({ remote, image, stats, signal }: Transfer): Promise<Upload
     const { message } = error as Error;
     if (hasStatus(error, 409))
       throw new CliError(message, 'the page Images of the web interface, which lists the uploads');
-    // On a host, this is a failure and not a wrong use.
+    // A duplicate name exits as an ordinary failure and not as a usage error, just as it does on a host.
     throw hasReason(error, 'already-exists') ? new CliError(message, 'skein image list') : error;
   }
 }
 
-/** Returns null if the node was lost, so that another must get the whole file. */
+/**
+ * Uploads the file to one node and runs the job. Returns null if the node became unreachable, so that the
+ * upload must start again on another node.
+ */
 async function throughOneNode(transfer: Transfer): Promise<ExitStatus | null> {
   const { remote, options, signal } = transfer;
   const upload = await begin(transfer);
@@ -108,8 +115,9 @@ async function throughOneNode(transfer: Transfer): Promise<ExitStatus | null> {
   try {
     if (options.dryRun || (await sendParts(transfer, upload, origin))) status = await transfer.add(upload);
   } finally {
-    // The node refuses this while a job needs the data. It deletes what remains after a day.
-    is_lost = await remote.json('DELETE', `${base}/${upload.id}`, { origin }).then(() => false, isSilence);
+    // Delete the upload. The node refuses this while a job still needs the data, and deletes leftover uploads
+    // itself after a day.
+    is_lost = await remote.json('DELETE', `${base}/${upload.id}`, { origin }).then(() => false, isUnanswered);
   }
   if (status !== null && (status === exit_status.ok || !is_lost || signal.aborted)) return status;
   remote.avoid(origin);
@@ -123,7 +131,7 @@ export async function uploadImage(request: UploadRequest): Promise<ExitStatus> {
     stop.abort(new CliError('the upload was interrupted', 'the same command again')),
   );
   try {
-    // Opening a named pipe would wait for a writer.
+    // Check the file's type before opening it, because opening a named pipe would wait for a writer.
     const stats = await stat(path);
     if (!stats.isFile() || stats.size === 0)
       throw new CliError(

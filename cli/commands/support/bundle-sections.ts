@@ -1,5 +1,6 @@
 /**
- * Collects the sections of a support bundle. A section that cannot be read says why, and the others go on.
+ * Collects the sections of a support bundle. If a section cannot be read, it contains the reason, and the
+ * other sections are still collected.
  */
 import type { AgentStatus } from '../../../src/node/base/api/api-data.ts';
 import { version } from '../../../src/node/base/host/version.ts';
@@ -73,7 +74,7 @@ async function* clusterSections(session: Session, lines: number): AsyncGenerator
       return (await session.call('query', { resource, stale, ...(fields && { fields }) })).rows;
     } catch (error) {
       if (stale) throw error;
-      // The leader may have been lost meanwhile.
+      // The leader may have been lost since the health check, so fall back to this node's local data.
       stale = true;
       return rows(resource, fields);
     }

@@ -1,5 +1,6 @@
 /**
- * The text of a support bundle. It leaves the site, so it hides more than the API hides from a reader. Pure.
+ * Formats the content of a support bundle, without any I/O. A bundle is passed to outsiders, so more is
+ * redacted than the API hides from a user with read access.
  */
 import {
   cloud_init_params,
@@ -15,7 +16,10 @@ const harmless_os_params: readonly string[] = [
   cloud_init_params.dns,
 ];
 
-/** Only the OS definition knows which of its parameters are secret. */
+/**
+ * Redacts the values of all OS parameters except the known harmless ones. Only the OS definition knows which
+ * of its parameters are secret.
+ */
 function withoutValues(value: unknown, name: string): unknown {
   if (value === null || harmless_os_params.includes(name)) return value;
   if (typeof value !== 'object') return redacted;
@@ -31,12 +35,12 @@ export function dataText(value: unknown): string {
   return JSON.stringify(redactSecrets(value), withoutFreeText, 2);
 }
 
-/** An older release may have written the line with its secrets. */
+/** Redacts a log line again, because an older release may have logged it with its secrets. */
 export function logLineText(line: string): string {
   try {
     return JSON.stringify(redactSecrets(JSON.parse(line)), withoutFreeText);
   } catch {
-    // Half of a line may hold a secret without the name by which it is recognized.
+    // A truncated line may hold a secret without the key name by which secrets are recognized.
     return '(an incomplete line was left out)';
   }
 }

@@ -8,7 +8,7 @@ import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { bundleSections } from './bundle-sections.ts';
 
-/** The most that an agent accepts. */
+/** The largest number of log lines that an agent accepts in a request. */
 const max_lines = 100_000;
 
 async function writeBundle(

@@ -1,10 +1,13 @@
-/** The text of `skein top`. Pure. */
+/** Formats the tables of `skein top`, without any I/O. */
 import type { InstanceUsage, NodeUsage, Usage } from '../../../src/node/services/api/api-types.ts';
 import { type Column, formatTable } from '../../output/table.ts';
 
 type Figure = number | null;
 
-/** What each order sorts by, largest first. Its first letter is its key in the live view. */
+/**
+ * The value by which each sort order ranks instances, largest first. In the live view, the first letter of an
+ * order's name selects it.
+ */
 const weights = {
   cpu: (row: InstanceUsage) => row.cpu_cores ?? 0,
   memory: (row: InstanceUsage) => row.memory_used_bytes ?? 0,
@@ -84,11 +87,11 @@ export function topLines(
   { nodes, instances, unreachable }: Usage,
   height = Number.POSITIVE_INFINITY,
 ): readonly string[] {
-  const most_nodes = Math.max(height / 3, height - instances.length - 4);
+  const max_nodes = Math.max(height / 3, height - instances.length - 4);
   const listed =
-    nodes.length > most_nodes ? nodes.toSorted((a, b) => (b.cpu_ratio ?? 0) - (a.cpu_ratio ?? 0)) : nodes;
+    nodes.length > max_nodes ? nodes.toSorted((a, b) => (b.cpu_ratio ?? 0) - (a.cpu_ratio ?? 0)) : nodes;
   const head = [
-    ...table(node_cells, listed, Math.floor(most_nodes)),
+    ...table(node_cells, listed, Math.floor(max_nodes)),
     ...(unreachable.length > 0 ? [`No answer from ${unreachable.join(', ')}`] : []),
     '',
   ];

@@ -1,4 +1,4 @@
-/** `skein top`: what nodes and instances use. It works without a quorum. */
+/** `skein top`: shows the resource usage of nodes and instances. It also works without a quorum. */
 import { Option } from 'commander';
 import type { Usage } from '../../../src/node/services/api/api-types.ts';
 import { parseWhole } from '../../options/key-values.ts';

@@ -1,21 +1,18 @@
-/**
- * A world for tests of the htools: nothing outside of it is touched, and what was printed and written is
- * kept.
- */
+/** A fake `World` for tests of the htools. It does no real I/O, and records what is printed and written. */
 import { type Agent, AgentError } from '../agent.ts';
 import { type Program, runProgram, type World } from '../program.ts';
 
 export interface TestWorld extends World {
   readonly printed: { out: string; err: string };
   readonly written: Map<string, string>;
-  /** As if the process was sent one. */
+  /** Calls the handlers as if the process had received the signal. */
   raise(signal: 'SIGINT' | 'SIGTERM'): void;
 }
 
 export interface TestWorldParts {
-  /** Throws where there is no such file. */
+  /** Returns a file's content, and throws if there is no such file. */
   readonly read?: (path: string) => string;
-  /** The body of an answer. */
+  /** Returns the response body for a URL. */
   readonly answer?: (url: string) => string;
   readonly agent?: (socket: string | null) => Agent;
 }
@@ -59,12 +56,12 @@ export function testWorld({ read, answer, agent }: TestWorldParts): TestWorld {
     raise: (signal) => {
       for (const entry of handlers) if (entry.signal === signal) entry.handler();
     },
-    // One further with each look at it: what takes time takes the same everywhere.
+    // The clock advances by 1 ms each time it is read, so time-limited work is deterministic.
     now_ms: () => ++now_ms,
   };
 }
 
-/** What a program said, and its exit status. */
+/** The output and the exit status of a program. */
 export interface Said {
   readonly out: string;
   readonly err: string;
@@ -72,9 +69,9 @@ export interface Said {
 }
 
 /**
- * Runs an htool in this process, and keeps what it says.
- * @param readFile throws for files that are not there
- * @param writeFile is told of each file that it writes
+ * Runs an htool in this process, and returns its output.
+ * @param readFile must throw for files that do not exist
+ * @param writeFile is called for each file that the tool writes
  */
 export async function runHtool<O>(
   program: Program<O>,

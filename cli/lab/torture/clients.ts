@@ -1,7 +1,8 @@
 /**
- * Clients that read and change registers through the agents' API, many operations at a time, over one
- * connection to each agent. Every operation ends in the history, with the outcome that the API promised and
- * nothing better: what may have reached an agent and was not answered for sure is `unknown`.
+ * The clients of the torture test. Each reads and writes registers through the agents' API, with many
+ * concurrent operations and one connection to each agent. Every operation is recorded in the history with
+ * only the outcome that the API guarantees. A change that may have reached an agent but got no definite
+ * answer is `unknown`.
  */
 import { ApiCallError, type ApiClient, connectApi } from '../../../src/node/services/api/api-client.ts';
 import type { LabNode } from '../lab.ts';
@@ -18,12 +19,18 @@ import {
   writeCommand,
 } from './registers.ts';
 
-/** An agent takes 64 calls on one connection; a client stays far below. */
+/**
+ * The number of concurrent operations of a client. It is far below the 64 calls that an agent allows on one
+ * connection.
+ */
 export const in_flight = 8;
-/** Beyond this a client gives up; the agent may still be at it. */
+/** The client gives up after this time, although the agent may still be processing the call. */
 const call_timeout_ms = 5_000;
 const connect_timeout_ms = 1_000;
-/** A client that fled from an agent comes back to its own after so many operations. */
+/**
+ * A client moves on to the next agent after a failure. It returns to its original agent every this many
+ * operations.
+ */
 const home_every = 200;
 
 const write_share = 0.6;
@@ -39,21 +46,21 @@ export interface RunContext {
   readonly ended: () => boolean;
   readonly record: (record: HistoryRecord) => void;
   readonly onError: (code: string) => void;
-  /** The same value is never given twice. */
+  /** Returns a value to write. No value is returned twice. */
   readonly nextValue: () => number;
-  /** A number that no client has had. */
+  /** Returns a new, unused client ID. */
   readonly nextClient: () => number;
-  /** What the tag of a register was last seen to be: a guess for the next compare-and-set. */
+  /** The last known value of each register's tag. It is the expected value of the next compare-and-set. */
   readonly seen: Map<Register, number>;
 }
 
 /**
- * Codes of the API that promise that nothing was done (docs of each:
- * src/node/cluster/leader/leader-client.ts, api-server.ts).
+ * The API's error codes that guarantee that nothing was changed. They are documented in
+ * src/node/cluster/leader/leader-client.ts and api-server.ts.
  */
 const not_done: ReadonlySet<string> = new Set(['no-quorum', 'no-cluster', 'refused']);
 
-/** A client's connections, one for each agent, made when needed and dropped when they are of no more use. */
+/** A client's connections, one for each agent. Each is opened on first use and dropped after a failure. */
 class Connections {
   readonly #by_node = new Map<LabNode, Promise<ApiClient>>();
 
@@ -65,7 +72,10 @@ class Connections {
     return made;
   }
 
-  /** Closes it, unless it has been replaced already; other calls on it end with outcome unknown. */
+  /**
+   * Closes the connection, unless it has already been replaced. Other calls on it end with an unknown
+   * outcome.
+   */
   drop(node: LabNode, connection: Promise<ApiClient>): void {
     if (this.#by_node.get(node) !== connection) return;
     this.#by_node.delete(node);
@@ -81,7 +91,7 @@ class Connections {
 function closeWhenOpen(connection: Promise<ApiClient>): void {
   connection.then(
     (client) => client.close(),
-    // It was never made, which whoever waited for it was told.
+    // The connection was never established, and the callers that waited for it have received the error.
     () => undefined,
   );
 }
@@ -90,7 +100,10 @@ type Answer =
   | { readonly outcome: 'ok'; readonly value: unknown }
   | { readonly outcome: Exclude<Outcome, 'ok'> | 'refused' };
 
-/** Runs {@link in_flight} operations at a time until the run ends and all have been answered or given up. */
+/**
+ * Runs {@link in_flight} operations at a time until the run ends and each operation has been answered or has
+ * timed out.
+ */
 export async function runClient(context: RunContext, index: number): Promise<void> {
   const connections = new Connections();
   try {
@@ -143,7 +156,7 @@ async function operate(
     const outcome = answer.outcome === 'refused' ? 'ok' : answer.outcome;
     const cas = { ...common, op: 'cas', key: tagKey(register), value, expected } as const;
     context.record({ ...cas, ...(outcome === 'ok' ? { result: done } : {}), ...ending(context, outcome) });
-    // What was expected is not there: see what is.
+    // If the compare-and-set found another value, read the register to learn its current value.
     return outcome === 'ok' && !done ? read(context, connections, client, node, register) : outcome;
   }
   return read(context, connections, client, node, register);
@@ -166,7 +179,7 @@ async function read(
   );
   const both = { client, op: 'read', call_us } as const;
   if (answer.outcome !== 'ok') {
-    // A read has no effect, whatever became of it.
+    // A read has no effect, so it is recorded as failed even if its outcome is unknown.
     for (const key of [osKey(register), tagKey(register)])
       context.record({ ...both, key, return_us: context.now_us(), outcome: 'fail' });
     return 'fail';
@@ -180,7 +193,7 @@ async function read(
   return 'ok';
 }
 
-/** One read of a register through `node`, recorded; asked again until it is answered or the time is over. */
+/** Reads a register through `node` and records the read. It retries for up to 60 s. */
 export async function readSurely(context: RunContext, node: LabNode, register: Register): Promise<void> {
   const connections = new Connections();
   const deadline_us = context.now_us() + 60_000_000;
@@ -227,7 +240,7 @@ async function call(
     return { outcome: 'ok', value: await act(api) };
   } catch (error) {
     if (!(error instanceof ApiCallError)) throw error;
-    // The one refusal that the commands used here can meet: the tag to be replaced is not there.
+    // The only expected refusal is that of a compare-and-set, whose old tag does not exist.
     if (error.code === 'not-found') return { outcome: 'refused' };
     context.onError(error.code);
     if (not_done.has(error.code)) return { outcome: 'fail' };

@@ -1,7 +1,7 @@
 /**
- * What hurts the lab: one fault after the other, each with its end. All chance comes from the seed. Every
- * process is one of the lab and is signalled by its id; whatever was begun can be undone by {@link healAll},
- * at any moment.
+ * Injects faults into the lab, one at a time, and undoes each before the next. All random choices come from
+ * the seed. Only the lab's own processes are signalled, by PID. {@link healAll} can undo any fault at any
+ * moment.
  */
 import { readFileSync } from 'node:fs';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
@@ -33,13 +33,13 @@ export interface NemesisOptions {
   readonly pause: Pause;
   readonly ended: () => boolean;
   readonly onFault: (fault: Fault) => void;
-  /** How much longer than about a second the lab is left alone between faults. */
+  /** The factor for the pause between faults, which is about one second at factor 1. */
   readonly calm: number;
 }
 
 /**
- * Faults in turn, in a new order each round, until the run ends. The lab may be left hurt: see
- * {@link healAll}.
+ * Injects each kind of fault in turn, in a new random order each round, until the run ends. A fault may still
+ * be active afterwards, so call {@link healAll}.
  */
 export async function hurt(lab: Lab, options: NemesisOptions): Promise<void> {
   const { random, pause, ended } = options;
@@ -50,7 +50,7 @@ export async function hurt(lab: Lab, options: NemesisOptions): Promise<void> {
       const node = await victim(lab, random);
       options.onFault({ kind, node });
       await commit(lab, kind, node);
-      // Mostly short; one in eight outlasts leases and time limits.
+      // Most faults are short. One in eight lasts longer than the leases and timeouts.
       await pause(random() < 0.125 ? 4_000 + 4_000 * random() : 200 + 1_800 * random());
       await undo(lab, node);
     }
@@ -64,7 +64,7 @@ function shuffled<T>(items: readonly T[], random: () => number): readonly T[] {
     .map(({ item }) => item);
 }
 
-/** The leader every other time: what happens to others is noticed less. */
+/** Chooses the leader half of the time, because faults on other nodes have less effect. */
 async function victim(lab: Lab, random: () => number): Promise<string> {
   const leader = random() < 0.5 ? await leaderOf(lab) : null;
   return leader ?? lab.nodes[Math.floor(random() * lab.nodes.length)]!.name;
@@ -105,7 +105,10 @@ async function commit(lab: Lab, kind: FaultKind, name: string): Promise<void> {
   }
 }
 
-/** The child of the host's keeper that is its agent; null: the keeper is about to start one. */
+/**
+ * Returns the host's agent process, which is a child of its keeper. Returns null if the keeper is about to
+ * start a new agent.
+ */
 function agentOf(lab: Lab, name: string): ProcessId | null {
   const node = lab.node(name);
   const { keeper } = loadState(node);
@@ -126,7 +129,7 @@ function words(pid: number): readonly string[] {
   }
 }
 
-/** The host goes on, connected, and its agent answers. */
+/** Thaws and reconnects the host, and waits until its agent answers. */
 async function undo(lab: Lab, name: string): Promise<void> {
   const node = lab.node(name);
   const state = loadState(node);
@@ -143,7 +146,7 @@ export async function healAll(lab: Lab): Promise<void> {
 
 const agree_timeout_ms = 90_000;
 
-/** Waits until all hosts stand at the same index with the same state; that, as `index:hash`. */
+/** Waits until all hosts have the same state at the same Raft log index, and returns it as `index:hash`. */
 export async function untilAllAgree(lab: Lab): Promise<string> {
   const deadline = Date.now() + agree_timeout_ms;
   for (;;) {

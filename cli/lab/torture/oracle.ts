@@ -1,6 +1,6 @@
 /**
- * Judges the file that a run wrote, not what the run remembers: what is judged is what others can judge
- * again.
+ * Checks the history of a torture run for consistency. It reads the history file rather than the run's
+ * memory, so that anybody can repeat the check on the same data.
  */
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -11,14 +11,17 @@ export type { CheckResult } from '../../../sim/history/check.ts';
 export { formatRecord, type HistoryRecord, type Outcome } from '../../../sim/history/jsonl.ts';
 
 export interface Verdict {
-  /** Operations that count: without those that surely had no effect. */
+  /** The number of operations that were checked. Operations that certainly had no effect are not counted. */
   readonly operations: number;
   readonly linearizable: CheckResult;
-  /** Acknowledged changes that the last read of their register shows were never made or were undone. */
+  /**
+   * The acknowledged changes that were never applied or were undone, as the last read of their register
+   * shows.
+   */
   readonly lost: readonly Operation[];
 }
 
-/** @throws HistoryFormatError, or what the file system says */
+/** @throws HistoryFormatError if the file is malformed, or a file system error if it cannot be read */
 export async function judgeFile(path: string, initial: unknown): Promise<Verdict> {
   const history: Operation[] = [];
   let line = 0;
@@ -40,9 +43,10 @@ const isChange = (op: Operation): boolean =>
   op.return !== null && (op.kind === 'write' || (op.kind === 'cas' && op.result === true));
 
 /**
- * A second, simpler look than the checker's, which needs that no value is set twice: where a register ends
- * with the value of a change that had returned before an acknowledged one was called, that later one is lost.
- * (The checker finds more; this finds what an operator would call data loss, and counts it.)
+ * Returns the acknowledged changes that were lost. This check is simpler than the linearizability check, and
+ * requires that no value is written twice. A change is lost if the register's final value comes from a change
+ * that had returned before this change was called. The linearizability check finds more, but this one counts
+ * what an administrator would call data loss.
  */
 export function lostChanges(history: readonly Operation[]): readonly Operation[] {
   const last = new Map<string, Operation>();
@@ -56,7 +60,7 @@ export function lostChanges(history: readonly Operation[]): readonly Operation[]
   }
   const end_of = new Map<string, number>();
   for (const op of history) {
-    // Of unknown outcome: it may have happened last.
+    // A change with an unknown outcome may have taken effect last, so its end counts as infinitely late.
     if (op.kind !== 'read' && op.value === last.get(op.key)?.result)
       end_of.set(op.key, op.return ?? Number.POSITIVE_INFINITY);
   }

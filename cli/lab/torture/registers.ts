@@ -1,9 +1,10 @@
 /**
- * The registers that torture reads and writes: two fields of each of some instances that never run. Both live
- * in the replicated state, change by single commands, and are read by ordinary queries.
+ * The registers that the torture test reads and writes. Each is a stopped instance with two fields. Both
+ * fields are in the replicated state, are changed by a single command, and are read by ordinary queries.
  *
- *   NAME/os   the OS parameter `v`: set without a condition
- *   NAME/tag  the one tag `vN`: replacing a tag is refused when the old one is not there, which is compare-and-set
+ *     NAME/os   The OS parameter `v`, which is written unconditionally.
+ *     NAME/tag  The instance's only tag, `vN`. Replacing a tag fails if the old
+ *               tag is missing, so this provides compare-and-set.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -41,7 +42,8 @@ export function readParams({ name }: Register): QueryParams {
 }
 
 /**
- * Both registers in a row; what no client can have set is shown as it is, and the checker will not place it.
+ * Returns both register values from a query row. A value that no client can have written is returned
+ * unchanged, so that the linearizability check rejects it.
  */
 export function valuesOf(row: Row): { readonly os: unknown; readonly tag: unknown } {
   const text = (row.osparams as { readonly v?: string } | undefined)?.v;
@@ -53,7 +55,7 @@ export function valuesOf(row: Row): { readonly os: unknown; readonly tag: unknow
   };
 }
 
-/** Runs jobs of one opcode each, to their ends. */
+/** Submits one job for each opcode and waits for them. Throws unless all succeed. */
 async function run(node: LabNode, ops: readonly OpInput[]): Promise<void> {
   const request_id = randomUUID();
   const { jobs } = await node.call('submit', { request_id, jobs: ops.map((op) => ({ ops: [op] })) });
@@ -67,9 +69,7 @@ async function run(node: LabNode, ops: readonly OpInput[]): Promise<void> {
   }
 }
 
-/**
- * Makes `count` instances through the normal way of a job, and sets their registers to {@link initial_value}.
- */
+/** Creates `count` instances with ordinary jobs, and sets their registers to {@link initial_value}. */
 export async function makeRegisters(lab: Lab, count: number): Promise<readonly Register[]> {
   const [node] = lab.nodes;
   if (!node) throw new CliError('the lab has no nodes', 'skein lab down');

@@ -1,4 +1,4 @@
-/** What a run found, as data and as a table. */
+/** The results of a torture run, as data and as a table. */
 import { formatTable } from '../../output/table.ts';
 import type { FaultKind } from './nemesis.ts';
 import type { CheckResult, Outcome } from './oracle.ts';
@@ -9,14 +9,14 @@ export interface TortureReport extends ReturnType<Tally['summary']> {
   readonly seconds: number;
   readonly clients: number;
   readonly acknowledged_per_second: number;
-  /** Faults that were done, by kind; kinds that this lab cannot do are missing. */
+  /** The number of injected faults of each kind. Kinds that this lab does not support are missing. */
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
   readonly lost: number;
-  /** Operations in the history, those that surely had no effect left out. */
+  /** The number of operations that were checked. Operations that certainly had no effect are not counted. */
   readonly judged: number;
   readonly linearizable: CheckResult;
   readonly history: string;
-  /** `index:hash` that all hosts agreed on in the end. */
+  /** The final state on which all hosts agreed, as `index:hash`. */
   readonly state: string;
 }
 

@@ -1,12 +1,15 @@
 /**
- * What a run counts while it goes on: outcomes, latencies, and the longest time in which nothing was
+ * Collects the statistics of a torture run: outcomes, latencies, and the longest time in which no change was
  * acknowledged.
  */
 import type { HistoryRecord, Outcome } from './oracle.ts';
 
 export type OpKind = HistoryRecord['op'];
 
-/** Latencies in buckets of a few per cent: a run of hours costs as much as one of seconds. */
+/**
+ * A histogram of latencies, with buckets that are a few percent wide. Its memory use does not grow with the
+ * length of the run.
+ */
 class Latencies {
   readonly #buckets = new Map<number, number>();
   #count = 0;
@@ -18,8 +21,8 @@ class Latencies {
   }
 
   /**
-   * The bound that a share of them does not exceed, in milliseconds, at most 4 % too high; 0 when there are
-   * none.
+   * Returns the latency in milliseconds that the given share of the operations did not exceed. It is at most
+   * about 4 % too high, and 0 if there were no operations.
    */
   percentile_ms(share: number): number {
     let left = share * this.#count;
@@ -63,7 +66,7 @@ export class Tally {
     this.#errors.set(code, (this.#errors.get(code) ?? 0) + 1);
   }
 
-  /** The run is over: the gap after the last acknowledgement counts too. */
+  /** Call this at the end of the run, so that the gap after the last acknowledgement counts too. */
   end(end_us: number): void {
     this.#acknowledged(end_us);
   }
@@ -78,7 +81,10 @@ export class Tally {
     return {
       counts,
       cas_refused: this.#refused,
-      /** Writes and compare-and-sets that went through the log and were answered, refused ones included. */
+      /**
+       * The writes and compare-and-sets that went through the Raft log and were answered, including refused
+       * compare-and-sets.
+       */
       acknowledged: counts.write.ok + counts.cas.ok,
       errors: Object.fromEntries([...this.#errors].sort()),
       longest_unavailability_ms: Math.round(this.#longest_gap_us / 1000),

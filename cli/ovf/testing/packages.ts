@@ -1,4 +1,4 @@
-/** Descriptors that were written for the tests. */
+/** Builds OVF descriptors for tests. */
 
 export const item = (type: number, fields: Record<string, string | number>, attributes = ''): string =>
   `<Item ${attributes}>${Object.entries({ ResourceType: type, ...fields })
@@ -13,7 +13,10 @@ export const memory = (mib: number): string =>
 
 export const diskItem = (id: string): string => item(17, { InstanceID: id, HostResource: `ovf:/disk/${id}` });
 
-/** @param files the attributes of each File, and @param disks those of each Disk */
+/**
+ * @param files the attributes of each `File` element
+ * @param disks the attributes of each `Disk` element
+ */
 export function envelope(files: readonly string[], disks: readonly string[], content: string): string {
   return `<?xml version="1.0" encoding="UTF-8"?>
 <Envelope xmlns="http://schemas.dmtf.org/ovf/envelope/1" xmlns:o="http://schemas.dmtf.org/ovf/envelope/1"

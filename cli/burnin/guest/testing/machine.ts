@@ -80,7 +80,10 @@ export async function boot(t: TestContext, disk: string, extra: readonly string[
   return { client, qmp, kill };
 }
 
-/** Waits until the guest reports a record of at least this number, and returns the reported one. */
+/**
+ * Waits until the guest has written the record with the number `least` or a later one. Returns the number
+ * that the guest reported.
+ */
 export function reach({ client }: Machine, least: number): Promise<number> {
   return waitFor(`record ${least}`, timeout_ms, async () => {
     const { record } = await client.status();
