@@ -18,7 +18,7 @@ test('the median is the middle value, or the mean of the middle two', () => {
   assert.equal(median([3]), 3);
   assert.equal(median([30, 10, 500]), 30);
   assert.equal(median([4, 1, 3, 2]), 2.5);
-  // As numbers, not as text.
+  // The values are sorted as numbers, not as text.
   assert.equal(median([9, 10, 100]), 10);
   assert.throws(() => median([]), /no values/);
   assert.deepEqual(spread([2, 8, 5]), { count: 3, median: 5, min: 2, max: 8 });

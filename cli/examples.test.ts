@@ -19,7 +19,10 @@ const pathOf = (command: Command): string =>
 const programs = await allPrograms(terminal);
 const commands = visibleTree(programs[0]!);
 
-/** The command that an example would run. @throws CommanderError if the line is refused */
+/**
+ * Returns the name of the command that an example would run.
+ * @throws CommanderError if the line is refused
+ */
 async function commandRunBy(line: string): Promise<string> {
   const words = shellWords(line);
   const end = words.findIndex((word) => ['|', '>', '<'].includes(word));

@@ -29,7 +29,7 @@ const build_files = [
   'package/reach.mjs',
 ];
 let dir: string;
-/** A package with a space in its path, whose bundles only say what they were given. */
+/** The root of a fake package with a space in its path. Its bundles only print their arguments. */
 let root: string;
 
 const echo = 'console.log(JSON.stringify([process.execPath, ...process.argv.slice(1)]))\n';
@@ -188,7 +188,8 @@ test('the version of the Node on PATH is asked again only when that Node changes
   assert.deepEqual([run(), run(), run()], ['other', 'other', 'other']);
   assert.equal(calls().filter((call) => call === '--version').length, 1);
   otherNode('cached', 'v20.0.0');
-  // Package managers keep the time of the build, which may be long ago.
+  // Package managers keep a file's build time as its modification time, so a newly installed file may look
+  // old.
   utimesSync(join(dir, 'cached/node'), 1_000, 1_000);
   assert.equal(run(), process.execPath);
 });

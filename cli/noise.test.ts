@@ -1,7 +1,7 @@
 /**
- * Command lines of known words in any order, with anything for values: each ends with a status of the table
- * and, unless that is success, with words; from the same seed every time. What is no error of a known kind is
- * a defect, and rejects.
+ * Fuzzes the command line with known commands and options in random order and with odd values. The seed is
+ * fixed. Each command must end with a documented exit status, and must print a message unless it succeeds. An
+ * error of an unknown kind is a bug and fails the test.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { runCli, startFakeAgent } from './testing/fake-agent.ts';
 const lines = 3_000;
 const seed = 20_261_223;
 const most_ms = 20_000;
-/** They act on this machine itself, and not through an agent. */
+/** These commands are left out, because they act on this machine directly and not through an agent. */
 const not_for_agents = /^(lab|sim|htools|completion|start)\b/;
 
 const values = [
@@ -75,7 +75,7 @@ const values = [
 test('any command line ends, in words', { timeout: 170_000 }, async (t) => {
   const random = randomFrom(seed);
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)]!;
-  // It refuses whatever it is asked: the first answer ends a command whose arguments are good.
+  // This agent refuses every request, so a command with valid arguments ends after its first request.
   const agent = await startFakeAgent();
   const cwd = mkdtempSync(join(tmpdir(), 'skein-noise-'));
   t.after(async () => {

@@ -1,4 +1,6 @@
-/** Each command that reads a file, with the file as people really save it. */
+/**
+ * Tests each command that reads a file, with the different formats in which editors and shells save files.
+ */
 import assert from 'node:assert/strict';
 import { truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +23,10 @@ function save(name: string, content: string | Buffer): string {
   return join(agent.dir, name);
 }
 
-/** What a command prints and submits. FILE stands for the file, DUMP for a clean cluster. */
+/**
+ * Runs a command and returns its output and the opcodes that it submitted. In `command`, FILE stands for a
+ * file with `content`, and DUMP for a valid cluster dump.
+ */
 async function run(command: string, content: string | Buffer, size?: number) {
   const path = save('input', content);
   if (size !== undefined) truncateSync(path, size);
@@ -51,7 +56,9 @@ const private_file = 'instance add -t diskless -o noop --os-parameters-private @
 const domain_secret = 'cluster renew-crypto --cluster-domain-secret FILE';
 const utilisation = 'htools hbal -t DUMP -U FILE';
 
-/** A command, a clean file, and what shows that the file was understood. */
+/**
+ * Each row has a command, a valid file, and a pattern that shows that the command has understood the file.
+ */
 const readers: readonly (readonly [string, string, RegExp])[] = [
   [private_file, 'password=hünter2\nkey=a=b c\n', /"password":"hünter2","key":"a=b c"/],
   [domain_secret, `${digits}\n`, new RegExp(`"${digits}"`)],

@@ -27,7 +27,9 @@ beforeEach(() => {
   putBundle('whole', 'b', 'all');
 });
 
-/** A bundle that says `text` and what it was given, and fails when that has a `fail`. */
+/**
+ * Writes a fake bundle that prints `text` and its arguments. It exits with status 1 if an argument is `fail`.
+ */
 function putBundle(name: 'often' | 'whole', id: string, text: string): void {
   const source = `process.exitCode = process.argv.includes('fail') ? 1 : 0;
 console.log('${text}', require('node:path').basename(__filename), ...process.argv.slice(2));`;
@@ -47,7 +49,8 @@ function start(line: string, directory = cache): string {
 
 test('what a command used is compiled once for each bundle', () => {
   assert.equal(start('instance list web1'), 'one skein-often.cjs instance list web1');
-  // Under a false flag and as long: only compiled code still says what the former one said.
+  // The new bundle has the same ID and length as the old one. So 'one' is printed only if cached code is
+  // used.
   putBundle('often', 'a', 'two');
   assert.equal(start('instance list'), 'one skein-often.cjs instance list');
   assert.equal(start('instance info'), 'two skein-often.cjs instance info');

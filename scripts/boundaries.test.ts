@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { blanked, checkBoundaries } from './boundaries.ts';
 
-/** [what, file, source, the lines where a breach is reported] */
+/** Each case has a title, a file name, the source, and the lines at which a violation must be reported. */
 const cases: readonly (readonly [string, string, string, readonly number[]])[] = [
-  // clock, chance, I/O
+  // Use of the clock, randomness and I/O.
   ['Date.now in the core', 'src/consensus/core/core.ts', 'const a = 1;\nconst t = Date.now();\n', [2]],
   ['new Date() in config', 'src/config/a.ts', 'const t = new Date();\n', [1]],
   ['new Date(x) computes', 'src/config/a.ts', 'const t = new Date(5);\n', []],
@@ -62,7 +62,7 @@ const cases: readonly (readonly [string, string, string, readonly number[]])[] =
   ['a file that is only named alike may not', 'src/node/local/real-env.ts', 'Date.now();\n', [1]],
   ['the command line may', 'cli/main.ts', 'process.exit(Date.now());\n', []],
   ['tests may', 'src/config/a.test.ts', "import 'node:fs';\nDate.now();\n", []],
-  // who may import whom
+  // Which folders may import which.
   [
     'consensus imports config types',
     'src/consensus/core/core.ts',

@@ -9,7 +9,7 @@ import { buildVersion, debianVersion } from './build-version.mjs';
 
 const read = (path: string): string => readFileSync(join(import.meta.dirname, '..', path), 'utf8');
 
-/** The versions of a release, of two commits after it, and of the next release. */
+/** Returns the build versions of a release, of two commits after it, and of the next release. */
 function history(t: TestContext): readonly string[] {
   const root = mkdtempSync(join(tmpdir(), 'skein-version-'));
   t.after(() => rmSync(root, { recursive: true }));

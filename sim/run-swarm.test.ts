@@ -1,6 +1,6 @@
 /**
- * The long run as people start it: it keeps its account, goes on from it, and ends in order when it is told
- * to.
+ * Tests the command line of the long-running simulation: it saves its progress, resumes from it, and stops
+ * cleanly on request.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -82,7 +82,7 @@ test('wrong arguments are told apart from broken rules', { timeout: 60_000 }, as
   }
 });
 
-/** A module that has whoever loads it first run wrong code. */
+/** The source of a module that injects a bug (a mutant) into any process that preloads it. */
 const with_mutant = `
 import { registerHooks } from 'node:module';
 import { filesOf, patched } from '${new URL('./mutants/mutant.ts', import.meta.url)}';

@@ -1,4 +1,4 @@
-/** The framing between a client and a replica of the benchmark. */
+/** Tests the framing of messages between a client and a replica of the consensus benchmark. */
 import assert from 'node:assert/strict';
 import { Buffer } from 'node:buffer';
 import { test } from 'node:test';

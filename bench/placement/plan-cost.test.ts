@@ -1,4 +1,4 @@
-/** Reading hbal's plans. */
+/** Tests how the cost of a plan is read from the output of hbal. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { generateCluster } from './generate.ts';

@@ -36,7 +36,10 @@ test('a median is flagged if a time has risen or a rate has fallen by 15 %', () 
   assert.match(comparisonTable('abc', [compared(time, [100], [120])])[1]!, / 100 +120 +\+20\.0 % +WORSE$/);
 });
 
-/** Each run takes a second and gives the next value. Null is a run that fails. */
+/**
+ * Runs the comparison with fake measurements. Each run takes one second and returns the next of `values`,
+ * where null stands for a failed run.
+ */
 async function scripted(seconds: number, values: readonly (number | null)[]): Promise<readonly string[]> {
   const runs: string[] = [];
   const comparisons = await alternate([time, rate], {

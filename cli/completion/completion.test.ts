@@ -75,7 +75,10 @@ test('-N: lab nodes by the lab’s record, and what is wrong when there is none'
   );
 });
 
-/** What bash offers for a line, with `skein` answering the names given. */
+/**
+ * Returns the completions that bash offers for `words`. A fake `skein` answers with the names web1, web2 and
+ * db1.
+ */
 function bashOffers(script: string, words: readonly string[]): readonly string[] {
   const bin = join(agent.dir, 'bin');
   mkdirSync(bin, { recursive: true });
@@ -121,7 +124,8 @@ test('zsh and fish scripts hold every command, and parse where the shell is here
     ['zsh', zsh],
     ['fish', fish],
   ] as const) {
-    // From a file: fish cannot read a script from a socket, which is what Node's pipes are.
+    // The script is passed as a file, because Node's pipes are sockets and fish cannot read a script from a
+    // socket.
     const file = join(agent.dir, `script.${shell}`);
     writeFileSync(file, script);
     const found = spawnSync(shell, ['-n', file], { timeout: 10_000 });
@@ -135,7 +139,10 @@ test('__complete: names that need quoting only for scripts that quote; never one
   assert.equal((await runCli(agent.socket, ['__complete', '--all', 'group'])).out, 'rack1\n$(true)\n');
 });
 
-/** Completes `skein group info `, then prints each offer as the shell would read it on the command line. */
+/**
+ * Shell code that prints each completion of `skein group info ` as the shell would read it on the command
+ * line.
+ */
 const read_back = `for word in "\${COMPREPLY[@]}"; do eval "printf '%s\\n' $word"; done`;
 const completing = {
   bash: `source ./script; COMP_WORDS=(skein group info ''); COMP_CWORD=3; _skein; ${read_back}`,

@@ -1,6 +1,6 @@
 /**
- * What commands do to several nodes, and when they ask: the comparison with a Ganeti of one node sees
- * neither.
+ * Tests what commands do with several nodes, and when they ask for confirmation. The comparison with a
+ * single-node Ganeti cluster covers neither.
  */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * Standard output of commands that need several nodes, which the comparison with a Ganeti of one node cannot
- * see.
+ * Tests the standard output of commands that need several nodes, which the comparison with a single-node
+ * Ganeti cluster cannot cover.
  */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
@@ -17,7 +17,9 @@ beforeEach(() => resetFakeCluster(agent));
 const linesOf = async (line: string) =>
   (await runCli(agent.socket, line.split(' '))).out.split('\n').slice(0, -1);
 
-/** Job 40 leaves jobs 41 and 42. */
+/**
+ * Lets job 40 report that it has submitted jobs 41 and 42. The job with the ID `failing` ends with an error.
+ */
 function leaveTwo(failing: number | null): void {
   const result = { jobs: [41, 42].map((id) => [true, id]) };
   agent.handle('job.watch', ({ params: { job } }) =>

@@ -16,7 +16,7 @@ after(() => agent.close());
 beforeEach(() => resetFakeCluster(agent));
 
 const run = (line: string) => runCli(agent.socket, line.split(' '));
-/** The opcodes of the jobs that were handed in. */
+/** Returns the opcodes of all submitted jobs. */
 const submitted = () =>
   agent.requests
     .filter(({ method }) => method === 'submit')

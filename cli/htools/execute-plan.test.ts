@@ -1,6 +1,6 @@
 /**
- * `hbal -X`: which jobs, in which sets, and how it ends. What is printed was compared with Ganeti 3.0.2's,
- * over LUXI.
+ * Tests `hbal -X`: which jobs it submits, how it groups them into job sets, and how it exits. The expected
+ * output was compared with that of Ganeti 3.0.2 over LUXI.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -12,7 +12,7 @@ import { runProgram } from './program.ts';
 import { type TestWorld, testWorld } from './testing/world.ts';
 
 const names = ['1', '2', '3', '4'];
-/** Two nodes with four instances each, and two with none: two sets of two jobs. */
+/** Two nodes have four instances each, and two nodes are empty. Balancing takes two sets of two jobs. */
 const lopsided = smallCluster({
   nodes: [['a'], ['b'], ['c'], ['d']],
   instances: [
@@ -20,7 +20,7 @@ const lopsided = smallCluster({
     ...names.map((at) => [`j${at}`, 'c', { memory_mib: 2_048 }] as const),
   ],
 });
-/** A node that is to be emptied, whose instances are down. */
+/** A cluster with a node that must be evacuated, and whose instances are stopped. */
 const drained = smallCluster({
   nodes: [['a', { offline: true, drained: true }], ['b'], ['c']],
   instances: [
@@ -31,7 +31,7 @@ const drained = smallCluster({
 
 interface Scene {
   readonly cluster: PlacementCluster;
-  /** How a job ends, by its number, from 101 on. */
+  /** Returns the result of the job with this ID. IDs start at 101. */
   readonly end?: (id: number, world: TestWorld) => Promise<EndedJob> | EndedJob;
 }
 
@@ -154,8 +154,8 @@ describe('hbal -L -X', () => {
     const cluster = mirrored('running');
     const { submitted, status, err } = await run({ cluster }, '-X');
     assert.deepEqual([status, err], [0, '']);
-    // Played from where they are, the ops lead each instance over copies that are there, and never to one
-    // that is not waited for.
+    // Replays the opcodes from the initial placement. An instance may only move to a node that has its
+    // replica, and only after an opcode has waited for that replica to be in sync.
     const copies = new Map(cluster.instances.map(({ name }) => [name, ['a', 'b']]));
     let replaced = 0;
     for (const { ops } of submitted.flat()) {

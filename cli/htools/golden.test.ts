@@ -1,7 +1,7 @@
 /**
- * What the programs print, byte for byte, for the clusters in `golden/`. Each `*.golden` there is a command
- * line, what it printed to standard output and to standard error, and its exit code; all were compared with
- * Ganeti 3.0.2's. To write them anew: `SKEIN_GOLDEN=write node --test cli/htools/golden.test.ts`.
+ * Compares the output of the htools byte for byte with the files in `golden/`. Each `*.golden` file holds a
+ * command line, its standard output and standard error, and its exit code. All were compared with Ganeti
+ * 3.0.2. To regenerate them, run `SKEIN_GOLDEN=write node --test cli/htools/golden.test.ts`.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

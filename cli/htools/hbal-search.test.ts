@@ -1,4 +1,4 @@
-/** hbal's `--search`. */
+/** Tests the option `--search` of hbal. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { generateCluster } from '../../bench/placement/generate.ts';

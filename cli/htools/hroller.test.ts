@@ -1,4 +1,4 @@
-/** hroller without Ganeti's beside it: what it prints, and how it ends. */
+/** Tests the output and the exit status of hroller. These tests do not need Ganeti's hroller. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
@@ -29,8 +29,8 @@ function run(words: string, shape: SmallCluster = usual): Promise<Said> {
 }
 
 describe('hroller', () => {
-  // As Ganeti's prints them, but that it finds three groups for the full evacuation, and with --node-tags=x
-  // takes b, which it was not asked for, for no place to go to.
+  // Ganeti's hroller prints the same, with two exceptions. It finds three groups for the full evacuation.
+  // With --node-tags=x, it does not move instances to node b, which lacks the tag.
   const outputs: readonly (readonly [string, readonly string[]])[] = [
     ['', ["'Node Reboot Groups'", 'b', 'c,d,a']],
     ['--no-headers', ['b', 'c,d,a']],

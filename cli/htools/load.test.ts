@@ -1,4 +1,4 @@
-/** Where a cluster comes from, and what is said when it does not. */
+/** Tests how the htools load a cluster from each source, and the error messages when loading fails. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { rapi_answers } from '../../src/placement/testing/rapi.ts';

@@ -1,4 +1,4 @@
-/** The remote API over HTTP and HTTPS. */
+/** Tests how the htools fetch from the remote API over HTTP and HTTPS. */
 import assert from 'node:assert/strict';
 import { createServer as createHttp, type RequestListener } from 'node:http';
 import { createServer as createHttps } from 'node:https';
@@ -6,7 +6,10 @@ import type { AddressInfo, Server } from 'node:net';
 import { describe, it } from 'node:test';
 import { real_world } from './world.ts';
 
-/** Signed by itself, as those of clusters are; of no use to anybody else. */
+/**
+ * The key of a self-signed certificate, like those that clusters use. It is only for this test and protects
+ * nothing.
+ */
 const key = `-----BEGIN PRIVATE KEY-----
 MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgptpHGpy2JaW0hTxX
 QHVawyZ79znsxcU1ugwBarpm7RuhRANCAAR8uNhm6+EIw24+gs9a+D1cJqOt18UI

@@ -58,7 +58,10 @@ function processesNaming(dir: string): readonly number[] {
     });
 }
 
-/** Runs a one-line TCP client in a namespace; the name that answers, or '' within the time limit. */
+/**
+ * Connects to `address` from a network namespace. Returns the name of the host that answers, or '' if none
+ * answers in time.
+ */
 function ask(namespace: string, address: string, source = ''): string {
   const code = `const s=require('node:net').connect({port:1820,host:${JSON.stringify(address)}});
     setTimeout(()=>process.exit(1),700);s.on('error',()=>process.exit(1));s.on('data',d=>{process.stdout.write(d);process.exit(0)})`;
@@ -149,7 +152,7 @@ test('without namespaces: up, up again, freeze, thaw, power off and on with a ne
     );
 
     assert.equal(labFreeze(lab, 'n1'), 2);
-    // A process that runs on another processor stands still at its next interrupt, not at once.
+    // A process that is running on another CPU stops only at its next interrupt, so the test must wait.
     const states = () => [first.pid, first.guest].map((pid) => statOf(pid)?.state);
     const deadline = Date.now() + 10_000;
     while (states().some((state) => state !== 'T') && Date.now() < deadline) await sleep(10);
@@ -173,7 +176,7 @@ test('without namespaces: up, up again, freeze, thaw, power off and on with a ne
     const second = await standIn(lab, 'n1');
     assert.notEqual(second.boot_id, first.boot_id);
 
-    // Only the keeper dies: a new one, the same boot.
+    // If only the keeper dies, `labUp` starts a new keeper, and the boot ID stays the same.
     process.kill(second.pid, 'SIGKILL');
     const keeper = loadState(lab.node('n1')).keeper;
     assert.ok(keeper);
@@ -249,7 +252,7 @@ test('namespaces: hosts reach each other; cut, one-way cut, heal, power; nothing
     assert.ok(!ping(client, n1.address) && ping(client, n2.address));
     await labHeal(lab, 'n1');
     assert.ok(ping(client, n1.address));
-    // One way only: no connection either way, though packets pass in the other direction.
+    // A cut in one direction prevents TCP connections, although packets still pass in the other direction.
     for (const way of ['in', 'out'] as const) {
       await labCut(lab, 'n1', way);
       assert.ok(!ping(client, n1.address), way);
@@ -270,8 +273,7 @@ test('namespaces: hosts reach each other; cut, one-way cut, heal, power; nothing
     await labHeal(lab, 'n1');
     assert.ok(ping(client, n1.address));
 
-    // A process that was started in the namespace by anyone, an address and an interface: all gone after a
-    // power cut.
+    // A power cut removes any process, address and interface that was added to the host's namespace.
     spawnSync('nsenter', [
       `--net=/run/netns/${n1.namespace}`,
       '--',
@@ -294,7 +296,7 @@ test('namespaces: hosts reach each other; cut, one-way cut, heal, power; nothing
       state,
     );
 
-    // The cable stays cut over a power cycle.
+    // A cut link stays cut across a power cycle.
     await labCut(lab, 'n1');
     await labPowerOn(lab, 'n1', daemon);
     assert.notEqual((await standIn(lab, 'n1')).boot_id, first.boot_id);

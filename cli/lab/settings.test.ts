@@ -25,7 +25,7 @@ const plain: LabRecord = {
   nodes: hosts(3),
 };
 
-/** What the agent stores when it gets these parameters. */
+/** Returns the configuration that the agent stores when it initializes a cluster with these parameters. */
 function configurationOf(params: unknown): object {
   const ids = { cluster_uuid: 'c', group_uuid: 'g', node_uuid: 'n', peer_id: 'p' };
   const { cluster, group, node } = initCommand(

@@ -15,7 +15,7 @@ import { osParametersOf } from './os-parameters.ts';
 import { parseBackendParams, typeHypervisorParams } from './param-types.ts';
 import { formatSize, parseDuration, parseSize } from './sizes.ts';
 
-/** The call fails as a mistake of usage, and its message names `value`. */
+/** Asserts that `act` fails with a usage error whose message contains `value`. */
 function refuses(act: () => unknown, value: string): void {
   assert.throws(act, (error) => {
     assert.ok(error instanceof CliError, String(error));

@@ -160,7 +160,7 @@ test('node, group, job and os lists', async () => {
 });
 
 test('--json prints rows as they are, or only the fields asked for; before or after the command', async () => {
-  // What is not known of an object is null.
+  // A field that a row lacks is printed as null.
   const nothing = Object.fromEntries(
     instances.flatMap((row) => Object.keys(row).map((name) => [name, null])),
   );

@@ -6,7 +6,10 @@ import { basename, dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { descriptorText, partsOf, unpackArchive, verifyManifest } from './package-files.ts';
 
-/** A package with a disk in two chunks, and `a.ova` as a script makes it from them. */
+/**
+ * Creates the files of an OVF package with a disk in two chunks, then runs `script`, which builds `a.ova`
+ * from them.
+ */
 function archive(t: TestContext, script: string) {
   const cwd = mkdtempSync(join(tmpdir(), 'skein-ovf-'));
   t.after(() => rmSync(cwd, { recursive: true }));

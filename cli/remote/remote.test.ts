@@ -1,4 +1,7 @@
-/** Stored remotes against small HTTPS servers with the certificates of real nodes. */
+/**
+ * Tests stored remotes (the clusters that a workstation has logged in to) against small HTTPS servers with
+ * real node certificates.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync, statSync } from 'node:fs';
@@ -14,7 +17,7 @@ import { chooseRemote } from './choose.ts';
 import { createRemoteClient } from './client.ts';
 import { remoteSettings } from './settings.ts';
 
-/** The second node belongs to another cluster of the same name. */
+/** Starts three servers. The second belongs to another cluster that has the same name. */
 async function start(t) {
   const dir = mkdtempSync(join(tmpdir(), 'remotes-'));
   t.after(() => rmSync(dir, { recursive: true }));

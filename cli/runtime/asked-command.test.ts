@@ -17,7 +17,7 @@ async function nounOf(name: string, asked: string | null): Promise<Command> {
   return program.commands.find((command) => command.name() === name)!;
 }
 
-/** A command with all that may follow it. */
+/** Returns the name, options and arguments of a command and of all its subcommands. */
 const shapeOf = (command: Command): unknown => [
   command.name(),
   command.options.map(({ flags, mandatory, defaultValue }) => [flags, mandatory, defaultValue]),

@@ -1,4 +1,4 @@
-/** The built programs, with output that nobody reads or that does not fit. */
+/** Tests the built programs when their output is closed by the reader or goes to a full device. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

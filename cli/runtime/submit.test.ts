@@ -22,7 +22,7 @@ beforeEach(() => resetFakeCluster(agent));
 
 const run = (...argv: string[]) => runCli(agent.socket, argv);
 
-/** Ops of the only submission. */
+/** Returns the submitted opcodes, and asserts that there was exactly one submit request. */
 function submitted(): unknown[] {
   const [found, ...more] = agent.requests.filter(({ method }) => method === 'submit');
   assert.ok(found && more.length === 0);

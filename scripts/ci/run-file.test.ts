@@ -45,11 +45,12 @@ test('the CPU time of a file includes its daemons, and not the file beside it', 
   skip: ownAccountingGroup() === undefined && 'needs root and the cgroup controller cpuacct by itself',
 }, async (t) => {
   const burn = 'while (process.cpuUsage().user + process.cpuUsage().system < 3e6);';
-  // The shell ends at once, so no process of the test is the daemon's parent. Its output stays open until it
-  // has ended.
+  // The shell exits at once, so the daemon has no parent among the test's processes. `execFileSync` still
+  // waits, because the daemon keeps its output open until it exits.
   const daemon = `import { execFileSync } from 'node:child_process';
     execFileSync('sh', ['-c', 'setsid "$0" -e "$1" &', process.execPath, '${burn}']);`;
-  // The idle file outlasts the busy one, so a count of the whole machine would give it more.
+  // The idle test file runs longer than the busy one. If the CPU time of the whole machine were counted, the
+  // idle file would be charged more.
   const dir = mkdtempSync(join(tmpdir(), 'skein-run-file-'));
   const waiting = outcomeOf(
     t,

@@ -64,7 +64,7 @@ test('the fixed part runs however late it is, and an optional file only if it fi
 
 test('with every share of the real plan, a machine of half the speed ends in time', async () => {
   const files = testFiles(plan);
-  // At that speed, this is little more than the fixed files take.
+  // At half the speed, this budget is little more than the time of the files that always run (`fixed`).
   const budget_s = 31 * 60;
   for (const index of packShares(files).keys()) {
     const { ended_s } = await imagine(queueOf(files, [], index + 1), budget_s, 2);

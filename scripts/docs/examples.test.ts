@@ -52,7 +52,7 @@ test('the examples of the help', async (t) => {
   await assertAccepted(t, found, true, 200);
 });
 
-/** These strings only look like commands. */
+/** These strings look like commands, but are not. */
 const no_commands = /^(skein (-|plan|sealed|site link) |gnt-\w+ (asks|needs|only)\b)| -m shrinks/;
 
 test('the commands that errors, alerts and hints recommend', async (t) => {

@@ -11,7 +11,7 @@ import { blockCommands, inlineCommands, read, root, withoutBlocks } from './exam
 
 const pages = globSync(['*.md', 'docs/**/*.md'], { cwd: root });
 
-/** As GitHub names them. */
+/** Returns the anchors of a page's headings, as GitHub generates them. */
 const anchorsOf = (page: string) =>
   [...withoutBlocks(page).matchAll(/^#+ (.*)/gm)].map(([, title]) =>
     title!
@@ -68,7 +68,7 @@ test('every skein command and option in the manual exists', async () => {
         const option = [...command.options, ...program.options].find(
           ({ short, long }) => flag === short || flag === long,
         );
-        // The launcher answers the last two.
+        // The launcher script handles --version and --print-node, so the parser does not know them.
         if (!option && !flag!.endsWith('*') && !['--help', '--version', '--print-node'].includes(flag!))
           wrong.push(`${page}: ${flag} in ${words.join(' ')}`);
         if (option?.required && value === undefined) at += 1;
@@ -116,7 +116,7 @@ test('folders and partial source paths that the manual names exist', () => {
   const wrong = pages.flatMap((page) =>
     [...withoutBlocks(page).matchAll(/`([a-z\d_./-]+?)\/?`/g)]
       .filter(([, name]) => is_source.test(name!))
-      // A test may be named without its ending.
+      // A page may name a test file without the suffix `.test.ts`.
       .filter(([, name]) => !paths.some((path) => path.endsWith(`/${name}`) || path === `/${name}.test.ts`))
       .map(([, name]) => `${page}: ${name}`),
   );

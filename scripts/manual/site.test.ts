@@ -1,4 +1,4 @@
-/** Checks the manual as it is built and served: its links, what the sources name in it, and its search. */
+/** Checks the built HTML manual: its links, the references to it in the source, and its search. */
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -126,7 +126,7 @@ const released_signs = [
 ];
 
 test('the table of runbooks has every runbook with its title, and only signs that the agent still gives', () => {
-  // When the cluster is lost, no node is left to report that.
+  // The table has no entry for `cluster-lost`, because no node is left to report a lost cluster.
   assert.deepEqual(
     [...Object.keys(runbooks), 'cluster-lost'].sort(),
     pages

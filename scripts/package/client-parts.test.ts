@@ -1,4 +1,4 @@
-/** The command line, with only the files of the client package. */
+/** Tests that the command line works with only the files of the client package. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** A run is its acts: recorded and played again they give the same run, to the last line of its trace. */
+/**
+ * Tests that replaying the recorded acts (faults and requests) of a simulation reproduces its trace exactly.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TimedAct } from './acts.ts';
@@ -6,8 +8,8 @@ import { runSeed } from './runs/run-seed.ts';
 
 const turn = (next: () => void) => void setImmediate(next);
 
-// Seeds in which no act meets an operation on a register in the same millisecond: which of the two comes
-// first is not kept.
+// With these seeds, no act falls into the same millisecond as an operation on a register. A recording does
+// not keep the order of two such events.
 for (const [seed, nodes] of [
   [21, 3],
   [24, 4],
@@ -21,7 +23,8 @@ for (const [seed, nodes] of [
     assert.equal(second.hash, first.hash);
     const kinds = new Set(acts.map(({ act }) => act.do));
     assert.ok(kinds.size >= 5, [...kinds].join());
-    // An arbitrary part of the acts might switch a host off and never on again.
+    // Only the submitted jobs are replayed, because an arbitrary subset of the acts might leave a host off
+    // for good.
     const without = await runSeed({ ...options, play: play.filter(({ act }) => act.do === 'submit') });
     assert.notEqual(without.hash, first.hash);
   });

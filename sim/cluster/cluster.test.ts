@@ -1,6 +1,6 @@
 /**
- * A few fixed seeds of the cluster simulator, and its own foundations: the same seed gives the same run, and
- * oracles see what they are there for.
+ * Runs the cluster simulator with a few fixed seeds. Also tests that the same seed gives the same run, and
+ * that the oracles (the invariant checkers) detect violations.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

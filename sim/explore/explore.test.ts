@@ -1,4 +1,7 @@
-/** The real core, explored; and that merging, symmetry and the bounds do what they claim. */
+/**
+ * Explores the state space of the real Raft core. Also tests the explorer's merging of states, its symmetry
+ * reduction and its bounds.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createCore } from '../../src/consensus/core/core.ts';

@@ -1,4 +1,7 @@
-/** Cores with one fault each: each is found, by its nearest trace, and the trace replays. */
+/**
+ * Tests that the explorer finds the bug in each deliberately faulty Raft core by the shortest trace, and that
+ * the trace can be replayed.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createCore } from '../../src/consensus/core/core.ts';

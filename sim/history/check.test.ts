@@ -213,7 +213,8 @@ test('1,000 histories of a real register are linearizable; with one value altere
     if (!found.ok) caught++;
     assert.equal(streamed(wrong, 1_000_000).ok, found.ok, `seed ${seed}`);
   }
-  // Some alterations are true as well: a concurrent write's value, or with few values the same one again.
+  // Some altered histories are still linearizable: the read may return the value of a concurrent write or, if
+  // there are few values, the same value as before.
   assert.ok(caught > 0.85 * altered, `${caught} of ${altered} caught`);
 });
 
@@ -239,7 +240,7 @@ test('tiny histories: the same answer as the definition, whole and streamed', ()
     const truth = isLinearizable(history, null);
     counts[truth ? 'good' : 'bad']++;
     assert.equal(checkHistory(history).ok, truth, JSON.stringify(history));
-    // The streaming form may refuse a good one (see its comment), and never takes a bad one.
+    // The streaming checker may reject a good history (see check.ts), but never accepts a bad one.
     if (streamed(history, 1).ok) assert.ok(truth, JSON.stringify(history));
   }
   assert.ok(counts.good > 1_000 && counts.bad > 1_000, JSON.stringify(counts));

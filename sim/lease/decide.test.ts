@@ -63,7 +63,10 @@ const guest = (uuid: string, state = 'running', epoch = 1) => ({
   vcpus: 1,
 });
 
-/** Everybody heard just now, every instance running, unless overridden. */
+/**
+ * Returns the leader's view in which all nodes are reachable and all instances run.
+ * @param silent The time in ms since the last heartbeat, for nodes that differ from the default.
+ */
 function world(
   s: ModelState,
   overrides: Partial<HaWorld> = {},
@@ -309,7 +312,8 @@ test('lost → returning when heard → member after a calm time', () => {
   assert.deepEqual(short(world(returning)), [], 'a new leader counts from its own beginning');
   assert.deepEqual(short(world(returning, { memory: since(now - calm_ms + 1) })), []);
   assert.deepEqual(short(world(returning, { memory: since(now - calm_ms) })), ['n0 member']);
-  // Recorded by a leader whose clock is an hour ahead, or behind: the wall clock decides nothing.
+  // The previous leader's clock may have been an hour ahead or behind, so the wall clock must not affect the
+  // decision.
   for (const wall_s of [5000 - 3600, 5000 + 3600])
     assert.deepEqual(short(world(returning, { wall_s, memory: since(now - calm_ms + 1) })), []);
   for (const wall_s of [5000 - 3600, 5000 + 3600])
@@ -417,7 +421,7 @@ test('a guest that shut itself down is recorded as down where that is allowed, e
   };
   const acts = (given: Partial<HaWorld>) => decide({ ...base, ...given }).map(({ type }) => type);
   assert.deepEqual(acts({ cluster, live: ended(1) }), ['user-down']);
-  // However often it was started in vain before.
+  // Earlier failed starts do not change the decision.
   const failures = new Map([['web', { at_ms: now, count: 9 }]]);
   assert.deepEqual(acts({ cluster, live: ended(1), failures }), ['user-down']);
   assert.deepEqual(acts({ cluster, live: ended(0) }), ['start'], 'that was an earlier guest');

@@ -1,7 +1,7 @@
 /**
- * The lease, fence and repair rules together, over random histories of cuts, freezes, deaths, reboots and
- * elections: no protected instance ever runs twice. And each rule left out shows, or this test would prove
- * nothing.
+ * Tests the rules for leases, fencing and repair together, over random histories of network cuts, freezes,
+ * crashes, reboots and elections. No protected instance may ever run twice. To show that the test is
+ * sensitive, leaving out any one rule (a mutant) must cause a double run.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -10,7 +10,7 @@ import { runHistory } from './run-history.ts';
 import type { Variant } from './world.ts';
 
 const histories = 2000;
-/** A mutant that survives this many is not caught. */
+/** The number of histories within which each mutant must cause a double run. */
 const mutant_histories = 4000;
 
 test(`no double run in ${histories} histories, and the rare states are reached`, () => {

@@ -1,4 +1,7 @@
-/** Every patch applies, in one place, to code that still loads; and the quickest mutants are killed. */
+/**
+ * Tests the mutants (deliberate bugs): every patch must match exactly once and give code that still loads,
+ * and the simulator must detect the mutants that are quickest to find.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -18,7 +21,9 @@ function run(...args: readonly string[]): { readonly status: number | null; read
   return { status, text: stdout + stderr };
 }
 
-/** `file.ts?mutant=NAME` is that file as the mutant has it, beside the real one. */
+/**
+ * With this hook, importing `file.ts?mutant=NAME` loads a patched copy of the file beside the real module.
+ */
 registerHooks({
   load(url, context, nextLoad) {
     const loaded = nextLoad(url, context);
@@ -73,7 +78,7 @@ test('two mutants are killed, and the real code is not', () => {
 });
 
 test('a mutant that the simulator cannot see survives, and the run fails', () => {
-  // Too few runs of the wrong simulator: damage is never looked for in these.
+  // The number of seeds and the time budget are too small to detect this mutant.
   const { status, text } = run(
     '--mutant',
     'undo-skipped',

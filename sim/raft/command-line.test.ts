@@ -1,4 +1,7 @@
-/** The swarm as people start it: runs made twice, and the history of one run for other checkers. */
+/**
+ * Tests the command line of the Raft simulator: repeating runs to check determinism, and exporting the
+ * history of a run for other checkers.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -38,7 +41,7 @@ test('a run that goes in two ways is a breach', async () => {
   assert.deepEqual(await runTwice(same, 5), { trace_hash: '5', nth: 2 });
 });
 
-/** What the file says, and whether that is linearizable. */
+/** Checks whether the records of a history file are linearizable. */
 function judge(records: readonly HistoryRecord[]) {
   return checkHistory(records.flatMap((record) => operationOf(record) ?? []));
 }
@@ -77,7 +80,7 @@ test('a history is written, read back and judged; a client is not heard of again
     'in the order in which outcomes became known',
   );
 
-  // It is a history that could be wrong: what one read saw is what nobody wrote before it.
+  // The check is not vacuous: it fails if a read returns a value that was never written.
   const read = records.findIndex(
     ({ op, outcome, result }) => op === 'read' && outcome === 'ok' && result !== null,
   );

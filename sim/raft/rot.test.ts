@@ -9,7 +9,10 @@ const options = { segment_bytes: 9000, reserve_bytes: 0 };
 const entry = (index: number) =>
   ({ index, term: 1, kind: 'command', data: new Uint8Array(600).fill(7) }) as const;
 
-/** A log of a few batches on a disk of its own, closed. */
+/**
+ * Writes a few batches to a Raft log on a new simulated disk and closes the log. `astray` may misdirect the
+ * writes of the fifth batch.
+ */
 async function written(astray: SimDisk['astray']) {
   const disk = new SimDisk();
   const world = disk.attach(() => null);
@@ -45,7 +48,7 @@ test('rot changes one place of the log, and a start that loses anything by it sa
 test('a write that goes astray leaves its own place as it was, and is found', async () => {
   const places: number[] = [];
   const { world } = await written((_name, offset) => {
-    // Records only: term and vote are stored twice.
+    // Misdirect only a write of records, because the term and the vote are stored twice.
     if (places.length > 0 || offset < records_offset) return null;
     places.push(offset);
     return offset + 1024;

@@ -7,7 +7,10 @@ import { runSeed } from './run.ts';
 
 const ms = 30_000;
 const runs = 20;
-/** Reached somewhere in the runs below: a swarm that gets nowhere near trouble proves nothing. */
+/**
+ * The minimum number of marks (rare situations) that the runs must reach. Runs that reach few of them prove
+ * nothing.
+ */
 const least_marks = 22;
 
 async function swarm() {
@@ -29,8 +32,8 @@ async function hashes() {
   return { first: await hash(seed), again: await hash(seed), other: await hash(seed + 1) };
 }
 
-// Before the first test begins: from then on the runner follows every promise, which makes these runs many
-// times slower.
+// The simulations run before the first test starts. After that, the test runner tracks every promise, which
+// would make them many times slower.
 const [swarmed, hashed] = await Promise.allSettled([swarm(), hashes()]);
 
 test(`${runs} runs of ${ms / 1000} s under faults keep every promise and come together again`, () => {

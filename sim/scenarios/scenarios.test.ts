@@ -1,6 +1,6 @@
 /**
- * Every scenario folder, and that a scenario can fail: by an oracle, an expectation, the log, a misspelt
- * word.
+ * Runs the scenario in every folder. Also tests that a scenario fails on an oracle violation, an unmet
+ * expectation, an unexpected log, or a misspelt keyword.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

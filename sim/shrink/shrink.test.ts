@@ -1,6 +1,6 @@
 /**
- * Delta debugging finds the pair that matters, in a list and in a simulated cluster with an oracle made for
- * it.
+ * Tests that delta debugging finds the two items that cause a failure, both in a plain list and in a
+ * simulated cluster with a special oracle.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -23,7 +23,7 @@ test('ddmin: what is left fails, and fails no more without any one item', async 
       return needed.every((item) => some.includes(item));
     });
     assert.deepEqual(found, needed);
-    // The paper's worst case is n² + 3n tests.
+    // According to the paper on delta debugging, ddmin needs at most n² + 3n tests.
     assert.ok(runs <= 60 * 60 + 180, `${runs} runs`);
   }
 });

@@ -25,7 +25,7 @@ test('every seed is given once, and what a stop left open is given again before 
   };
   assert.deepEqual([take().nth, take().nth, take().nth], [0, 1, 2]);
   state = seedDone(state, 1, 'abc', done);
-  // A stop: it is read back from a file, and nothing runs.
+  // Simulate a restart: the state is read back from JSON, and no seed is running.
   state = JSON.parse(JSON.stringify(state)) as SwarmState;
   running.clear();
   const after = [take(), take(), take()];

@@ -1,4 +1,7 @@
-/** What hosts of different releases must agree on. New tables and commands need no change here. */
+/**
+ * Pins the definitions that hosts of different releases must agree on. New tables and commands need no change
+ * here.
+ */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';

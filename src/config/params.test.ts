@@ -1,4 +1,7 @@
-/** Inheritance, the horizon, protection, names. */
+/**
+ * Tests the inheritance of parameters, the failover timeout, which instances are protected, and the rules for
+ * names.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -201,7 +204,8 @@ describe('names', () => {
     assert.throws(() => canonical(1n), TypeError);
   });
   it('the same data is what has the same canonical text', () => {
-    // Few values, so that equal ones meet; keys in any order, some of them undefined.
+    // The generator uses few values, so that equal pairs are common. Keys come in any order, and some have
+    // the value undefined.
     const data = fc.letrec((tie) => ({
       value: fc.oneof(
         { maxDepth: 3 },

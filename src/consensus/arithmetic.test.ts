@@ -1,7 +1,7 @@
 /**
- * The arithmetic of quorums and changes against other ways to come to the same, 10,000 seeded cases each. The
- * other ways are written here from the definitions (thesis, sections 3.6, 4.1 and 4.3) and share nothing with
- * the source.
+ * Compares the calculation of quorums and membership changes with independent implementations, on 10,000
+ * seeded cases each. Those implementations follow the definitions in Ongaro's Raft thesis (sections 3.6, 4.1
+ * and 4.3) and share no code with the source.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -23,12 +23,15 @@ import type { Configuration, MemberChange, MemberId } from './types.ts';
 const run = { numRuns: 10_000, seed: 20_140 };
 const id = fc.integer({ min: 1, max: 9 });
 const half = fc.uniqueArray(id, { maxLength: 7 });
-/** Numbers large and small, and gaps: a member that nothing is known of. */
+/**
+ * Log indexes, both small and large. In the arrays below, undefined stands for a member that has not
+ * answered.
+ */
 const number = fc.oneof(fc.integer({ min: 0, max: 9 }), fc.integer({ min: 0, max: 2 ** 50 }));
 const reached = fc.array(fc.option(number, { nil: undefined }), { minLength: 10, maxLength: 10 });
 const answers = fc.array(fc.option(fc.boolean(), { nil: undefined }), { minLength: 10, maxLength: 10 });
 
-/** The largest number for which more than half have it, found by counting for each candidate. */
+/** Returns the largest index that a majority has reached, by counting the voters for each possible index. */
 function byCounting(voters: readonly MemberId[], of: readonly (number | undefined)[]): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY;
   const candidates = [0, ...voters.map((voter) => of[voter] ?? 0)];
@@ -39,7 +42,7 @@ function byCounting(voters: readonly MemberId[], of: readonly (number | undefine
   return Math.max(0, ...agreed);
 }
 
-/** By every way in which those who have not answered may yet answer. */
+/** Returns the result of a vote by trying every way in which the missing voters could still answer. */
 function byCases(voters: readonly MemberId[], of: readonly (boolean | undefined)[]): string {
   const open = voters.filter((voter) => of[voter] === undefined);
   const outcomes = new Set<boolean>();
@@ -152,7 +155,10 @@ const start = fc
     );
   });
 
-/** What each member is to be: the last change that names it decides; the rest stay what they are. */
+/**
+ * Returns the configuration in which each member has the role given by the last change that names it. Other
+ * members keep their roles.
+ */
 function byLastWord(from: Configuration, changes: readonly MemberChange[]): Configuration {
   const roles = new Map<MemberId, string>();
   for (const voter of from.voters) roles.set(voter, 'add-voter');
@@ -178,7 +184,7 @@ test('through a joint configuration or by single changes: the same members in th
       const left = leaveJoint(entered.configuration);
       assert.ok(left.ok);
       assert.deepEqual(left.configuration, goal);
-      // One member at a time, those who come before those who go, so that somebody votes at any time.
+      // Change one member at a time. Voters are added first, so that there is always at least one voter.
       const last = [...new Map(changes.map((one) => [one.id, one])).values()];
       const coming = last.filter(({ type }) => type === 'add-voter');
       const going = last.filter(({ type }) => type !== 'add-voter');

@@ -1,8 +1,8 @@
 /**
- * A complete use of this folder from outside, as docs/internals/consensus.md tells it: three members that
- * keep counters, with real files and real timers, and a transport that only hands frames from one to the
- * other. It imports nothing but index.ts. What is missing for a real one is in that document: authentication,
- * a socket, and a process that ends in `fatal`.
+ * A complete example of using the consensus library, as described in docs/internals/consensus.md. Three
+ * members replicate counters, with real files, real timers and an in-process transport. The example uses only
+ * the exports of index.ts. That document also lists what a real program must add: authentication, a socket,
+ * and exiting the process in `fatal`.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, open, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -28,7 +28,10 @@ import {
   type Transport,
 } from './index.ts';
 
-/** Patient: a test must not lose its leader because the machine is busy. Nothing below waits for silence. */
+/**
+ * The election timeout is long, so that a busy machine does not cause an election. No test here waits for
+ * that timeout.
+ */
 const timing: Timing = { ...default_timing, election_ticks: 200 };
 
 // ---------------------------------------------------------------- the disk
@@ -146,8 +149,7 @@ class Counters implements StateMachine {
   }
 
   /**
-   * A file that is either the old image or the new one, whatever happens: written aside, synced, renamed,
-   * synced.
+   * Replaces the image atomically: writes and syncs a temporary file, renames it, and syncs the directory.
    */
   async #write(image: Image): Promise<void> {
     const aside = await open(join(this.#path, 'image.new'), 'w');
@@ -200,7 +202,7 @@ class Wires {
   }
 }
 
-// ---------------------------------------------------------------- time and chance
+// ---------------------------------------------------------------- time and randomness
 
 function environment(): ReplicaEnv {
   return {
@@ -223,7 +225,11 @@ interface Member {
   readonly counters: Counters;
 }
 
-/** @param founder only for the first start of the first member: all others wait until they are added. */
+/**
+ * Starts a member.
+ * @param first Given only at a member's first start. 'found' creates the cluster, and 'wait' waits to be
+ * added to it.
+ */
 async function start(path: string, id: MemberId, wires: Wires, first?: 'found' | 'wait'): Promise<Member> {
   const disk = diskIn(path);
   if (first !== undefined) await bootstrapLog(disk, first === 'found' ? configurationOf([id]) : undefined);
@@ -249,7 +255,10 @@ async function count(member: Member, name: string): Promise<unknown> {
   return (await member.replica.propose(new TextEncoder().encode(name))).result;
 }
 
-/** Linearizable: asks the leader for an index, waits until the local copy has it, and reads that. */
+/**
+ * A linearizable read: gets a read index from the leader, waits until the local member has applied it, and
+ * reads the local state.
+ */
 async function read(leader: Member, local: Member, name: string): Promise<number> {
   const { index } = await leader.replica.readIndex();
   await local.replica.waitApplied(index, 30_000);
@@ -268,7 +277,7 @@ test('three members count together, lose their leader, and find it again', {
   const wires = new Wires();
   const paths = [await directory(t), await directory(t), await directory(t)] as const;
 
-  // One begins alone; the others wait, and are added.
+  // The first member creates the cluster, and then adds the other two.
   const one = await start(paths[0], 1, wires, 'found');
   const two = await start(paths[1], 2, wires, 'wait');
   const three = await start(paths[2], 3, wires, 'wait');
@@ -288,7 +297,7 @@ test('three members count together, lose their leader, and find it again', {
   const next = await leaderOf([two, three]);
   assert.equal(await count(next, 'a'), 3);
 
-  // It comes back with what is on its disk, and catches up.
+  // The old leader restarts from its disk and catches up.
   const again = await start(paths[0], 1, wires);
   assert.equal(await read(await leaderOf([two, three]), again, 'a'), 3);
 

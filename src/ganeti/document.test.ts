@@ -1,4 +1,7 @@
-/** Whatever a file holds: it is read, or it is told where it is wrong, and nothing else ever happens. */
+/**
+ * Tests the parser of Ganeti's configuration file. Any input is either parsed or rejected with the location
+ * of each error.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -55,7 +58,7 @@ test('each mistake is told with its path, its value and what was expected', () =
     assert.equal(problemsOf(text).length, 1, text.slice(0, 20));
 });
 
-/** Where something may be put in place of what is there. */
+/** A position in a JSON document at which the test can replace the value. */
 type Hole = readonly [holder: Record<string, unknown>, key: string];
 
 function holesOf(value: unknown): readonly Hole[] {
@@ -64,7 +67,10 @@ function holesOf(value: unknown): readonly Hole[] {
   return Object.keys(holder).flatMap((key): Hole[] => [[holder, key], ...holesOf(holder[key])]);
 }
 
-/** Stands for lists in lists, deeper than any stack: not even what prints a failed test could take them. */
+/**
+ * A placeholder for lists that are nested deeply enough to overflow any stack. The real value would crash the
+ * reporter of a failed test.
+ */
 const deep = '<deep>';
 const withDeep = (text: string): string =>
   text.replaceAll(`"${deep}"`, `${'['.repeat(50_000)}${']'.repeat(50_000)}`);

@@ -1,4 +1,7 @@
-/** A cluster of Ganeti's is planned, entered by the engine of jobs, interrupted, and planned again. */
+/**
+ * Tests the import of a Ganeti cluster: planning it, running the plan's jobs, and planning again after an
+ * interruption.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withoutSecrets } from '../config/jobs/secrets.ts';
@@ -19,7 +22,7 @@ import {
 
 type Document = ReturnType<typeof ganetiDocument>;
 
-/** A cluster whose hosts have the names of the document's. */
+/** Creates a fake cluster, and renames the document's nodes to match its nodes. */
 function worldOf(nodes: number, document: Document): FakeWorld {
   const world = createFakeWorld(nodes);
   const changes = { enabled_hypervisors: ['fake'], enabled_disk_templates: ['file', 'mirror'] };
@@ -77,7 +80,7 @@ test('everything keeps its UUID, serial number and times; guests stay down, and 
   );
   assert.deepEqual(new Set(instances.map(({ admin_state }) => admin_state)), new Set(['down']));
   assert.equal(disks.find(({ uuid }) => uuid === first.disks[0])?.serial_no, 7);
-  // What instances have is not reserved beside; what is others', is.
+  // Addresses that imported instances use are not reserved as well. Other reserved addresses stay reserved.
   assert.deepEqual(networks[0]?.reserved, ['10.20.255.246-10.20.255.254']);
   assert.deepEqual(plan(world, document).steps, [], 'nothing is left to do');
   assert.deepEqual(
@@ -167,7 +170,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   assert.deepEqual(planned.fates.instances, { taken: 1, there: 0, left_out: 8 });
   await carryOut(world, planned);
   assert.deepEqual(presentIn(world.state).cluster.uid_pool, [[4000, 4019]]);
-  // Addresses of those that are not here are nobody's to give.
+  // The addresses of instances that were not imported are reserved, so that they are not given to others.
   const reserved = presentIn(world.state).networks[0]?.reserved;
   assert.deepEqual(reserved, ['10.20.0.2-10.20.0.8', '10.20.0.10', '10.20.255.246-10.20.255.254']);
 
@@ -190,7 +193,8 @@ test('private OS parameters come beside what may be shown, and those without a v
     [`instance ${instanceName(0)}`],
   );
   const ops = planned.steps.flatMap((step) => step.ops);
-  // What is sealed by the leader, and redacted wherever it is shown, is what goes by these names.
+  // The private values must be in the parameters that the leader encrypts and that are redacted in all
+  // output.
   assert.doesNotMatch(JSON.stringify([ops.map(withoutSecrets), planned.notes]), /hunter|4711/);
   await carryOut(world, planned);
   const { cluster, instances } = presentIn(world.state);
@@ -237,7 +241,7 @@ test('an instance that was started here is nobody’s to take over any more', as
   assert.ok(text.includes(`gnt-instance shutdown ${instanceName(1)} && gnt-instance modify --offline`), text);
   assert.ok(text.includes(`dd if=/dev/xenvg/lv1.disk0 of=${disk(1)}.part`), text);
   assert.ok(text.includes(`mv -n /srv/ganeti/file-storage/vm3/3.file.disk0 ${disk(3)}`), text);
-  // It was down in Ganeti.
+  // This instance was stopped in Ganeti, so the steps do not start it.
   assert.ok(!text.includes(`skein instance startup ${instanceName(3)}`), text);
 });
 

@@ -1,4 +1,4 @@
-/** The printed steps, run by a real shell. */
+/** Runs the printed steps for taking over an instance from Ganeti in a real shell. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * The fast path between two gates. The secondary's thread writes to a file, whose syncs the tests control.
- * The export keeps its data in memory, and stands for what was written durably.
+ * Tests the fast path between two disk gates. The secondary's native thread writes to a file, and the tests
+ * control its syncs. The fake NBD export keeps its data in memory, and represents the data that was written
+ * durably.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -32,7 +33,7 @@ mock.method(process, 'dlopen', (module, path) =>
 );
 const { block, identity, isPending, Rig, size_bytes, timeout_ms } = await import('./testing/rig.ts');
 
-/** It gets a function that ends the sync with an errno or 0. */
+/** Is called for each sync of the file. Calling `done` ends the sync with an errno, or with 0 for success. */
 let onSync = (done) => done(0);
 const syncs = createServer((socket) => onSync((errno) => socket.resume().end(Buffer.of(errno)))).listen(
   join(dir, 'syncs'),

@@ -1,4 +1,4 @@
-/** The gate between a real QEMU and a real qemu-storage-daemon, everything in processes of its own. */
+/** Tests the disk gate between a real QEMU and a real qemu-storage-daemon, each in its own process. */
 import assert from 'node:assert/strict';
 import { randomFillSync } from 'node:crypto';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ import { Lab, missingForLab, size_bytes, timeout_ms } from './testing/lab.ts';
 
 const skip = await missingForLab('qemu-system-x86_64', 'qemu-storage-daemon');
 
-/** The guest writes, and every write it knows of is on both disks. */
+/** Starts a guest that keeps writing, and waits until its two replicas are in sync. */
 async function mirrored(lab: Lab): Promise<void> {
   const { socket } = await lab.startExport();
   await lab.tellReplica(1, socket);
@@ -21,7 +21,7 @@ async function mirrored(lab: Lab): Promise<void> {
   await waitFor('in sync', timeout_ms, () => lab.inSync());
 }
 
-/** Nobody has acknowledged anything since `done`, and QEMU has noticed nothing. */
+/** Asserts that the number of acknowledged writes is still `done`, and that QEMU has seen no error. */
 async function stillStalled(lab: Lab, done: number): Promise<void> {
   assert.deepEqual(await lab.acks(), { done, failed: 0 });
   assert.equal(lab.job_errors, 0);
@@ -39,7 +39,7 @@ test('replica killed: no acknowledgement; released: on within a second; back: in
 
   first.process.kill('SIGKILL');
   const done = await lab.stalled();
-  // Several attempts to come back have failed by then.
+  // Wait until the primary has tried to reconnect and was refused.
   await waitFor('refusals', timeout_ms, () => lab.primary.events.some(({ type }) => type === 'refused'));
   await stillStalled(lab, done);
 
@@ -122,7 +122,7 @@ test('a door that is closed: no acknowledgement, nothing more on the replica', {
   assert.ok((await lab.images())[1].equals(closed));
 });
 
-/** Both copies are full of data, and differ in a byte of three blocks. */
+/** Fills both replicas with the same random data, except for one byte in each of three blocks. */
 async function nearlySame(lab: Lab, error: object | null = null): Promise<void> {
   const [image] = await lab.images();
   await writeFile(lab.path('a.img'), randomFillSync(image, 1024));
@@ -145,7 +145,7 @@ test('by checksums: while the guest writes, only the blocks that differ are sent
   await waitFor('in sync', timeout_ms, () => lab.inSync());
   const sent = await sentBytes(lab);
   t.diagnostic(`${sent} of ${size_bytes} bytes were sent`);
-  // The fourth is the guest's, which may go more than once.
+  // Besides the three differing blocks, the block that the guest writes is sent, possibly several times.
   assert.ok(sent > 3 * block_bytes && sent < 8 * block_bytes, `${sent} bytes were sent`);
   assert.ok(await lab.sameImages());
 });

@@ -1,4 +1,4 @@
-/** What the guest, the controllers and the replica see of a pair of gates. */
+/** Tests a pair of disk gates as seen by the guest, by their controllers and by the secondary replica. */
 import assert from 'node:assert/strict';
 import { createConnection } from 'node:net';
 import test from 'node:test';
@@ -75,11 +75,12 @@ test('an error of the replica never reaches the guest: it waits, and goes on whe
   const written = qemu.write(0, block(2));
   const dropped = await rig.primary.event('dropped');
   assert.deepEqual([dropped.reason, dropped.in_flight], ['replica: the export answered error 28', 1]);
-  // The first write may have been called a stall, too, where the host has much to do.
+  // On a busy machine the first write may also have been reported as a stall, so wait for one with this
+  // reason.
   await waitFor('a stall for that reason', timeout_ms, () =>
     rig.primary.events.some(({ type, reason }) => type === 'stalled' && /answered error 28/.test(reason)),
   );
-  // Ever less often: the pauses between the sessions are at least 75, 150 and 300 ms.
+  // The reconnections back off: the pauses between sessions are at least 75, 150 and 300 ms.
   const begun_ms = performance.now();
   const begun = rig.storage.sessions;
   await waitFor('several attempts', timeout_ms, () => rig.storage.sessions >= begun + 3);

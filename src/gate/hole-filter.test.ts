@@ -1,4 +1,7 @@
-/** The export keeps its data in memory, so it shows which zeros the secondary's gate has passed on. */
+/**
+ * Tests which writes of zeros the secondary's gate skips. The fake export keeps its data in memory, so it
+ * shows which writes were passed on.
+ */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { it } from 'node:test';
@@ -12,7 +15,7 @@ const test = (name, run) => it(name, { skip: fast_path_problem ?? false }, run);
 const { disk, epoch } = identity;
 const quarter = size_bytes / 4;
 
-/** Only the last byte of the file's second quarter is data. */
+/** Sets up a sparse replica file whose only data is the last byte of its second quarter. */
 async function start(t, compares) {
   const rig = await Rig.joined(t);
   const fd = fs.openSync(rig.path('image'), 'w');

@@ -1,4 +1,4 @@
-/** The process: its arguments and its end. */
+/** Tests the arguments of the disk gate's process, and how it exits. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';

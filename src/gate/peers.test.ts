@@ -1,4 +1,4 @@
-/** Who is let in by whom. */
+/** Tests which peers a disk gate accepts. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import test, { type TestContext } from 'node:test';
@@ -67,7 +67,10 @@ test('a disk that the replica was not told of is refused', async (t) => {
   assert.equal((await rig.primary.event('refused')).reason, reason);
 });
 
-/** Somebody who speaks TLS to the replica's gate, and what of it is not a gate's. */
+/**
+ * Opens a TLS connection to the secondary's gate with the identity `who`, without speaking the gate's
+ * protocol.
+ */
 async function somebody(t: TestContext, rig: Rig, who: TlsIdentity | null): Promise<TLSSocket> {
   const options = who === null ? { rejectUnauthorized: false } : tlsOptions(who);
   const socket = connect({ host: '127.0.0.1', port: rig.port, ...options });

@@ -6,8 +6,8 @@ import { changeMode, initialRelease, raiseWithdrawn } from './release-rule.ts';
 const disk_epoch = 4;
 
 /**
- * Where commands like `release 5, relay 5` lead from the start: mode, epoch released, epoch withdrawn; or the
- * error of the last.
+ * Applies commands such as `release 5, relay 5` to the initial state. Returns the resulting mode, released
+ * epoch and withdrawn epoch, or the error message.
  */
 function after(commands: string): string {
   let state = initialRelease(0);
@@ -24,7 +24,7 @@ function after(commands: string): string {
 for (const [commands, expected] of [
   ['', 'relay 0 0'],
   ['release 5', 'release 5 0'],
-  // Nothing was withdrawn, so the epoch of now may be released.
+  // No release was withdrawn, so the current epoch may be released.
   ['hold 4, relay 4, release 4', 'release 4 0'],
   ['release 5, release 5', 'release 5 0'],
   ['release 5, release 6', 'release 6 0'],

@@ -1,6 +1,6 @@
 /**
- * The shortcuts for small writes. The export keeps its data in memory, so the file shows what the gate wrote
- * itself.
+ * Tests the gate's shortcuts for small writes. The fake export keeps its data in memory, so the file contains
+ * only what the gate has written directly.
  */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Programs of steps under a real keeper. That the agent stands still meanwhile:
- * test/cluster/step-program.test.ts.
+ * Tests that a real keeper ends the programs that job steps run. test/cluster/step-program.test.ts covers an
+ * agent that hangs meanwhile.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** A real child for an agent, with the keeper's clock in the test's hand. */
+/** Tests the keeper's supervision of the agent, with a real child process and a fake clock. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -92,7 +92,7 @@ for (const [name, waited_ms, excused_ms] of [
   test(name, async () => {
     const { agent, clock, seen } = setUp(`${greet} s.on('data', () => {});`);
     try {
-      // What it waited before it was last heard excuses nothing.
+      // Time that the agent spent waiting for a CPU before its last message does not extend its timeout.
       clock.waited_ms = 5_000;
       await until('hello', () => seen.lines.length === 1);
       agent.noteLease();

@@ -40,7 +40,7 @@ function kinds(): Freezer[] {
 
 async function startIn(group: FreezerGroup): Promise<ChildProcess> {
   const procs = group.dir === '' ? '' : join(group.dir, 'cgroup.procs');
-  // Joins before it forks: nothing of it may be outside.
+  // The shell joins the cgroup before it forks, so that none of its processes is outside.
   const script = '[ -z "$1" ] || echo 0 > "$1"; sleep 3600 & wait';
   const child = spawn('sh', ['-c', script, 'sh', procs], { detached: true, stdio: 'ignore' });
   const pid = child.pid ?? 0;

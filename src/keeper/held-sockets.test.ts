@@ -1,4 +1,7 @@
-/** A real keeper, a real gate, and its driver. */
+/**
+ * Tests the sockets that the keeper holds for the disk gate, with a real keeper, a real gate and the mirror
+ * driver.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -51,14 +54,14 @@ test('who connects while the gate is dead is served by the next one; a socket th
     await isGreeted(tell);
   }
 
-  // Forgotten while a gate has its descriptor and does not use it.
+  // The disk is forgotten and added again while a new gate holds the old socket without using it.
   await keeper.kill('gate', 10_000);
   await driver.identity();
   await driver.forget(disk);
   await tell();
   await isGreeted();
 
-  // One that ends in order takes the path away.
+  // A gate that exits cleanly deletes the socket's path.
   process.kill((await keeper.list())[0]!.pid, 'SIGTERM');
   await until('the gate has ended', async () => (await keeper.list()).length === 0);
   await tell();

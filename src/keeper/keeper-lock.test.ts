@@ -13,7 +13,7 @@ test('one keeper a data directory; the file of one that ended with an earlier bo
   takeKeeperLock(path);
   assert.throws(() => takeKeeperLock(path), /already serves this data directory/);
 
-  // The same id and start time, as on a host that boots the same way each time.
+  // The PID and the start time are the same, as can happen on a host that boots identically each time.
   const [pid, start_ticks] = readFileSync(path, 'latin1').split(' ');
   writeFileSync(path, `${pid} ${start_ticks} an-earlier-boot\n`);
   const unlock = takeKeeperLock(path);

@@ -1,4 +1,7 @@
-/** The order of fence and lines, with the keeper in this process and its clock in the test's hand. */
+/**
+ * Tests the order in which the keeper fences guests and handles the agent's messages. The keeper runs in this
+ * process with a fake clock.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';

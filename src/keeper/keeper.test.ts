@@ -1,4 +1,4 @@
-/** The keeper as a real process, with `sleep` for guests and this process for the agent. */
+/** Tests the keeper as a real process. `sleep` plays the guests, and the test process plays the agent. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,10 @@ async function withKeeper(body: (harness: KeeperHarness) => Promise<void>): Prom
 }
 
 const long_ms = 60_000;
-/** Such a guest must be drained before it is held, and `sleep` has no monitor for that. */
+/**
+ * Such a guest must finish its I/O before the keeper may freeze it. `sleep` has no QEMU monitor for that, so
+ * it is killed instead.
+ */
 const unholdable = { needs_drain: true };
 const maySetUser = () =>
   process.getuid?.() === 0 && !execFileSync('findmnt', ['-no', 'OPTIONS', '-T', tmpdir()]).includes('nosuid');
@@ -44,7 +47,7 @@ test('agent killed: guests live on, the next agent finds them; the keeper killed
       [['guest/web', 'web:1', pid, false]],
     );
     assert.equal(isDead(pid), false);
-    await second.client.spawn(harness.spec('db')); // the lease outlives the agent
+    await second.client.spawn(harness.spec('db')); // The lease outlives the agent.
     harness.keeper.kill('SIGKILL');
     await until('the guest dies with its keeper', () => isDead(pid));
   }));
@@ -164,7 +167,7 @@ test('a keeper stopped past the deadline acts before it serves a line', () =>
     await until('stopped', () => procStat(harness.keeper.pid ?? 0)?.state === 'T');
     await until('past the fence', () => bootTimeMs() > deadline_ms + 200);
     const fenced = new Promise<{ killed: readonly string[] }>((resolve) => client.onFenced(resolve));
-    client.setLease(bootTimeMs() + long_ms, 200, false); // waits in the pipe
+    client.setLease(bootTimeMs() + long_ms, 200, false); // This renewal waits in the pipe.
     harness.keeper.kill('SIGCONT');
     assert.deepEqual((await fenced).killed, ['guest/web']);
     await until('killed', () => isDead(pid));
@@ -227,7 +230,7 @@ test('a disk that answers no write: the keeper goes on; the master IP is not tak
   withKeeper(async (harness) => {
     const { client } = await harness.agent();
     const pipe = join(harness.dir, 'data', 'keeper.json.new');
-    execFileSync('mkfifo', [pipe]); // opened for writing, it waits for a reader
+    execFileSync('mkfifo', [pipe]); // Opening it for writing blocks until there is a reader.
     const address = { netdev: 'lo', ip: '192.0.2.9', netmask: 32, family: 4 as const, script: '' };
     const taken = client.setMaster(bootTimeMs() + long_ms, address);
     const refused = assert.rejects(taken, /its record could not be saved/);

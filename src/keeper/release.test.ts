@@ -62,13 +62,16 @@ test('a server that is gone holds up nobody for long: what cannot be flushed is 
     process.env['PATH'] = path;
     rmSync(dir, { recursive: true });
   });
-  // As one that waits for a device: it heeds no signal to end.
+  // This fake `sync` ignores SIGTERM, like one that waits for a hung device.
   writeFileSync(join(dir, 'sync'), "#!/bin/sh\ntrap '' TERM\nexec sleep 60\n", { mode: 0o700 });
   process.env['PATH'] = `${dir}:${path}`;
   await assert.rejects(flushDisks(['/srv/shared'], 200), /could not be flushed within 0.2 s/);
 });
 
-/** Where somebody answers with these statuses, the last one for ever; with none: never. */
+/**
+ * Starts an HTTP server and returns its URL. It answers with these statuses in turn and repeats the last.
+ * With an empty list it never answers.
+ */
 async function answering(
   t: TestContext,
   statuses: readonly number[],
@@ -104,7 +107,7 @@ test('where the first agent takes it, no other is asked', async (t) => {
   const asked: string[] = [];
   const urls = await Promise.all(['a', 'b', 'c'].map((name) => answering(t, [200], () => asked.push(name))));
   assert.equal(await tellRelease({ text: '', signature: '' }, urls), true);
-  // Longer than the others would wait for it.
+  // Wait longer than the delay after which the other URLs would be tried.
   await new Promise((resolve) => setTimeout(resolve, 600));
   assert.deepEqual(asked, ['a']);
 });
@@ -129,7 +132,7 @@ test('an agent that hangs: its keeper ends the guest, promises, tells; and never
     const peers = [`http://127.0.0.1:${(server.address() as AddressInfo).port}/released`];
     client.setPeers('node-2', peers);
     client.setLease(bootTimeMs() + 2_500, 1000, false);
-    // It has no monitor through which it could be drained, so it cannot be held.
+    // The fake guest has no monitor to drain its I/O, so the keeper must kill it instead of freezing it.
     await client.spawn(harness.spec('web', { tag: 'web:4', needs_drain: true }));
     process.kill(pid, 'SIGSTOP');
     await until('it is told', () => told.length > 0, 20_000);
@@ -150,7 +153,7 @@ test('an agent that hangs: its keeper ends the guest, promises, tells; and never
     );
     await last.client.spawn(harness.spec('web', { tag: 'web:5' }));
 
-    // The host is shut down: whatever is left is ended, and told of too.
+    // When the host shuts down, the keeper ends the remaining guests and reports them as released too.
     last.client.setPeers('node-2', peers);
     const ended = new Promise((resolve) => harness.keeper.once('exit', resolve));
     harness.keeper.kill('SIGTERM');

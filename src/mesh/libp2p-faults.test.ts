@@ -1,4 +1,7 @@
-/** What only real sockets and processes can show: kills, restarts, hostile bytes. */
+/**
+ * Tests the libp2p mesh against faults that need real sockets and processes: kills, restarts and malformed
+ * data.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -39,14 +42,14 @@ async function make(
   return mesh;
 }
 
-/** `count` keys in the order of their peer ids: the first dials all others. */
+/** Returns `count` keys sorted by peer ID. The member with the first key dials all others. */
 async function sortedKeys(count: number): Promise<Ed25519PrivateKey[]> {
   const keys = await Promise.all(Array.from({ length: count }, () => generateKeyPair('Ed25519')));
   const id = (key: Ed25519PrivateKey) => peerIdFromPrivateKey(key).toString();
   return keys.sort((a, b) => (id(a) < id(b) ? -1 : 1));
 }
 
-/** A member's carrier with a mind of its own on top. */
+/** Returns a bare transport with a member's key, on which the test can send anything. */
 async function hostile(key: Ed25519PrivateKey): Promise<Carrier> {
   const events = { admit: () => true, inbound: () => undefined, stream: () => undefined };
   const carrier = await createLibp2pCarrier({ private_key: key, listen: [any_port], env: testEnv() }, events);
@@ -144,7 +147,7 @@ describe('libp2p mesh under faults', () => {
     for (const [at, mesh] of meshes.entries())
       mesh.onPeer((member, up) => ups.push(`${at + 1} ${member} ${up}`));
     await connectAll(meshes);
-    // Long enough for every knock and every repeated dial to have come and gone.
+    // Wait until all initial connection attempts and their retries are over.
     await new Promise((resolve) => setTimeout(resolve, 1500));
     assert.deepEqual(ups.sort(), ['1 2 true', '1 3 true', '2 1 true', '2 3 true', '3 1 true', '3 2 true']);
     // The lowest peer id dials everybody, the highest nobody.
@@ -175,7 +178,7 @@ describe('libp2p mesh under faults', () => {
       streams[protocol].send(Uint8Array.of(0, 0x40, 0, 1));
       const at = performance.now();
       await until('it is cut off', () => !mesh.isUp(3) && !streams.connection.open);
-      // For the frame, not for its silence later.
+      // The connection was closed because of the frame, and not by a later ping timeout.
       assert.ok(performance.now() - at < mesh_limits.ping_after_ms, `after ${performance.now() - at} ms`);
     }
     const streams = await openBoth(bad, mesh);
@@ -280,7 +283,7 @@ describe('libp2p mesh under faults', () => {
   });
 });
 
-/** Connections to the port of a mesh that the system holds, whether the mesh knows of them or not. */
+/** Counts the open TCP connections to a mesh's port, including any that the mesh does not know about. */
 function connectionsTo(mesh: RawMesh): number {
   const port = Number(mesh.addresses[0]!.split('/').at(-1));
   const report = process.report.getReport() as unknown as {

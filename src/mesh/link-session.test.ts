@@ -1,4 +1,7 @@
-/** One stream of a connection that takes nothing, while the other goes on: scripted streams, time by hand. */
+/**
+ * Tests a connection on which one stream is blocked while the other works. The streams and the clock are
+ * fakes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { joinFrames } from '../runtime/frame-reader.ts';
@@ -32,7 +35,7 @@ class ScriptedStream implements CarrierStream {
   hear(chunk: Uint8Array): void {
     this.#data(chunk);
   }
-  /** Takes one batch, and no more. */
+  /** Accepts one batch, and then blocks again. */
   takeOne(): void {
     this.writable = true;
     const before = this.sent;
@@ -130,7 +133,7 @@ test('nothing to send, a slow stream that moves, and a pause of this process end
   await seconds(3 * silence_s);
   assert.deepEqual(ends, [], 'nothing waits');
   for (let round = 0; round < 4; round += 1) {
-    // More than one batch: some is left whenever it takes one.
+    // Queue more than one batch, so that data remains after the stream has accepted one.
     session.sendRaft(new Uint8Array(mesh_limits.write_batch_bytes));
     session.sendRaft(new Uint8Array(mesh_limits.write_batch_bytes));
     await seconds(silence_s - 1);

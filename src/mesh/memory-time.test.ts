@@ -1,4 +1,7 @@
-/** The mesh in virtual time: silence, redialling, own pauses, cuts in one direction. */
+/**
+ * Tests the mesh in virtual time: unresponsive peers, redialling, pauses of the own process, and one-way
+ * cuts.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { mesh_limits } from './limits.ts';
@@ -71,7 +74,7 @@ describe('mesh in virtual time', () => {
     a.call(2, 'none', { text: 'x'.repeat(300_000) }, { timeout_ms: 60_000 }).catch(() => undefined);
     a.call(2, 'none', { text: 'x'.repeat(400_000) }, { timeout_ms: 60_000 }).catch(() => undefined);
     await time.run(100);
-    // The first of each stream is on its way already.
+    // The first message of each stream is already in flight, so it does not count as queued.
     const [queued] = a.queuedBytes();
     assert.equal(queued?.member, 2);
     assert.ok(queued.raft >= 2 * frame.byteLength && queued.raft < 3 * frame.byteLength, `${queued.raft}`);
@@ -91,7 +94,7 @@ describe('mesh in virtual time', () => {
     a.call(2, 'echo', 'held', { timeout_ms: 10_000 }).then((value) => {
       answer = value;
     }, assert.fail);
-    // Not long enough for a ping, which would push what waits before it.
+    // The wait is too short for a ping, which would flush the held data.
     await time.run(300);
     network.heal('a', 'c');
     await time.run(300);
@@ -121,7 +124,8 @@ describe('mesh in virtual time', () => {
     const next = network.createMesh({ peer_id: 'b', self_member: 2, generation: 2 });
     next.setPeers([peerOf(1, a)]);
     const start_ms = time.now_ms;
-    // Its knock spares it the rest of a's back-off.
+    // The restarted host connects briefly to announce itself, so `a` redials without waiting for its
+    // back-off.
     while (!a.isUp(2) && time.now_ms - start_ms < 3000) await time.run(10);
     assert.ok(time.now_ms - start_ms < 600, `${time.now_ms - start_ms} ms`);
   });
@@ -145,7 +149,7 @@ describe('mesh in virtual time', () => {
 
   it('takes the next life of a host that was gone as soon as it was connected, or cannot be reached at first', async () => {
     for (const cut_ms of [0, 1_000]) {
-      // Connected for a second only.
+      // The pair has been connected for only a second.
       const { time, network, a, b } = await makePair();
       network.kill('b', { silent: true });
       await b.close();
@@ -170,7 +174,7 @@ describe('mesh in virtual time', () => {
     await b.close();
     await time.run(20_000);
     assert.ok(!a.isUp(2));
-    // At any moment of an attempt, or of the pause before the next.
+    // The host returns at different moments of a dial attempt or of the pause between attempts.
     for (let after_ms = 0; after_ms < 5_000; after_ms += 130) {
       await time.run(after_ms);
       const start_ms = time.now_ms;

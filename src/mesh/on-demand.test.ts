@@ -1,6 +1,6 @@
 /**
- * Standing links and links on demand, in virtual time. Member 1 is the only voter unless a test says
- * otherwise.
+ * Tests permanent connections and connections on demand, in virtual time. Member 1 is the only voter unless a
+ * test says otherwise.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

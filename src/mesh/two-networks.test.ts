@@ -14,7 +14,7 @@ const idOf = (member: number): string => `p${member}`;
 interface Life {
   readonly name?: string;
   readonly generation?: number;
-  /** Null stands for release 0.2.0, which says nothing about its host and knows one network. */
+  /** Null simulates release 0.2.0, which sends no boot ID and uses only one network. */
   readonly boot_id?: string | null;
 }
 

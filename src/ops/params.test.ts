@@ -13,7 +13,7 @@ import { OpError } from './types.ts';
 
 const create = { instance_name: 'web', mode: 'create', disks: [{ size: 10 }], nics: [], os_type: 'noop' };
 
-/** Refused while parsing: before the job begins, so that nothing can have changed. */
+/** These parameters are refused by the parser, so the job never starts and changes nothing. */
 const bad: readonly [id: string, params: Record<string, unknown>, message: RegExp][] = [
   ['OP_INSTANCE_CREATE', { ...create, instance_name: 'no spaces' }, /"no spaces" is not a valid host name/],
   ['OP_INSTANCE_CREATE', { ...create, hypervisor: 'lxc' }, /lxc is not supported in this release/],
@@ -198,7 +198,10 @@ for (const [OP_ID, params, message] of bad) {
   });
 }
 
-/** Well-formed, but the cluster is not so: refused when it runs, and the configuration stays as it was. */
+/**
+ * These opcodes are valid but do not fit the cluster's state. They are refused when they run, and leave the
+ * configuration unchanged.
+ */
 const unfit: readonly [op: OpInput, message: RegExp][] = [
   [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'nobody' }, /there is no instance \\"nobody\\"/],
   [{ OP_ID: 'OP_INSTANCE_CREATE', ...create, instance_name: 'up' }, /instance up already exists/],

@@ -1,4 +1,7 @@
-/** A node for an instance, and why no other; what may no longer be lost. */
+/**
+ * Tests the choice of a node for an instance, the reasons given for rejecting other nodes, and the N+1
+ * admission check.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { allocate, openPlacing } from './allocate/allocate.ts';
@@ -35,7 +38,7 @@ function ask(changes: Partial<AllocateAsk> = {}, wanted: Partial<PlacementInstan
 const on = (name: string, at: number, changes: Partial<PlacementInstance> = {}): PlacementInstance =>
   instance(name, { template: 'sharedfile', primary: at, ...changes });
 
-/** With so much of its 16 GiB free. */
+/** Returns a node with 16 GiB of memory, of which `free_memory_mib` is free. */
 const free = (name: string, free_memory_mib: number, changes: Partial<PlacementNode> = {}): PlacementNode =>
   node(name, { free_memory_mib, node_memory_mib: 16_384 - free_memory_mib, ...changes });
 
@@ -144,7 +147,7 @@ describe('a node for a new instance', () => {
 });
 
 describe('N+1', () => {
-  // Either node takes what the other has; one more GiB of memory on b and a cannot take over any more.
+  // Each node can take over the other's instances, but not once the `large` instance is added.
   const edge = () =>
     viewOf(cluster([free('b', 4_000), free('a', 4_000)], [on('x', 0, { memory_mib: 1_500 })]));
   const large = { memory_mib: 3_000 };
@@ -188,7 +191,7 @@ describe('N+1', () => {
   });
 
   it('of one group is nobody else’s affair', () => {
-    // Group `one` could not bear a loss before; `two` can, and is to stay so.
+    // Group `one` is already not N+1 redundant. Group `two` is, and must stay so.
     const nodes = [
       free('a', 1_000),
       free('b', 1_000),
@@ -244,7 +247,8 @@ describe('more than one node at once', () => {
   });
 
   it('may be a whole rack: the two copies go to two of them', () => {
-    // Otherwise it would be the two emptiest, which are in one rack.
+    // Without a rack as the loss to survive, the two emptiest nodes are chosen, and they are in the same
+    // rack.
     const racks = { a: 'r1', b: 'r1', c: 'r2', d: 'r2' };
     const nodes = Object.entries(racks).map(([name, at]) =>
       free(name, 9_000, { tags: [`skein:domain:rack:${at}`], free_disk_mib: at === 'r1' ? 99_000 : 20_000 }),

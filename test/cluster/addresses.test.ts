@@ -16,7 +16,8 @@ import { cli, cliOk, type Lab, onClient, rowOf, rows, statusOf, waitUntil, withL
 import { countOnConsole, runsOnce } from './support-guest.ts';
 import { addMirrored, inSync, instance } from './support-mirror.ts';
 
-// An agent restarts to listen on a new address, which must not take a whole lease.
+// The long lease is needed because an agent restarts to listen on a new address, and that must take less than
+// a lease.
 const lease = 'default';
 
 async function askApi(lab: Lab, options: object): Promise<{ status: number; authority: string }> {

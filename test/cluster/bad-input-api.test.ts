@@ -1,7 +1,7 @@
 /**
- * The agents' sockets with what no client should send: wrong JSON, garbage, lines without end, wrong types
- * for every method, the same id twice, more jobs than a submission may have. The connection may be lost, the
- * agent may not; no entry of it is in the log; and who behaves is served meanwhile.
+ * Sends invalid input to the agents' sockets: bad JSON, garbage, endless lines, wrong parameter types for
+ * every method, duplicate IDs, and too many jobs. An agent may close the connection, but must not crash, must
+ * write nothing to the Raft log, and must keep serving other clients.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -48,7 +48,7 @@ function talk(
       text += bytes.toString('utf8');
       if (enough > 0 && lines().length >= enough) end(false);
     });
-    // A connection that the agent cuts while we still write to it.
+    // These errors mean that the agent closed the connection while the test was still writing.
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'EPIPE' || error.code === 'ECONNRESET') end(true);
       else reject(error);
@@ -151,7 +151,7 @@ describe('bad input: the API', () => {
   const socketOf = (name: string) => lab.node(name).socket;
 
   before(async () => {
-    // Under short leases a slow moment makes a node suspect, and that changes the state.
+    // With short leases, a slow moment would make a node suspect, which changes the state.
     lab = await withHookedLab(cleaning, { lease: 'default' });
     await assertCommits(lab, 'n1');
     pids = await agents();
@@ -221,8 +221,8 @@ describe('bad input: the API', () => {
         const line = `{"id":1,"method":"status","params":{"x":"${'y'.repeat(2 * 1024 * 1024)}"}}${end}`;
         const { lines, closed } = await talk(socketOf('n2'), [line], 0);
         assert.ok(closed);
-        // The refusal may be lost with the connection, which ends while we still write; an answer may not
-        // come.
+        // The refusal may be lost, because the connection closes while the test is still writing. Any line
+        // that does arrive must be the refusal.
         for (const heard of lines) assert.match(heard.error?.message ?? '', /the limit is 1048576 bytes/);
       }
     }),
@@ -246,7 +246,7 @@ describe('bad input: the API', () => {
       await new Promise((resolve) => socket.once('connect', resolve));
       socket.setNoDelay(true);
       await new Promise((resolve) => socket.write(bytes.subarray(0, cut), resolve));
-      // Another connection's answer shows that the agent has had its turn since.
+      // An answer on another connection shows that the agent has had the chance to read the first piece.
       await talk(socketOf('n1'), ['{"id":1,"method":"status"}\n'], 1);
       const answer = new Promise<string>((resolve) =>
         socket.once('data', (data: Buffer) => resolve(data.toString('utf8'))),

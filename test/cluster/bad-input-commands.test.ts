@@ -1,8 +1,8 @@
 /**
- * Every command with what is wrong: names, types, sizes, states. The error names the value and what was
- * expected, the exit status is the table's, and nothing is changed, on any node: where the request is wrong
- * by itself not even the log has an entry of it (same state hash), where only the state says so the job has
- * ended as an error without effect.
+ * Runs every command with wrong names, types, sizes and states. The error must name the value and what was
+ * expected, the exit status must be the documented one, and nothing may change on any node. A request that is
+ * invalid by itself leaves the state hash unchanged. A request that only conflicts with the state leaves a
+ * failed job and has no other effect.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
@@ -14,9 +14,9 @@ const long = 'x'.repeat(300);
 interface Case {
   readonly args: readonly string[];
   readonly exit: number;
-  /** On standard error. */
+  /** The expected message on standard error. */
   readonly says: RegExp;
-  /** Refused by a job: it is in the queue, and nothing else is different. */
+  /** Set if a job refuses the command. The failed job in the queue is then the only change. */
   readonly job?: true;
 }
 
@@ -326,7 +326,7 @@ describe('bad input: commands', () => {
   const agents = async () => Promise.all(lab.nodes.map(async ({ name }) => (await statusOf(lab, name))?.pid));
 
   before(async () => {
-    // Under short leases a slow moment makes a node suspect, and that changes the state.
+    // With short leases, a slow moment would make a node suspect, which changes the state.
     lab = await withHookedLab(cleaning, { lease: 'default' });
     const instance = (name: string, node: string, template: string, start: boolean) => ({
       OP_ID: 'OP_INSTANCE_CREATE',

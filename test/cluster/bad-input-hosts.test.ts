@@ -1,7 +1,7 @@
 /**
- * Faults of the host under an agent: a flipped bit in its log, a full disk, a missing QEMU, an operating
- * system's script that fails or hangs. The host says what is wrong, nothing acknowledged is lost, nothing is
- * left behind, and the others go on.
+ * Tests faults of an agent's host: a flipped bit in its Raft log, a full disk, a missing QEMU, and an OS
+ * script that fails or hangs. The host must report the problem, nothing acknowledged may be lost, nothing may
+ * be left behind, and the other hosts keep working.
  */
 import assert from 'node:assert/strict';
 import {
@@ -49,8 +49,8 @@ function scratch(t: TestContext): string {
 }
 
 /**
- * A daemon that first does `script` as root of its own mount namespace; in it `$data` is the host's data
- * directory.
+ * Returns a daemon command that first runs `script` as root in its own mount namespace. In the script,
+ * `$data` is the host's data directory.
  */
 function daemonAfter(dir: string, script: string): readonly string[] {
   const inner = join(dir, 'inner');
@@ -119,7 +119,7 @@ test('a flipped bit in a follower’s log: it says so, begins anew under a new n
   assert.equal(said(/"agent ended".*"code":70/), undefined, 'it never ended by itself');
   const tags = await tagsOf(lab, 'n3');
   for (let each = 0; each < 10; each++) assert.ok(tags.has(`before-${each}`));
-  // It counts: without it nothing could be committed now.
+  // The host must count as a voter again, because with n2 off nothing could be committed without it.
   await labPowerOff(lab, 'n2');
   await mustSucceed(lab, 'n1', [tag('with-n3')]);
 });
@@ -144,7 +144,8 @@ test('the leader’s disk is full: it says so, another leads, no acknowledged wr
     logLines(lab, 'n3')
       .slice(mark - 1)
       .find((line) => pattern.test(line));
-  // The log has a reserve, and compaction frees space: both are taken again and again until nothing is left.
+  // The Raft log has a reserve, and compaction frees space. So the disk is refilled until the agent runs out
+  // of both.
   const reason: readonly (readonly [string, string, number])[] = Array.from({ length: 12 }, () => [
     'test',
     'f'.repeat(4_096),
@@ -221,7 +222,10 @@ test('no QEMU on the hosts: a creation is refused before anything is changed, an
   assert.deepEqual(readdirSync(join(lab.dir, 'shared')), []);
 });
 
-/** OS definitions of our own; `$HOLD` is a sign that their processes carry. */
+/**
+ * Creates OS definitions whose scripts fail or hang. `sign` appears in the command lines of the hanging
+ * processes, so that the test can find them.
+ */
 function makeDefinitions(dir: string, sign: string): string {
   const definitions = join(dir, 'os');
   const make = (name: string, create: string) => {

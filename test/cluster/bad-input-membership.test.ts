@@ -1,7 +1,7 @@
 /**
- * What a tired operator types while hosts come and go, and while a lab is hurt: founding, joining, leaving,
- * handing the lead on, consoles that are none. The error names the value and what was expected, says what to
- * try, and neither a cluster nor a host nor the lab's own record is any different afterwards.
+ * Tests mistyped commands for creating, joining and leaving a cluster, for transferring the leadership, for
+ * consoles, and for injecting faults into a lab. The error must name the value and what was expected, and
+ * suggest what to try. The clusters, the hosts and the lab's record must stay unchanged.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -47,8 +47,8 @@ describe('bad input: membership and lab', () => {
         master_ip: '',
       };
       await lab.node('n4').call('cluster.init', foreign);
-      // The last thing that a new cluster does by itself: until then its state changes without anybody's
-      // command.
+      // Issuing these certificates is the last change that a new cluster makes by itself. After that, its
+      // state changes only on command.
       for (const { name, data_dir } of lab.nodes.filter(({ name }) => name !== 'n3'))
         await waitUntil(
           () => existsSync(join(data_dir, 'rapi', 'certificate.json')),
@@ -59,8 +59,8 @@ describe('bad input: membership and lab', () => {
   );
 
   /**
-   * What must not change: of each host its process, its membership, its state, and what the lab has written
-   * down.
+   * Returns everything that must not change: each host's agent process, membership and state hash, and the
+   * lab's own files.
    */
   async function looks(): Promise<readonly string[]> {
     const hosts = await Promise.all(
@@ -76,7 +76,7 @@ describe('bad input: membership and lab', () => {
   }
 
   async function unchanged(on: string, cases: readonly Case[]): Promise<void> {
-    // What came before may still be on its way to one of them.
+    // Earlier changes may not have reached every member yet.
     await sameState(lab, members);
     const before_all = await looks();
     for (const { args, exit, says } of cases) {
@@ -161,7 +161,7 @@ describe('bad input: membership and lab', () => {
       refused(2, /"x{20,}/, 'join', good, '--name', 'x'.repeat(254)),
       refused(1, /node n1 already exists/, 'join', good, '--name', 'n1'),
     ]);
-    // None of it used the token up.
+    // None of these attempts has used up the token.
     await cliOk(lab, 'n3', ['join', good]);
     await cliOk(lab, 'n1', ['node', 'remove', '-f', 'n3']);
     await assertOutside(lab, 'n3', 'removed');

@@ -1,7 +1,7 @@
 /**
- * An instance goes from one cluster to another by the remote API of both, as Ganeti's tool `move-instance`
- * has it: the guest counts on there. Whatever fails, it runs on where it was, and the other cluster keeps
- * nothing of it.
+ * Moves an instance between two clusters through their remote APIs, in the same way as Ganeti's tool
+ * `move-instance`. The guest's counter must continue in the new cluster. After any failure, the guest keeps
+ * running in the old cluster, and nothing of it remains in the new one.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
@@ -56,7 +56,7 @@ describe('between two clusters', { timeout: 900_000 }, () => {
     return opresult[0];
   }
 
-  /** Up to where the other cluster waits for the disks. */
+  /** Runs the move up to the point where the destination cluster waits for the disks. */
   async function begin(disk_mib: number) {
     const prepared = await ask<number>(from, 'PUT', '/2/instances/web1/prepare-export?mode=remote');
     const { handshake, x509_key_name, x509_ca } = (await succeeded(from, prepared)) as Record<
@@ -145,7 +145,7 @@ describe('between two clusters', { timeout: 900_000 }, () => {
   });
 
   test('a transfer that breaks leaves the guest where it was, and nothing there', async () => {
-    // Long enough to be broken: most of it is a hole.
+    // Grow the disk so that the transfer lasts long enough to be interrupted. Most of the disk is a hole.
     await cliOk(from, 'n1', ['instance', 'grow-disk', 'web1', '0', '448m']);
     const counted = (await countOnConsole(from, 'n1', 'web1', 2, 4 * patience_ms)).at(-1)!;
     const move = await begin(512);

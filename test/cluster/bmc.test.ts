@@ -70,7 +70,7 @@ test('a BMC is set with one command, and lets a new leader fail over early', {
   t.diagnostic(
     `it ran again after ${Math.round(performance.now() - off_ms)} ms; the timeout is ${horizonMs(ha, ha)} ms`,
   );
-  // Only evidence that comes before the timeout is recorded.
+  // The history names the BMC's evidence only if it arrived before the failover timeout.
   assert.match(await run('ha history'), /ipmi:\/\/127\.0\.0\.1:\d+ reports that n\d is powered off/);
 
   const { failures } = await lab.node(third).call('alert.list', {});

@@ -1,6 +1,6 @@
 /**
- * A cluster's whole life: hosts are removed, one of them while nobody could tell it so, the last one destroys
- * the cluster, and each of them may begin anew. Nothing of the old one is believed by anybody.
+ * Tests the end of a cluster. Its hosts are removed, one of them while it is unreachable, and the last host
+ * destroys the cluster. Afterwards all hosts can form a new cluster, which has no data of the old one.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -20,7 +20,7 @@ test('a cluster is destroyed while a removed host is cut off; all may begin anew
 
   await labCut(lab, 'n3');
   await leaderOf(lab, { among: ['n1', 'n2'] });
-  // Not before it is proven lost: until then it is told how long to wait.
+  // The removal is refused until the failover timeout has passed, and the error says how long to wait.
   await waitUntil(
     async () => {
       const { code, stderr } = await cli(lab, 'n2', ['node', 'remove', '-f', 'n3']);
@@ -47,7 +47,8 @@ test('a cluster is destroyed while a removed host is cut off; all may begin anew
   assert.equal(after.code, 5);
   assert.match(after.stderr, /this host is not in a cluster\nTry: skein cluster init/);
 
-  // Nobody could tell it: it waits for a leader that will not come, and says what an operator can do.
+  // n3 never learned of its removal. It waits for a leader that no longer exists, and tells the operator what
+  // to do.
   await labHeal(lab, 'n3');
   assert.equal((await statusOf(lab, 'n3'))?.in_cluster, true);
   const stays = await cli(lab, 'n3', ['node', 'leave']);

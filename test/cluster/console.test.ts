@@ -1,4 +1,6 @@
-/** The console and the import's check with a real QEMU, asked through a node that does not have the guest. */
+/**
+ * Tests the console and the import's dry start with a real QEMU, through a node that does not run the guest.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * A real guest's disk goes from one template to the next and back; its bytes stay, and it counts on from
- * where it was.
+ * Converts a real guest's disk from one template to the next and back. The disk's contents must stay the
+ * same, and the guest's counter must continue.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -31,7 +31,10 @@ describe('conversion of disks', { timeout: 900_000 }, () => {
   const convert = (...argv: readonly string[]) => run('instance', 'modify', ...argv, instance);
   const hashesOn = (node: string): readonly string[] => imagesOf(lab, node).map(sha256);
 
-  /** Counts on, and is shut down. Answers the last number that it had counted and the hash of its disk. */
+  /**
+   * Checks that the guest's counter continues above `after`, and shuts the guest down. Returns its last count
+   * and the hash of its disk.
+   */
   async function countAndStop(after: number): Promise<{ readonly count: number; readonly hash: string }> {
     const counts = await countOnConsole(lab, leader, instance, 3);
     assert.ok(counts[0]! > after, `it goes on from ${after}, not at ${counts[0]}`);

@@ -1,7 +1,7 @@
 /**
- * Guests with cores of their own: an exclusive one's QEMU runs on whole cores that no other guest of its host
- * touches, and what ran there moves over. All hosts of the lab are on the same cores; each one shares them
- * out for itself.
+ * Tests guests with exclusive CPU cores. Such a guest runs on whole cores that no other guest of its host
+ * uses, and other guests are moved off those cores. All hosts of the lab share the same physical cores, and
+ * each assigns them independently.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -16,7 +16,10 @@ const everywhere = showCpuList(cores.flatMap(({ cpus }) => cpus).sort((a, b) => 
 const without = (cpus: string): string =>
   showCpuList(parseCpuList(everywhere)!.filter((cpu) => !parseCpuList(cpus)!.includes(cpu)));
 
-/** Where the threads of an instance's QEMU may run; several answers while they are being bound. */
+/**
+ * Returns the CPUs on which the threads of an instance's QEMU may run. While they are being pinned, there may
+ * be several different lists.
+ */
 function cpusOfGuest(lab: Lab, instance: string): string {
   const [process] = guestProcesses(lab, instance);
   if (process === undefined) return 'nowhere';

@@ -1,6 +1,6 @@
 /**
- * A host is emptied and filled again with real guests that run on all the while: because it says that it is
- * ailing, and because somebody drains it.
+ * Moves real, running guests off a host and back, both because the host reports that it is degraded and
+ * because an administrator drains it.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -36,7 +36,7 @@ describe('a host is emptied and filled again', { timeout: 900_000 }, () => {
     for (const name of guests) await addGuest(lab, leader, name, home);
   });
 
-  /** None of them has booted anew since it came there. */
+  /** Asserts that all guests run on other hosts, and have not rebooted there. */
   async function runElsewhere(): Promise<void> {
     for (const name of guests) {
       const { node } = await runsOnce(lab, leader, name);
@@ -65,7 +65,7 @@ describe('a host is emptied and filled again', { timeout: 900_000 }, () => {
     );
     const failed = repairs.filter(({ status }) => status !== 'success');
     assert.equal(repairs.length - failed.length, guests.length);
-    // Of those it tries again; what was in their way is worth a look.
+    // Repair retries failed jobs, so they do not fail the test. Their errors are printed for inspection.
     for (const { id, opresult } of failed) t.diagnostic(`job ${id}: ${JSON.stringify(opresult)}`);
     await assert.rejects(
       addGuest(lab, leader, 'new1', home, { start: false }),
@@ -74,7 +74,7 @@ describe('a host is emptied and filled again', { timeout: 900_000 }, () => {
   });
 
   test('drained and undrained: they leave, and come back, without a restart', async () => {
-    // The one that is ailing takes nothing back.
+    // The degraded host must not receive any guest.
     const { node } = await runsOnce(lab, leader, 'web1');
     const there = (await rows(lab, leader, 'instance')).filter(({ pnode }) => pnode === node);
     await cliOk(lab, leader, ['node', 'drain', '-f', node], { timeout_ms: 240_000 });
@@ -96,14 +96,15 @@ describe('a host is emptied and filled again', { timeout: 900_000 }, () => {
 
   test('shut down in order: what can leaves, what stays is stopped and waits; all is back with the host', async (t) => {
     const { node } = await runsOnce(lab, leader, 'web1');
-    // One that stays.
+    // Add a guest with a local disk, which cannot leave the host.
     const [via = ''] = othersThan(lab, node, home);
     await addGuest(lab, via, 'local1', node, { template: 'file' });
     const said = await cli(lab, node, ['node', 'go-down', '--shutdown-timeout', '5'], {
       timeout_ms: 240_000,
     });
     t.diagnostic(`${said.code} ${said.stdout}${said.stderr}`);
-    // At once, as a service manager does: a host that stays up has its guests back after a while.
+    // Power off at once, as a service manager would. A host that stays up would get its guests back after a
+    // while.
     await labPowerOff(lab, node);
     await waitUntil(
       async () => (await rowOf(lab, via, 'node', node)).health === 'lost',

@@ -1,7 +1,7 @@
 /**
- * The loss of a node with real guests on it: nothing starts elsewhere before the lease rules allow it, never
- * beside the old copy (oracle O1 on real processes), the count goes on from the disk, and what may not move
- * waits.
+ * Tests the loss of a node with real guests. No guest may start elsewhere before the lease rules allow it, or
+ * while its old process can still run (oracle O1, on real processes). The guest's counter must continue from
+ * its disk, and guests that cannot move must wait for their node.
  */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
@@ -23,7 +23,7 @@ import {
 import { addGuest, countOnConsole, GuestWatch, guestProcesses, runsOnce } from './support-guest.ts';
 
 const horizon_ms = horizonMs(scaled_ha, scaled_ha);
-/** L + K: until then the old copy may still be running by right. */
+/** The lease plus the guard's slack. Until then the old process may legitimately still be running. */
 const soonest_ms = scaled_ha.lease_ms + scaled_ha.guard_slack_ms;
 
 interface OwnerChange {
@@ -44,7 +44,10 @@ async function epochOf(lab: Lab, via: string, instance: string): Promise<number>
   return Number((await rowOf(lab, via, 'instance', instance)).epoch);
 }
 
-/** A node that was lost is given nothing until it has been calm. */
+/**
+ * Waits until all nodes are healthy. A node that was lost gets no instances until it has been stable for a
+ * while.
+ */
 async function allWell(lab: Lab, via: string): Promise<void> {
   await waitUntil(
     async () => (await rows(lab, via, 'node')).every((row) => row.health === 'member'),
@@ -52,7 +55,10 @@ async function allWell(lab: Lab, via: string): Promise<void> {
   );
 }
 
-/** No two copies could execute at any look, and the new one began after the old one's last moment. */
+/**
+ * Asserts that two processes of the guest were never able to run at once, and that the new one started after
+ * the old one last ran.
+ */
 function assertNeverTwice(watch: GuestWatch, old_pid: number): void {
   assert.deepEqual(watch.doubles, []);
   const old = watch.runs.find(({ pid }) => pid === old_pid);
@@ -105,8 +111,8 @@ describe('node loss', { timeout: 480_000 }, () => {
     assert.equal(change.evidence.kind, 'horizon');
     const silent = /no heartbeat for ([\d.]+) s .*failover timeout: ([\d.]+) s/.exec(change.evidence.text);
     assert.ok(silent, change.evidence.text);
-    // More than the configured T for a while after joining: the node may still hold what it was first told.
-    // The text is rounded, to whole seconds at most.
+    // For a while after a node has joined, the timeout may exceed the configured one, because the node may
+    // still hold a lease with its first settings. The text rounds the times, at worst to whole seconds.
     assert.ok(Number(silent[2]) >= Math.floor(horizon_ms / 1000), change.evidence.text);
     assert.ok(Number(silent[1]) >= Number(silent[2]), change.evidence.text);
     assert.equal(change.from, home);
@@ -115,7 +121,7 @@ describe('node loss', { timeout: 480_000 }, () => {
 
     const counts = await countOnConsole(lab, steady, 'web1');
     assert.ok((counts[0] ?? 0) > (counted.at(-1) ?? 0), `${counts[0]} follows ${counted.at(-1)}`);
-    // The other kinds: one waits for its node, one is meant to be down.
+    // The other two instances stay on the node: local1 has local disks, and idle1 is stopped.
     assert.equal((await rowOf(lab, steady, 'instance', 'local1')).pnode, home);
     assert.equal((await rowOf(lab, steady, 'instance', 'idle1')).pnode, home);
     assert.deepEqual(guestProcesses(lab, 'idle1'), []);
@@ -134,7 +140,7 @@ describe('node loss', { timeout: 480_000 }, () => {
 
   test('its host loses power: horizon; what is local waits and starts when the host is back; what is down stays down', async (t) => {
     await allWell(lab, steady);
-    // Back to where the local one is.
+    // Move web1 back to the host of local1.
     await cliOk(lab, steady, ['instance', 'failover', '-f', '-n', home, 'web1'], { timeout_ms: 120_000 });
     const { pid, node } = await runsOnce(lab, steady, 'web1');
     assert.equal(node, home);

@@ -1,6 +1,6 @@
 /**
- * A leader that stands still for longer than its lease and then goes on: it must not act on what it believed
- * before.
+ * Tests a leader that is frozen for longer than its lease and then resumes. It must not act on its outdated
+ * state.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -57,7 +57,8 @@ describe('frozen leaders', { timeout: 400_000 }, () => {
     const answer = await ip.answeredBy(next, stopped_ms);
     t.diagnostic(`${next} answered on the master IP ${answer.at_ms - stopped_ms} ms after the stop`);
 
-    // Its lease is over when another host runs the guest: that is later than any promise it can remember.
+    // Wait until another host runs the guest. By then, every lease that the frozen agent remembers has
+    // expired.
     await waitUntil(
       async () => {
         const row = await rowOf(lab, next, 'instance', 'web1');
@@ -86,7 +87,7 @@ describe('frozen leaders', { timeout: 400_000 }, () => {
   });
 
   test('the whole host of the leader stands still, keeper and guest too, until the guest runs elsewhere: thawed, it ends its copy and follows', async (t) => {
-    // The lead goes to the guest's host, or the guest would not be at stake.
+    // Make the guest's host the leader, so that freezing the leader affects the guest.
     const { node: old, pid } = await runsOnce(lab, 'n1', 'web1');
     if ((await leaderOf(lab)) !== old) await lab.node('n1').call('raft.transfer', { to: old });
     await waitUntil(async () => (await leaderOf(lab)) === old, `${old} to lead`);
@@ -136,8 +137,8 @@ describe('frozen leaders', { timeout: 400_000 }, () => {
       () => guests.runs[0] !== undefined && first.last_ms < Date.now() - 500,
       'the old copy to be gone',
     );
-    // A host without a watchdog that stood still as a whole is fenced by lease timeout only: the keeper's
-    // first look ends it.
+    // A completely frozen host without a watchdog is fenced only by the lease. After the thaw, its guest can
+    // run until the keeper's first check ends it.
     const overlap_ms = Math.max(0, first.last_running_ms - thawed_ms);
     t.diagnostic(`the old copy could execute for at most ${overlap_ms} ms after the thaw`);
     assert.ok(overlap_ms < 3_000, `${overlap_ms} ms: the keeper must fence at its first look`);

@@ -65,7 +65,7 @@ function fill(disk: string): void {
   assert.throws(() => {
     for (;;) appendFileSync(join(disk, 'filler'), filling);
   }, /ENOSPC/);
-  // The last block of the file would still take some lines.
+  // Also fill the last block of the file, which would otherwise still have space for a few lines.
   assert.throws(() => appendFileSync(join(disk, 'log', 'stderr'), '\n'.repeat(1 << 20)), /ENOSPC/);
 }
 
@@ -76,7 +76,10 @@ const runsOn = async (lab: Lab, node: string, name: string): Promise<boolean> =>
   (await statusOf(lab, node))?.guests.some((guest) => guest.name === name && guest.state === 'running') ===
   true;
 
-/** Six of them make the agents write their state and compact their logs. */
+/**
+ * Commits large jobs. Six of them are enough to make the agents write their state and compact their Raft
+ * logs.
+ */
 async function commitLargeJobs(lab: Lab, via: string): Promise<void> {
   const reason = Array.from({ length: 12 }, () => ['test', 'f'.repeat(4_096), 0] as const);
   for (let at = 0; at < 16; at++) {

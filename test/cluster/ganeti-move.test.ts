@@ -1,7 +1,7 @@
 /**
- * An instance goes from a real Ganeti into Skein, by Ganeti's own tool `move-instance`, with every byte of
- * its disks; by the very commands of docs/guide/migrating-from-ganeti.md. Then it goes back, and at last the
- * whole configuration makes the same way.
+ * Moves an instance from a real Ganeti to Skein with Ganeti's tool `move-instance`, using the exact commands
+ * of docs/guide/migrating-from-ganeti.md, and compares its disks byte by byte. Then the instance is moved
+ * back. Finally the whole configuration makes the same round trip.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -17,8 +17,8 @@ import { cliOk, rows, withLab } from './support.ts';
 const timeout_ms = 300_000;
 
 /**
- * Both have 10.77.0.1 and know nothing of each other: a cable from Ganeti's host to n2, on which each has
- * another address.
+ * Connects Ganeti's host to n2 with a veth pair on a separate subnet, because both clusters use the address
+ * 10.77.0.1 in separate networks.
  */
 async function connect(real: RealGaneti, lab: Lab): Promise<void> {
   const namespace = lab.node('n2').namespace!;
@@ -26,8 +26,8 @@ async function connect(real: RealGaneti, lab: Lab): Promise<void> {
   ip(`link add cable type veth peer name cable netns ${real.pid}`);
   ip('addr add 10.78.0.2/24 dev cable');
   ip('link set cable up');
-  // To take disks in, Ganeti names its own address, which n1 has, too: they are told apart by ports that
-  // nobody else uses.
+  // For an import, Ganeti announces its own address, which n1 also has. So its traffic is routed by a port
+  // range that nothing else uses.
   ip('route add 10.77.0.1/32 via 10.78.0.1 src 10.78.0.2 table 7');
   ip('rule add dport 61000-62000 table 7');
   for (const line of [

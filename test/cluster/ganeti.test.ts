@@ -1,7 +1,6 @@
 /**
- * A real Ganeti beside Skein: both are asked the same over the remote API and told the same on the command
- * line, good and bad. What they answer otherwise is in `test/conformance/ganeti/differences.ts`, with the
- * reason, or an error.
+ * Sends the same valid and invalid requests to a real Ganeti and to Skein, over the remote API and on the
+ * command line. Every difference must be listed with its reason in `test/conformance/ganeti/differences.ts`.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -15,7 +14,10 @@ import { findAll, tablesOf } from '../conformance/ganeti/tables.ts';
 import { installed } from './installation.ts';
 import { withLab } from './support.ts';
 
-/** Each of the lines has a reason, and each reason a line. */
+/**
+ * Asserts that every difference in `lines` is listed in `meant`, and that every listed difference still
+ * occurs.
+ */
 function assertMeant(lines: readonly string[], meant: typeof table_differences): void {
   const unexplained = lines.filter((line) => !meant.some(([pattern]) => pattern.test(line)));
   assert.deepEqual(unexplained, []);

@@ -1,7 +1,7 @@
 /**
- * Some rounds of the long suite (test/long): real guests that write records under faults, an outside recorder
- * that judges what they acknowledged, both copies of their disks compared with it. Moments are drawn from
- * SKEIN_TEST_SEED.
+ * Runs some rounds of the long suite (test/long). Real guests write records while faults are injected. An
+ * external recorder notes what they acknowledge, and both replicas of their disks are compared with that. The
+ * timing of the faults depends on SKEIN_TEST_SEED.
  */
 import { after, before, describe, test } from 'node:test';
 import { endWorld, makeWorld, type World, world_options } from '../long/record-world.ts';

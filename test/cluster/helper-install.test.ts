@@ -1,6 +1,6 @@
 /**
- * A real helper guest fetches an OS definition from the metadata service and runs it; one that does not
- * leaves nothing.
+ * Tests that a real helper guest fetches an OS definition from the metadata service and runs it, and that a
+ * helper which fails to do so leaves nothing behind.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -17,7 +17,7 @@ const busybox = fileURLToPath(new URL('../../src/drivers/os/definitions/skein-bu
 const address = '169.254.0.9';
 const service = 'http://169.254.169.254/ganeti/latest/os';
 
-/** The only process of the helper. */
+/** The init script of the helper guest. */
 const init = `#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t devtmpfs devtmpfs /dev
@@ -30,7 +30,7 @@ os/$OS_SCRIPT
 poweroff -f
 `;
 
-/** skein-busybox, with that. */
+/** Builds the helper's image from skein-busybox, with the init script above. */
 function makeHelper(dir: string): string {
   const image = join(dir, 'helper.img');
   writeFileSync(image, '');
@@ -50,7 +50,7 @@ function makeHelper(dir: string): string {
   return image;
 }
 
-/** It writes to the disk what it was told. */
+/** Creates an OS definition whose script writes its environment and parameters to the disk. */
 function makeDefinition(dir: string): string {
   const own = join(dir, 'os', 'foreign');
   mkdirSync(own, { recursive: true });
@@ -85,7 +85,7 @@ test('a helper installs an untrusted OS; one that is late or is canceled is undo
     disk_template: 'sharedfile',
     disks: [{ size: 4 }],
     beparams: { memory: 128 },
-    // In place of DHCP.
+    // The helper uses this fixed address instead of DHCP.
     nics: [{ name: 'ganeti:communication:web', network: 'talk', ip: address }],
     osparams: { open: 'yes' },
     osparams_private: { root_pw: 'hunter2' },

@@ -1,6 +1,6 @@
 /**
- * Hook scripts of the operator on real hosts: found by the agents, asked before an operation, told
- * afterwards, and none of them in the way of a repair.
+ * Tests hook scripts on real hosts. The agents find them and run them before and after an operation, and no
+ * hook can delay a repair.
  */
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,7 +31,7 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
     const path = join(lab.node(name).run_dir, 'told');
     return existsSync(path) ? readFileSync(path, 'utf8') : '';
   };
-  // All hosts of the lab have the same scripts, and directories of their own.
+  // All hosts of the lab share these scripts, but each writes its output to its own directory.
   const what = '$GANETI_HOOKS_PATH-$GANETI_HOOKS_PHASE $GANETI_OP_TARGET $GANETI_POST_INSTANCE_STATUS';
   const tell = `echo "${what}" >>$GANETI_DATA_DIR/../told`;
   script(
@@ -58,11 +58,12 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
     'the founding to be told',
   );
 
-  // Each says whether the host had the address when it ran.
+  // Each hook records whether the host had the master IP when the hook ran.
   await cliOk(lab, leader, ['cluster', 'deactivate-master-ip']);
   const address = () => readFileSync(join(lab.node(leader).run_dir, 'address'), 'utf8');
   await waitUntil(() => /down-post \d\n$/.test(address()), 'the address to go');
-  // Under load that of turndown may be overtaken: the address waits for half a second.
+  // Under load, the pre hook of the turndown may run too late, because the removal of the address waits only
+  // half a second for it.
   assert.match(address(), /up-pre 0\nup-post 1\ndown-pre [01]\ndown-post 0\n$/);
 
   await cliOk(lab, leader, ['node', 'remove', '-f', other]);

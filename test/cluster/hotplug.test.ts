@@ -1,4 +1,7 @@
-/** What a real guest gets and loses while it runs, as it sees it itself; an agent dies in the middle. */
+/**
+ * Tests hotplugging disks and NICs as seen from inside a real guest, including an agent that dies in the
+ * middle.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,7 +37,7 @@ describe('hotplug', { timeout: 300_000 }, () => {
 
   const run = (...argv: readonly string[]) =>
     cliOk(lab, leader, ['instance', ...argv, instance], { timeout_ms: 2 * patience_ms });
-  /** Waits in the guest, which finds out by itself a moment after it was told. */
+  /** Waits inside the guest until it has these devices, because it notices a change with a short delay. */
   const sees = (expected: string) => {
     const seen = '$(cd /sys/block; echo vd*) $(cd /sys/class/net; echo eth*)';
     return runInGuest(lab, leader, instance, `until [ "${seen}" = "${expected}" ]; do sleep 0.2; done`);
@@ -52,7 +55,7 @@ describe('hotplug', { timeout: 300_000 }, () => {
     await sees('vda vdb vdc eth0 eth1');
     countedOn(lab, target, instance);
 
-    // Another bridge: the guest keeps the NIC, and what it has made of it.
+    // When the NIC moves to another bridge, the guest keeps the same device and its configuration.
     const network = `--net=${namespaceFile(lab.node(target).namespace!)}`;
     const ip = (...argv: readonly string[]) => runTool(['nsenter', network, 'ip', ...argv]);
     await ip('link', 'add', 'br-other', 'up', 'type', 'bridge');

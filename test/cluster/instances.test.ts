@@ -1,7 +1,7 @@
 /**
- * What a real guest can be made into: it is moved with its disk, renamed, gets another disk, loses it, is
- * installed anew, and made again from a backup. Its count tells which disk it is on: it goes on from where it
- * was, until it is installed anew.
+ * Takes a real guest through many operations: it is moved with its disk, renamed, given another disk that is
+ * removed again, reinstalled, and restored from a backup. The guest keeps a counter on its disk, which must
+ * continue until the reinstall.
  */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
@@ -36,7 +36,7 @@ describe('what instances are made into', { timeout: 600_000 }, () => {
   const run = (...argv: readonly string[]) => cliOk(lab, leader, argv, { timeout_ms: 4 * patience_ms });
   const stop = (name: string) => run('instance', 'shutdown', '--timeout', '20', name);
   const directoriesOn = (node: string) => readdirSync(lab.node(node).disk_dir!);
-  /** Paths of the disks that its process was given. */
+  /** Returns the number of disks on the command line of the guest's process. */
   const disksOf = (name: string) =>
     new Set(
       guestProcesses(lab, name).flatMap(

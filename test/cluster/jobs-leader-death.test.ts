@@ -1,11 +1,11 @@
 /**
- * The leader's agent dies, by SIGKILL, at entries that a job of each opcode writes: just before one (what the
- * step does has happened, the log does not know), while it is on its way, or just after it. The next leader
- * must end the job with the very effects of an undisturbed run, once.
+ * Kills the leader's agent with SIGKILL at the Raft log entries that a job of each opcode writes. The kill
+ * comes just before the entry (the step has taken effect but is not recorded), during its replication, or
+ * just after it. The next leader must finish the job with exactly the effects of an undisturbed run.
  *
- * Every third entry, or every fourth where guests are real, gets one of the three moments: others with every
- * commit, by the seed (src/ops/engine/resume.test.ts goes through all of them). SKEIN_TEST_THOROUGH=1 takes
- * all moments of all entries, and SKEIN_TEST_SEED repeats a run.
+ * By default, every third entry (every fourth with real guests) is tested at one of the three moments, and
+ * the seed chooses which. src/ops/engine/resume.test.ts covers all entries with fakes. SKEIN_TEST_THOROUGH=1
+ * tests all moments of all entries, and SKEIN_TEST_SEED repeats a run.
  */
 import { after, before, describe, test } from 'node:test';
 import type { LabOptions } from '../../cli/lab/lab.ts';
@@ -31,6 +31,7 @@ function suite(name: string, all: readonly Scenario[], every: number, options: L
   });
 }
 
-// With scaled leases a busy machine loses a node, or ends its guest, before its next agent is there.
+// With the short, scaled leases, a busy machine would lose the node or kill its guest before the agent has
+// restarted.
 suite('leader death in the steps of jobs', scenarios, 3, { lease: 'default' });
 suite('leader death with real guests', real_scenarios, 4, { hypervisor: 'kvm', lease: 'default' });

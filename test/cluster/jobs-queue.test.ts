@@ -1,7 +1,7 @@
 /**
- * Any node will do: what one node was told, every other answers at once; a submission made twice is one job,
- * also across the death of the leader and of the agent that took it; and the queue keeps its rules (order,
- * dependencies, cancellation, progress) seen from nodes that do not lead.
+ * Tests that jobs work through any node. Every node immediately sees a change made through another. A
+ * repeated submission creates only one job, even if the leader or the receiving agent dies. Ordering,
+ * dependencies, cancellation and progress also work through nodes that are not the leader.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -30,7 +30,7 @@ import {
 } from './support.ts';
 
 const noop: OpInput = { OP_ID: 'OP_TEST_DELAY', duration: 0 };
-/** Holds its nodes' locks for as long as it runs. */
+/** Returns an opcode that holds the node's lock for `seconds`. */
 const hold = (node: string, seconds = 600): OpInput => ({
   OP_ID: 'OP_TEST_DELAY',
   duration: seconds,
@@ -132,8 +132,8 @@ describe('jobs, on any node', () => {
       ['os', 'list'],
       ['group', 'list'],
     ];
-    // Live figures (memory, when a node was heard) differ from moment to moment, and are not what is
-    // compared.
+    // Live values, such as free memory and the age of a heartbeat, change constantly and are excluded from
+    // the comparison.
     const moving = /"(oper_\w+|status|mfree|dfree|mnode|heard_ms|condition|unknown_since)": .*/g;
     for (const command of commands) {
       const texts = await Promise.all(lab.nodes.map((node) => cliOk(lab, node.name, command)));
@@ -166,7 +166,7 @@ describe('jobs, on any node', () => {
       await lab.node(leader).call('test.crash', { job: id, entry: 0, moment });
       const request = { request_id: randomUUID(), jobs: [{ ops: [noop] }] };
       const first = lab.node(asked).call('submit', request);
-      // Its outcome is unknown to us if it fails; the retry must find it.
+      // If this call fails, the job may or may not exist. The retry must not create a second one.
       const settled = await first.then(
         (answer) => answer.jobs,
         (error: Error) => (error instanceof ApiCallError ? null : Promise.reject(error)),
@@ -280,7 +280,7 @@ describe('jobs, on any node', () => {
     assert.equal((await rows(lab, 'n1', 'lock')).length, 0);
     const again = await lab.node('n3').call('job.cancel', { job: running });
     assert.deepEqual(again.canceled, false);
-    // What the canceled one held is free.
+    // The locks of the canceled job have been released.
     const [next] = (await submit(lab, 'n2', [{ ops: [hold('n3', 0)] }])) as [number];
     assert.equal((await waitForJob(lab, 'n2', next)).status, 'success');
   });
@@ -369,7 +369,7 @@ describe('jobs, on any node', () => {
       child.stdout.on('data', (bytes: Buffer) => {
         text += bytes.toString('utf8');
       });
-      // Nothing says that it listens but an event: changes are made until one is seen.
+      // `skein watch` gives no sign that it is ready, so submit jobs until it prints an event.
       await waitUntil(async () => {
         await mustSucceed(lab, other, [noop]);
         return text !== '';

@@ -1,6 +1,6 @@
 /**
- * The replicas of a stopped instance, with real agents and files: they resync, and the last good one is kept
- * and can be used.
+ * Tests the replicas of a stopped instance with real agents and files. They resync, and a replaced replica is
+ * kept until its successor is in sync and can be used for recovery.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

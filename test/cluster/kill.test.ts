@@ -1,6 +1,6 @@
 /**
- * kill -9 of agents, keepers and whole hosts, with a real guest on one of them: the cluster goes on, what was
- * promised is kept, and no guest ever runs twice.
+ * Kills agents, keepers and whole hosts with SIGKILL while a real guest runs. The cluster must keep working,
+ * lose nothing that was acknowledged, and never run a guest twice.
  */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';

@@ -1,4 +1,7 @@
-/** A guest that no job has stopped leaves nothing on its host, runs again, and has its ending explained. */
+/**
+ * Tests guests that end without a job having stopped them. The host cleans up after them, they are restarted,
+ * and the reason for their end is reported.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -73,7 +76,7 @@ test('guests that crash or are halted run again, and why and the alerts tell the
     return (await runsOnce(lab, 'n1', name)).pid;
   }
 
-  // These wait for their minute while the others are tried.
+  // These guests are resumed only after a minute, so the other cases run meanwhile.
   const halted = [await boot('typed'), await boot('stopped'), await boot('busy')];
   const occupant = await connectQmp(files('busy').qmp, { timeout_ms: 30_000 });
   t.after(() => occupant.close());

@@ -1,11 +1,10 @@
 /**
- * The leader's agent dies, by SIGKILL, at every entry of a job that makes the group smaller: a node's
- * removal, and the cluster's own end. Whoever goes on finishes it: the removed host is in no cluster, in
- * nobody's Raft group, and no lock is left; a destroyed cluster is gone for good, and its host may found
- * another at once.
+ * Kills the leader's agent with SIGKILL at every Raft log entry of a job that removes a node or destroys the
+ * cluster. The job must still complete. A removed host is in no cluster and no Raft group, and no lock
+ * remains. A destroyed cluster never comes back, and its host can create a new one at once.
  *
- * Each entry gets one of the three moments, by a rotating seed. SKEIN_TEST_THOROUGH=1 takes all moments of
- * all entries, and SKEIN_TEST_SEED repeats a run.
+ * Each entry is tested at one of three moments (before, during or after it), chosen by the seed.
+ * SKEIN_TEST_THOROUGH=1 tests all moments of all entries, and SKEIN_TEST_SEED repeats a run.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -41,7 +40,9 @@ interface Order {
   readonly moment: CrashMoment;
 }
 
-/** Arms the leader for the next job and hands it in there or, if that dies, wherever `via` says. */
+/**
+ * Tells the leader to crash at a given entry of the next job, and submits that job through the node `via`.
+ */
 async function submitArmed(
   lab: Lab,
   leader: string,
@@ -54,8 +55,8 @@ async function submitArmed(
   const job = await nextJob(lab, via);
   await lab.node(leader).call('test.crash', { job, ...order });
   const taken = await submit(lab, via, [{ ops: [op], depends }]).catch((error: Error) => {
-    // It may be carried out before its answer gets here: the agent dies, comes back, and the cluster is no
-    // more.
+    // The job may complete before the answer arrives: the agent dies and restarts, and by then the cluster no
+    // longer exists.
     if (error.cause instanceof ApiCallError && error.cause.code === 'no-cluster') return [job];
     throw error;
   });
@@ -70,7 +71,10 @@ async function entriesSeen(lab: Lab, leader: string): Promise<readonly string[]>
   return seen;
 }
 
-/** Counts how often an agent of a host was ended by SIGKILL from now on, as its keeper has it. */
+/**
+ * Returns a function that counts, in the keeper's log, how often the host's agent has been killed with
+ * SIGKILL since this call.
+ */
 function killsOf(lab: Lab, name: string): () => number {
   const count = () =>
     readFileSync(logFile(lab.node(name)), 'utf8')
@@ -87,11 +91,15 @@ describe(`leader death while a node is removed (SKEIN_TEST_SEED=${seed})`, () =>
   const cleaning = cleanUpOf(after);
   let lab: Lab;
   before(async () => {
-    // A killed agent must be back within a lease to be removed: a slow machine needs more than a short one.
+    // The removal needs a killed agent to be back within a lease, and on a slow machine a short lease is not
+    // enough.
     lab = await withHookedLab(cleaning, { lease: 'default' });
   });
 
-  /** Removes a node with the leader armed; the entries that it wrote. The node is let in again afterwards. */
+  /**
+   * Removes a node while the leader is set to crash, and then lets the node rejoin. Returns the entries that
+   * the leader wrote.
+   */
   async function remove(order: Order, removes_leader: boolean, context: string): Promise<readonly string[]> {
     await sameState(lab);
     const leader = await leaderOf(lab);
@@ -129,7 +137,8 @@ describe(`leader death while a node is removed (SKEIN_TEST_SEED=${seed})`, () =>
   });
 
   test('the leader itself is removed and dies on the way', { timeout: 400_000 }, async () => {
-    // Its own part ends when it is out of the group: what comes after that is another leader's.
+    // The removed leader writes entries only until it has left the Raft group. Another leader writes the
+    // rest.
     const own = entries.findIndex((label) => label.includes('remove-member')) + 1;
     assert.ok(own > 0, entries.join(', '));
     for (let entry = 0; entry < own; entry++)
@@ -167,7 +176,10 @@ describe(`leader death while the cluster is destroyed (SKEIN_TEST_SEED=${seed})`
     lab = await withHookedLab(cleaning, { nodes: 1, init: false });
   });
 
-  /** Waits for the end of a job that ends with its cluster; how that was heard of. */
+  /**
+   * Waits for the job that destroys the cluster. Returns its status, or 'gone' if the cluster no longer
+   * exists.
+   */
   const destroyed = (id: number): Promise<string> =>
     waitUntil(async () => {
       const client = await connectApi(lab.node('n1').socket);
@@ -213,8 +225,8 @@ describe(`leader death while the cluster is destroyed (SKEIN_TEST_SEED=${seed})`
     await hasDied(lab, 'n1', pid, context);
     await assertOutside(lab, 'n1', context);
     assert.equal(killed(), order.entry === null ? 0 : 1, `${context}: it was the order that ended the agent`);
-    // Nothing brings it back: not a further restart, and not the order to found it that its host was once
-    // given.
+    // The cluster must not come back after another restart, not even from the host's stored request to create
+    // it.
     const again = agentOf(lab, 'n1');
     process.kill(again, 'SIGKILL');
     await hasDied(lab, 'n1', again, context);
@@ -231,8 +243,8 @@ describe(`leader death while the cluster is destroyed (SKEIN_TEST_SEED=${seed})`
   }
 
   /**
-   * By name: the process that writes them does not live to say. The last is refused, as its job went with the
-   * cluster, so that nothing comes after it.
+   * The entries are listed here, because the agent that writes them does not survive to report them. The last
+   * entry is refused, since its job was deleted with the cluster, so it has no moment 'after'.
    */
   const entries: readonly (readonly [string, readonly CrashMoment[]])[] = [
     ['job-start+op-start', moments],

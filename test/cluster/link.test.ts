@@ -1,6 +1,7 @@
 /**
- * Cut links: the leader's in both directions and in each one, and a minority of one. Who is cut off gives up
- * the lead and the master IP by itself, promises nothing and says what to try; everybody else goes on.
+ * Tests cut network links: the leader's link in both directions and in each single direction, and a minority
+ * of one node. The isolated node must give up the leadership and the master IP by itself, acknowledge no
+ * change, and suggest what to try. The other nodes keep working.
  */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
@@ -21,7 +22,7 @@ import {
 } from './support.ts';
 import { MasterIpWatch } from './support-master-ip.ts';
 
-/** A new leader is there long before this: it waits for nothing but an election or two. */
+/** A generous bound for a new leader to take over, which needs only one or two elections. */
 const takeover_bound_ms = 20_000;
 
 describe('cut links', { timeout: 400_000 }, () => {
@@ -107,7 +108,7 @@ describe('cut links', { timeout: 400_000 }, () => {
     assert.match(stale.stderr, /using this node’s local data, which is [\d.]+ s old/);
     assert.match(table.stdout, /n1[\s\S]*n2[\s\S]*n3/);
 
-    // The majority does not know of it, nor will it.
+    // The majority knows nothing of the change that was requested from the isolated node, and never will.
     await cliOk(lab, other, ['tag', 'add', 'cluster', 'from-the-majority']);
     await labHeal(lab, alone);
     await sameState(lab);

@@ -1,7 +1,7 @@
 /**
- * Many clients of the remote API at once, more jobs than run at a time, and the leader killed among them:
- * every job that was accepted is done, and once; every client has its answers within a bound; the agents'
- * memory stays within one, too.
+ * A load test with many concurrent clients of the remote API, more jobs than can run at once, and a leader
+ * that is killed meanwhile. Every accepted job must run exactly once, and the response times and the agents'
+ * memory must stay within bounds.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -27,17 +27,19 @@ import {
 const clients = 200;
 const jobs_of_each = 5;
 const instances = 20;
-/** Most that an agent may have had at any time (docs/internals/testing.md): twice what was seen. */
+/** The limit for an agent's peak memory, which is twice the measured value (docs/internals/testing.md). */
 const most_rss_mib = 512;
 const headers = {
   'content-type': 'application/json',
   authorization: `Basic ${Buffer.from('writer:pw').toString('base64')}`,
 };
 
-/** What went wrong on the way to answers, with how often. */
+/** Counts the failed requests that were retried, by their error. */
 const troubles = new Map<string, number>();
 
-/** A client with an address and a connection of its own, who asks another node when one does not answer. */
+/**
+ * A client with its own source address and connection. It switches to another node if one does not answer.
+ */
 class Client {
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 1, rejectUnauthorized: false });
   readonly #hosts: readonly string[];
@@ -117,7 +119,8 @@ function peakMib(lab: Lab, name: string): number {
 test(`${clients} clients, ${clients * jobs_of_each} jobs, and the leader killed among them`, {
   timeout: 300_000,
 }, async (t) => {
-  // Leases as they are: on a busy machine the scaled ones may run out, and a job for a lost host fails.
+  // Use the default leases. On a busy machine the short, scaled ones may expire, and a job for a lost host
+  // fails.
   const lab = await withLab(t, { namespaces: false, lease: 'default' });
   for (const { data_dir } of lab.nodes) {
     mkdirSync(join(data_dir, 'rapi'), { recursive: true });
@@ -148,7 +151,7 @@ test(`${clients} clients, ${clients * jobs_of_each} jobs, and the leader killed 
     const client = new Client(hosts, number);
     try {
       const jobs: number[] = [];
-      // A reboot is counted by the guest itself: done twice, it shows.
+      // Each fake guest counts its reboots, so a job that runs twice is detected.
       for (let count = 0; count < jobs_of_each; count++)
         jobs.push(
           (await client.ask('POST', `/2/instances/${names[number % instances]}/reboot?type=soft`)) as number,

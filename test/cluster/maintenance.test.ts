@@ -1,9 +1,8 @@
 /**
- * A rolling reboot of real hosts: every one of them goes down and comes up, its power cut by its own reboot
- * program, the leader's too; what ran is elsewhere meanwhile and back at the end, and the one job outlives
- * all leaders. In the same lab, balancing by `hbal`. And a host that is evacuated, of a real guest that runs
- * and of one that does not, and one that is rebooted: the guest counts on through it all, and does not boot
- * again.
+ * Tests a rolling reboot of real hosts. Each host, including the leader, is power-cycled by its own reboot
+ * program. Its guests run elsewhere meanwhile and return at the end, and the single job survives all changes
+ * of leader. The same lab tests balancing with `hbal`. A second lab with real guests evacuates one host and
+ * reboots another, and the running guest must never reboot.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -58,7 +57,7 @@ describe('maintenance', { timeout: 600_000 }, () => {
     t.diagnostic(plan);
 
     const [id = 0] = await submit(lab, 'n2', [{ ops: [{ OP_ID: 'OP_MAINTENANCE_RUN' }] }]);
-    // Held as soon as something has moved, it goes no further until it is let go.
+    // Pause the job as soon as the first node is drained. It must not continue until it is resumed.
     await waitUntil(
       async () => (await rows(lab, 'n2', 'node')).some((row) => row.drained === true),
       'a node to be drained',
@@ -112,7 +111,7 @@ describe('maintenance', { timeout: 600_000 }, () => {
       const job = await rowOf(lab, 'n1', 'job', id);
       assert.equal(job.status, 'success');
     }
-    // It said so when they had ended: nothing is waited for.
+    // hbal returns only after its jobs have ended, so there is no need to wait.
     const now = (await hosts()) as readonly (readonly [string, boolean])[];
     for (const node of ['n1', 'n2', 'n3']) {
       assert.equal(now.filter(([host]) => host === node).length, 2, JSON.stringify(now));
@@ -124,7 +123,7 @@ describe('maintenance', { timeout: 600_000 }, () => {
       assert.equal(log.at(-1)?.evidence.kind, 'migrated', name);
     }
     assert.match(await cliOk(lab, 'n3', hbal), /No solution found|already well balanced/);
-    // Who leads is the master to the htools: hroller has it last.
+    // The htools treat the leader as the master, which hroller reboots last.
     const groups = await cliOk(lab, 'n3', ['htools', 'hroller', '-L', '--no-headers']);
     assert.equal(groups.trim().split(/[\n,]/).at(-1), await leaderOf(lab), groups);
   });
@@ -133,7 +132,7 @@ describe('maintenance', { timeout: 600_000 }, () => {
 describe('real guests', { timeout: 480_000 }, () => {
   const started = suiteLab({ hypervisor: 'kvm' });
 
-  /** It has come there while it ran, and counts on. */
+  /** Asserts that the guest was live-migrated to `node`, and that its counter continues above `counted`. */
   async function cameAlong(lab: Lab, via: string, node: string, counted: number): Promise<void> {
     await countOnConsole(lab, via, 'web1');
     const first = countedOn(lab, node, 'web1');

@@ -48,7 +48,10 @@ describe('the master IP in a cluster with two networks', { skip, timeout: 600_00
     }
   }
 
-  /** Resolves with the new leader. One change of term shows that the lead went straight there. */
+  /**
+   * Injects a fault and resolves with the new leader. A single change of term shows that the leadership was
+   * transferred directly.
+   */
   async function handsOver(old: string, fault: () => Promise<unknown>): Promise<string> {
     const before = await term();
     await fault();
@@ -104,7 +107,7 @@ describe('the master IP in a cluster with two networks', { skip, timeout: 600_00
         ),
       'verify to report it',
     );
-    // Nothing must happen for longer than the leader's patience.
+    // Wait for longer than the leader tolerates the fault, to show that it does not hand over.
     await sleep(15_000);
     assert.equal(await term(), before);
     assert.equal(await handsOver(old, () => on(able!, 'ip link set up0 up')), able);

@@ -1,6 +1,6 @@
 /**
- * The master IP as IPv6, and by an operator's script: one that works, one that fails and one that hangs. The
- * cluster leads on in every case, says what is wrong, and mends itself when the script does.
+ * Tests the master IP with IPv6, and with an operator's script that works, fails or hangs. In every case the
+ * cluster keeps a leader and reports the problem, and it recovers once the script works again.
  */
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -56,7 +56,7 @@ describe("an operator's master-IP script", { timeout: 300_000 }, () => {
   function setMode(mode: Mode): void {
     writeFileSync(mode_file, mode);
   }
-  /** `n1 start fd00::1/64 br0` and so on, in order. */
+  /** Returns the calls of the script in order, each as a line such as `n1 start fd00::1/64 br0`. */
   function calls(): readonly string[] {
     return existsSync(calls_file) ? readFileSync(calls_file, 'utf8').trimEnd().split('\n') : [];
   }
@@ -93,7 +93,7 @@ esac
     rmSync(dir, { recursive: true, force: true });
   });
 
-  /** Hands the lead to another node; its name. */
+  /** Transfers the leadership to another node, and returns that node's name. */
   async function handOver(old: string): Promise<string> {
     const [to = ''] = othersThan(lab, old);
     await lab.node(old).call('raft.transfer', { to });
@@ -162,7 +162,8 @@ esac
         await waitUntil(async () => (await warning(old)) || null, 'a warning'),
         /stop script failed/,
       );
-      // It may lead, but not take the address while its stop does not work.
+      // The old host may become leader again, but must not take the address while its stop script still
+      // fails.
       await lab.node(next).call('raft.transfer', { to: old });
       await waitUntil(async () => (await leaderOf(lab)) === old, `${old} to lead again`);
       await assertCommits(lab, old);
@@ -170,7 +171,8 @@ esac
       setMode('ok');
       await waitUntil(() => holdsMasterIp(lab, old), 'the address to be held once the script works');
       await waitUntil(async () => !(await holdsMasterIp(lab, next)), `${next} to lose the address`);
-      // A host whose stop failed tries it again by and by; until that worked it would not take the address.
+      // A host retries a failed stop script periodically, and does not take the address until the stop has
+      // succeeded.
       await waitUntil(async () => (await warning(next)) === '', `${next} to have stopped properly`);
       await sameState(lab);
     });

@@ -1,5 +1,6 @@
 /**
- * Hosts come and go while a guest runs; who has no right to come in is told why, and changes nothing.
+ * Tests hosts that join and leave while a guest runs. A host that may not join gets the reason, and changes
+ * nothing.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -41,19 +42,26 @@ async function newToken(lab: Lab, expires = '1h'): Promise<{ readonly token: str
   };
 }
 
-/** The same token with another end: what a host with a wrong clock, or an attacker, would send. */
+/**
+ * Returns the same token with another expiry time, as a host with a wrong clock or an attacker would send it.
+ */
 function withExpiry(token: string, expires: number): string {
   const { id, secret, cluster_name, peers } = parseJoinToken(token, 0);
   return createJoinToken({ id, secret: Buffer.from(secret, 'base64url'), cluster_name, peers, expires }).text;
 }
 
-/** What the members have, whatever index it stands at: an entry that is refused has an index too. */
+/**
+ * Returns the hash of the members' state without its index, because a refused entry also advances the index.
+ */
 async function contentOf(lab: Lab): Promise<string> {
   const [, hash = ''] = (await sameState(lab, members)).split(':');
   return hash;
 }
 
-/** `boots`: seen before, when it was started. */
+/**
+ * Asserts that the guest has run without interruption.
+ * @param boots The number of boots that the console had seen earlier.
+ */
 function assertCounts(console: ConsoleTail, boots: number): void {
   assert.equal(console.boots, boots, 'the guest was not started again');
   assert.equal(console.closed, false, 'its console was not interrupted');
@@ -62,7 +70,7 @@ function assertCounts(console: ConsoleTail, boots: number): void {
 }
 
 describe('membership', { timeout: 400_000 }, () => {
-  // n4 comes and goes; n5 is a cluster of its own.
+  // n4 joins and leaves during the tests, and n5 is a separate cluster.
   const started = suiteLab({ nodes: 5, hypervisor: 'kvm', init: false });
   let lab: Lab;
 
@@ -148,7 +156,7 @@ describe('membership', { timeout: 400_000 }, () => {
     const taken = await cli(lab, 'n4', ['join', token, '--name', 'n6']);
     assert.match(taken.stderr, /this host is already a member, as node n4; use skein join --name n4/);
     const early = await cli(lab, 'n4', ['join', token]);
-    // On a slow machine it may be lost by now.
+    // On a slow machine, n4 may already count as lost, and the join then succeeds.
     if (early.code !== 0) {
       assert.match(
         early.stderr,
@@ -158,7 +166,7 @@ describe('membership', { timeout: 400_000 }, () => {
         async () => (await rowOf(lab, 'n1', 'node', 'n4')).health === 'lost',
         'n4 to be taken for lost',
       );
-      // No refusal used the token up.
+      // The refusals have not used up the token.
       await cliOk(lab, 'n4', ['join', token]);
     }
     const after = await rowOf(lab, 'n4', 'node', 'n4');
@@ -190,13 +198,13 @@ describe('membership', { timeout: 400_000 }, () => {
     const foreign = JSON.parse(await cliOk(lab, 'n5', ['--json', 'node', 'add'])) as { token: string };
     const foreign_id = parseJoinToken(foreign.token, 0);
     const own = parseJoinToken(open.token, 0);
-    // A secret of the other cluster, shown at this one's door.
+    // A token with the other cluster's secret and this cluster's addresses.
     const crossed = createJoinToken({
       ...foreign_id,
       secret: Buffer.from(foreign_id.secret, 'base64url'),
       peers: own.peers,
     }).text;
-    // This cluster's token with another host's key at the address: not the peer that it names.
+    // A token of this cluster that names the wrong peer ID for its addresses.
     const wrong_peer = createJoinToken({
       ...own,
       secret: Buffer.from(own.secret, 'base64url'),
@@ -224,11 +232,11 @@ describe('membership', { timeout: 400_000 }, () => {
     }
     assert.equal(await contentOf(lab), before, 'nothing of it reached the state');
 
-    // Used by one host, shown by another.
+    // A token that has already been used is refused.
     await cliOk(lab, 'n4', ['join', open.token]);
     await cliOk(lab, 'n1', ['node', 'remove', '-f', 'n4']);
     await waitUntil(async () => (await statusOf(lab, 'n4'))?.in_cluster === false, 'n4 to be out again');
-    await newToken(lab); // keeps the door open: what refuses is the token's own state
+    await newToken(lab); // An unused token keeps joining open, so the refusal is due to the used token.
     const settled = await contentOf(lab);
     const reused = await cli(lab, 'n4', ['join', open.token]);
     assert.notEqual(reused.code, 0);
@@ -237,7 +245,7 @@ describe('membership', { timeout: 400_000 }, () => {
   });
 
   test('a peer that is no member is let into nothing', async (t) => {
-    await newToken(lab); // joining is open: even then a stranger may only ask to join
+    await newToken(lab); // Even while joining is open, a stranger may only send a join request.
     const before = await contentOf(lab);
     const leader = await leaderOf(lab, { among: members });
     const status = await statusOf(lab, leader);
@@ -252,8 +260,8 @@ describe('membership', { timeout: 400_000 }, () => {
       assert.doesNotMatch(result, /^answered/, `${what}: ${result}`);
     for (const what of ['read', 'propose', 'removed', 'console'])
       assert.match(outcome[what] ?? '', /^(unreachable|timeout|broken)/, what);
-    // Named as what it is, unless the connection falls with the stranger's others, before or after it has
-    // asked.
+    // The join request is refused with a reason, unless its connection is closed along with the stranger's
+    // other connections.
     assert.match(
       outcome.join ?? '',
       /^(invalid: .*invalid join request|refused: .*does not accept new hosts|broken: the connection ended)/s,

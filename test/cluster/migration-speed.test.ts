@@ -1,4 +1,7 @@
-/** The migrations of a new cluster fill the leader's link, behind a switch with a deep queue. */
+/**
+ * Tests migrations with a new cluster's settings that saturate the leader's link, behind a switch with a deep
+ * queue.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Live migration of real guests between real hosts: the guest counts on, and does not boot again; whatever
- * dies on the way, it runs once, on the host that the log names.
+ * Tests live migration of real guests between real hosts. The guest's counter must continue without a reboot.
+ * Whatever dies during the migration, the guest runs exactly once, on the host that the configuration names.
  */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -41,7 +41,7 @@ const migrateTo = (node: string): OpInput => ({
   target_node: node,
 });
 
-/** So slow that there is time to strike while the state is on its way. */
+/** Limits the migration's bandwidth, so that the test has time to inject a fault during the transfer. */
 async function slowly(lab: Lab, via: string, mib_s: number): Promise<void> {
   await cliOk(lab, via, ['instance', 'modify', '-H', `migration_bandwidth=${mib_s}`, instance]);
 }
@@ -62,8 +62,8 @@ async function underWay(lab: Lab, via: string, target: string): Promise<number> 
 }
 
 describe('live migration', { timeout: 480_000 }, () => {
-  // A host's agent is killed here: with scaled leases a busy machine ends its guest before the next agent is
-  // there.
+  // These tests kill agents. With the short, scaled leases, a busy machine would kill the guest before its
+  // agent has restarted.
   const started = suiteLab({ hypervisor: 'kvm', lease: 'default' });
   let lab: Lab;
   let leader: string;
@@ -114,7 +114,8 @@ describe('live migration', { timeout: 480_000 }, () => {
     await slowly(lab, leader, 3);
     const job = await underWay(lab, leader, target);
     await killAgent(lab, node);
-    // One after the other: without its agent a guest is not paused, but ended, when its lease runs out.
+    // Wait before killing the second agent, because the guest of a host without an agent may be killed when
+    // its lease expires.
     await waitUntil(async () => (await statusOf(lab, node))?.lease_valid, 'the source to have a lease');
     await killAgent(lab, leader);
     const next = await leaderOf(lab);
@@ -135,7 +136,7 @@ describe('live migration', { timeout: 480_000 }, () => {
     const [path = ''] = (await rowOf(lab, leader, 'instance', 'local1'))['disk.paths'] as string[];
     const imageOn = (node: string) => join(lab.node(node).disk_dir!, relative(join(lab.dir, 'file'), path));
     await countOnConsole(lab, leader, 'local1');
-    // This comes first, because a host that the disk has left tidies up its path after the job.
+    // This case comes first, because a host that the disk has left cleans up the disk's path after the job.
     const { pid } = await runsOnce(lab, leader, 'local1');
     mkdirSync(dirname(imageOn(target)), { recursive: true });
     writeFileSync(imageOn(target), 'somebody put this here');
@@ -189,7 +190,8 @@ describe('live migration', { timeout: 480_000 }, () => {
     assert.equal((await rowOf(lab, leader, 'instance', instance)).pnode, target);
   });
 
-  // The last one: with the long lease it takes a minute until that host counts as calm again.
+  // This test comes last, because with the long lease the target host needs a minute to count as healthy
+  // again.
   test('the host that is to take it dies on the way: the same process runs on', async () => {
     await cliOk(lab, leader, ['instance', 'startup', instance]);
     await countOnConsole(lab, leader, instance);

@@ -1,6 +1,6 @@
 /**
- * What becomes of the two copies of a disk besides faults: compared, grown, and left alone by a stop and a
- * start. With real guests and hosts.
+ * Tests the two replicas of a mirrored disk in normal operation, with real guests and hosts: comparing them,
+ * growing them, and a stop and start that needs no resync.
  */
 import assert from 'node:assert/strict';
 import { closeSync, openSync, readFileSync, readSync, statSync, writeSync } from 'node:fs';
@@ -39,7 +39,10 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
 
   test('both copies are the same once it is down; the next start copies none of that, on either host, nor after a crash', async (t) => {
     await inSync(lab, leader);
-    /** What the export of the second copy has written, and read, in its life; null: there is none yet. */
+    /**
+     * Returns the bytes that the secondary's NBD export has written and read since its start, or null if
+     * there is no export yet.
+     */
     const written = (): {
       readonly pid: number;
       readonly bytes: number;
@@ -148,7 +151,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
         instance,
         `until dd if=/dev/vdb of=/dev/null count=1; do sleep 0.2; done; echo ${word} > /dev/vdb; sync`,
       );
-    /** Of the new disk, as each host has it. */
+    /** Returns the first five bytes of the new disk's replica on each host. */
     const begins = (): readonly string[] =>
       [home, second].flatMap((node) =>
         imagesOf(lab, node).flatMap((image) =>
@@ -177,7 +180,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     await inSync(lab, leader);
     const write = (at: number) => `echo promised | dd of=/dev/vda seek=${at} conv=fsync`;
     await runInGuest(lab, leader, instance, write(sector - 8));
-    // The copy that is about to fail has lost it.
+    // Overwrite that data in the replica that is about to fail, so that only the other replica has it.
     const dir = join(lab.node(bad).disk_dir!, instance);
     const at = (sector - 8) * 512;
     const path = imageNames(dir)

@@ -28,7 +28,7 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
       16,
     );
   let acknowledged = 0;
-  /** The last record that the guest must find when it boots. */
+  /** The last record that the guest must find on its disk when it boots. */
   let booted_after = 0;
 
   async function writesOn(node) {
@@ -64,7 +64,7 @@ test('an outdated replica never replaces a current one', { timeout: 600_000 }, a
     await waitUntil(() => generation('n2'), 'a generation');
     save('n2');
     const saved = generation('n2');
-    // The second advance shows that the first one is recorded.
+    // Seeing a second new generation proves that the first one has been recorded in the cluster's state.
     await waitUntil(() => generation('n2') > saved + 1, 'two later generations');
     booted_after = acknowledged = lastRecord('n2');
     await labPowerOff(lab, 'n2');

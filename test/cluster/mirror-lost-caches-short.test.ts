@@ -1,4 +1,4 @@
-/** The rounds that every run of CI has. */
+/** The rounds of mirror-lost-caches.test.ts that every CI run includes. */
 import { useQemu10 } from '../hosts/qemu10.ts';
 import { testLostCaches } from './lost-caches/as-test.ts';
 

@@ -1,7 +1,7 @@
 /**
- * Live migration of a guest on mirrored disks that writes one record after the other, each to a sector of its
- * own, and says the number once the record is on stable storage: the copies change their roles, and no record
- * that it said is missing on either of them.
+ * Live-migrates a guest with mirrored disks. The guest writes each record to its own sector, and prints the
+ * record's number once it is durable. The replicas swap their roles, and neither may lack any record that the
+ * guest has printed.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -25,9 +25,12 @@ import { runsOnce } from './support-guest.ts';
 
 const instance = 'web1';
 const sector_bytes = 512;
-/** The guest's second partition (cli `skein-busybox`); its first sector is the counter's. */
+/**
+ * The first sector for records. It is the second sector of skein-busybox's second partition, because the
+ * first holds the counter.
+ */
 const records_at = 67_584 + 1;
-/** As many as there are sectors. */
+/** The number of records, one for each available sector. */
 const most_records = 2_000;
 const writer = [
   'n=0; while [ $n -lt 2000 ]; do n=$((n+1))',
@@ -44,7 +47,7 @@ function said(lab: Lab, node: string): readonly number[] {
   return [...text.matchAll(/^RECORD (\d+)\r?\n/gm)].map(([, number]) => Number(number));
 }
 
-/** Has a shell in the guest run `line`, and goes away. */
+/** Types `line` into a shell on the guest's console, waits for the first record, and disconnects. */
 async function typeInto(lab: Lab, via: string, line: string): Promise<void> {
   const client = await connectApi(lab.node(via).socket);
   try {
@@ -78,7 +81,7 @@ const inSync = (lab: Lab, via: string): Promise<unknown> =>
     'both copies in sync',
   );
 
-/** From the last byte that the guest said on one host to the first on the other, as seen from outside. */
+/** Measures the time from the guest's last console output on one host to its first on the other. */
 async function silence_ms(lab: Lab, from: string, to: string): Promise<number> {
   const size = (node: string): number => statSync(consoleOn(lab, node), { throwIfNoEntry: false })?.size ?? 0;
   let last_ms = Date.now();
@@ -154,7 +157,7 @@ describe('live migration on mirrored disks', { timeout: 480_000 }, () => {
         submitAndWait(lab, leader, { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: instance }),
         waitUntil(
           () => {
-            // Its console goes with the guest, once that is ended there.
+            // Collect the records now, because the source's console log is deleted when its process ends.
             for (const number of said(lab, from)) records.add(number);
             return said(lab, to).length > 5;
           },

@@ -37,7 +37,7 @@ test('a resync shows its time left, and instance info shows the path, also after
     async () => /^behind on n2, \d+ MiB left, about \d+ /.test(String((await row()).mirror)),
     'the time left',
   );
-  // With its holes, the disk would seem to need half an hour.
+  // If the disk's holes were counted as data, the estimate would be half an hour.
   const left_s = Number((await row()).resync_seconds_left);
   assert.ok(left_s > 0 && left_s < 300, `${left_s} s are left`);
   await run('cluster modify -D mirror:resync-rate=61440');

@@ -1,4 +1,7 @@
-/** A guest that writes all the time is protected again without a pass over its disks. */
+/**
+ * Tests that the replicas of a guest that writes constantly get back in sync without comparing its whole
+ * disks.
+ */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';

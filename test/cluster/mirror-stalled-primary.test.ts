@@ -68,7 +68,7 @@ describe('primary storage that takes no writes', { timeout: 900_000 }, () => {
     await inSync(lab, 'n1');
     await inGuest('dd if=/dev/urandom of=/dev/data bs=1M count=4');
     const filler = join(disk_dir!, 'filler');
-    // It fails when it has taken all the space.
+    // This command fails after it has used up all free space.
     spawnSync('fallocate', ['--length', '1G', filler]);
     await inBackground('dd if=/dev/data of=/dev/vdb bs=1M oflag=direct conv=fsync; echo $? >/dev/status');
     await runsOn('n3');

@@ -1,6 +1,6 @@
 /**
- * Mirrored disks of real guests between real hosts. The guest writes a number to its disk before it says it:
- * what it said was acknowledged, and must be on whatever copy it goes on from.
+ * Tests mirrored disks with real guests and hosts. The guest writes each number to its disk before it prints
+ * it. So every printed number was acknowledged, and must be on whichever replica the guest continues from.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -24,8 +24,8 @@ import { countOnConsole, guestProcesses, runsOnce } from './support-guest.ts';
 import { addMirrored, imagesOf, inSync, instance, processOf } from './support-mirror.ts';
 
 /**
- * T of the scaled leases: after that guests of a host that is not heard are started elsewhere, if anybody
- * can.
+ * The failover timeout with the scaled leases. After it, the guests of an unreachable host are started
+ * elsewhere if possible.
  */
 const silence_ms = 5_100;
 
@@ -115,7 +115,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     t.after(() => labHeal(lab, home));
     let said = 0;
     await waitUntil(async () => {
-      // Its console goes with the guest, once that is ended there.
+      // Read the numbers now, because the old host's console log is deleted when its guest ends.
       said = Math.max(said, ...numbersSaid(lab, home));
       return (await rowOf(lab, leader, 'instance', instance)).pnode === second;
     }, 'the instance on the second host');

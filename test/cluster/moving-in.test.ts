@@ -1,6 +1,6 @@
 /**
- * Guests of another manager's are taken over, by the very commands that `skein import ganeti --steps` writes:
- * one from an image file, one from a device that is copied. Both count on from where they were.
+ * Takes over guests from Ganeti with the exact commands that `skein import ganeti --steps` prints. One guest
+ * has an image file, and the other a block device that is copied. The counters of both must continue.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -30,7 +30,7 @@ describe('moving in from Ganeti', { timeout: 900_000 }, () => {
     const counted = (await countOnConsole(lab, leader, 'web1', 3)).at(-1)!;
     await run('instance', 'shutdown', '--timeout', '20', 'web1');
 
-    // Ganeti's disks: an image file, and what stands for a device.
+    // Create Ganeti's disks: an image file, and another file that plays the block device.
     const disks = lab.node(home).disk_dir!;
     const [image = ''] = readdirSync(join(disks, 'web1'));
     const places = { file: join(lab.dir, 'theirs.file.disk0'), blockdev: join(lab.dir, 'theirs-device') };

@@ -1,5 +1,6 @@
 /**
- * Today's agent under the keeper of the first release, as on a host that was upgraded while its guests ran.
+ * Tests the current agent under the keeper of the first release, as on a host that was upgraded while its
+ * guests kept running.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -20,10 +21,10 @@ test('under the old keeper a guest starts, is frozen, resumes and outlives its a
     installOldKeeper(installation);
     return withLab(t, { hypervisor: 'kvm', lease: 'default', daemon: [join(installation, 'bin', 'skeind')] });
   });
-  // After the lab's own clean-up, which withLab has registered by then.
+  // The installation is removed after the lab's own clean-up, which `withLab` has registered by then.
   const lab = await starting.finally(() => t.after(() => rmSync(installation, { recursive: true })));
 
-  // Its firmware is guest enough.
+  // The guest needs no operating system, because running its firmware is enough for this test.
   await cliOk(lab, 'n1', [
     'instance',
     'add',

@@ -1,4 +1,4 @@
-/** A script of Ganeti's commands, as administrators write them, against real agents; the guests are none. */
+/** Runs a typical administrator's script of Ganeti commands against real agents with fake guests. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Installations from an image, by the commands, onto real disks of each kind. */
+/** Tests installing instances from an image on the command line, onto real disks of each template. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { globSync, readFileSync, statSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Private and secret OS parameters reach the scripts of an OS definition, on whichever host, under whichever
- * leader, and are nowhere in the clear: not in any file of any agent, not in any answer.
+ * Tests that private and secret OS parameters reach the scripts of an OS definition on any host and under any
+ * leader, and that they never appear in plain text in an agent's files or answers.
  */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,10 @@ import { test } from 'node:test';
 import { withHookedLab } from './jobs-support.ts';
 import { cliOk, killAgent, leaderOf, othersThan, rowOf, rows, submitAndWait, waitUntil } from './support.ts';
 
-/** Its create script writes down the parameters that it is given, and is so careless as to print them. */
+/**
+ * Creates an OS definition whose create script saves its parameters to a file, and also carelessly prints
+ * them.
+ */
 function makeDefinition(dir: string): string {
   const own = join(dir, 'os', 'telling');
   mkdirSync(own, { recursive: true });
@@ -76,7 +79,7 @@ test('private and secret OS parameters: given to the scripts, and shown to nobod
     );
   }, 'every node to tell of the definition');
 
-  // Under another leader: the private one is there still, the secret one is not.
+  // After a change of leader, the private parameter is still available, but the secret one is not.
   const leader = await leaderOf(lab);
   await killAgent(lab, leader);
   const [via = ''] = othersThan(lab, leader);
@@ -90,7 +93,7 @@ test('private and secret OS parameters: given to the scripts, and shown to nobod
   await cliOk(lab, via, ['instance', 'reinstall', '-f', 'web']);
   assert.deepEqual(told(), [`OSP_OPEN=${of_os}`]);
 
-  // Those of an instance that another manager had, in the clear in its file.
+  // Import an instance whose private parameters are in plain text in Ganeti's configuration file.
   const document = JSON.parse(await cliOk(lab, via, ['export', 'ganeti']));
   const [theirs] = Object.values(document.instances) as { uuid: string; disks: string[] }[];
   const [uuid, disk] = ['f0f00000-0000-4000-8000-000000000000', 'd0d00000-0000-4000-8000-000000000000'];

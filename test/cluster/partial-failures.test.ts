@@ -81,7 +81,7 @@ describe('partial failures', { skip: process.getuid?.() !== 0 && 'needs root', t
   test('a mirrored guest that its host fails to launch starts on its secondary', async () => {
     const { pid } = await add('db', '-t mirror -s 16m -B memory=16m --net 0:link=br1 -n n2:n3');
     await inSync('db');
-    // No check before a start opens this device.
+    // Break /dev/net/tun, which none of the checks before a start opens.
     await on('n2', 'mount --bind /dev/null /dev/net/tun');
     process.kill(pid, 'SIGKILL');
     await runsOn('db', ['n3'], 60_000);

@@ -1,7 +1,7 @@
 /**
- * Post-copy migration of a real guest that writes its memory all the time, and looks whether any of it is
- * older than the rest: it goes on before all of it is there, and misses nothing. When its former process is
- * lost meanwhile, it is started again from its disk, and the job says so.
+ * Tests post-copy migration of a real guest that keeps rewriting its memory and checks it for outdated pages.
+ * The guest resumes before all its memory has arrived, and must lose nothing. If its source process dies
+ * meanwhile, the guest is restarted from its disk, and the job reports that.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -31,7 +31,8 @@ describe('post-copy', { timeout: 300_000 }, () => {
     lab = started();
     leader = await leaderOf(lab);
     const [home = ''] = othersThan(lab, leader);
-    // So slow that there is time to look, and to strike, while memory follows.
+    // The bandwidth is low, so that the test has time to observe and to inject faults during the post-copy
+    // phase.
     const hvparams = 'migration_caps=postcopy-ram,migration_bandwidth=1';
     const disk = ['-t', 'sharedfile', '--disk', '0:size=1m', '--no-install', '-n', home];
     const add = ['instance', 'add', ...disk, '-B', 'memory=64m', '-H', `kvm:${hvparams}`, instance];
@@ -53,7 +54,7 @@ describe('post-copy', { timeout: 300_000 }, () => {
     return { job, from, to };
   }
 
-  /** What it has said there since it came. */
+  /** Returns the guest's console output on this node. */
   const said = (node: string): string => {
     try {
       return consoleLog(lab, node, instance);

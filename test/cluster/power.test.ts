@@ -1,6 +1,7 @@
 /**
- * Power on real processes: an operator switches hosts by the lab's out-of-band program, and a leader has a
- * silent host switched off whose guest nobody ends there, before that is started elsewhere.
+ * Tests power control with real processes. An operator switches hosts with the lab's out-of-band program. The
+ * leader powers off an unreachable host that would not stop its guest by itself, before it starts the guest
+ * elsewhere.
  */
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';

@@ -26,7 +26,7 @@ import {
 const probe = fileURLToPath(new URL('rapi-probe.ts', import.meta.url));
 
 interface Answer {
-  /** 0: none, and `body` says why. */
+  /** The HTTP status, or 0 if there was no response. `body` then has the reason. */
   readonly status: number;
   readonly body: string;
   readonly node: string;

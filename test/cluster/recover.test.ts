@@ -1,7 +1,7 @@
 /**
- * A majority lost for good: the survivor refuses while it need not be so, goes on alone when told, and what
- * was lost comes back only as it is let in: it neither leads nor holds the master address beside the
- * recovered cluster.
+ * Tests `cluster recover` after a majority of the voters is lost for good. The survivor refuses an
+ * unnecessary recovery, and otherwise continues alone when told to. Lost hosts that return must be admitted
+ * again, and never lead or hold the master IP beside the recovered cluster.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -31,7 +31,7 @@ import { addGuest, fakeGuestOp, GuestWatch, guestProcesses } from './support-gue
 
 const sure = '--yes-i-lose-what-only-they-knew';
 
-/** Looks, until stopped, who of `names` leads or holds the master address. */
+/** Polls the hosts in `names` until `stop` is called, which returns those that held the master IP. */
 function watchMasters(lab: Lab, names: readonly string[]): { stop(): Promise<readonly string[]> } {
   const seen = new Set<string>();
   let stopped = false;
@@ -142,7 +142,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
       const joined = await cli(lab, name, ['cluster', 'init', 'new', '--primary-ip', '192.0.2.9']);
       assert.notEqual(joined.code, 0);
     }
-    // Started anew, it remembers: it does not have to hear of it again.
+    // After a reboot, the host still remembers that its cluster was recovered without it.
     const [first = ''] = lost;
     await labPowerOff(lab, first);
     await labPowerOn(lab, first);
@@ -169,7 +169,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
     await waitForVoters(lab, 3, second);
     await sameState(lab);
     for (const { name } of lab.nodes) await assertCommits(lab, name);
-    // It is a majority that counts again, and any majority.
+    // Any majority works again, even one without the survivor.
     await labPowerOff(lab, survivor);
     await leaderOf(lab, { among: lost });
     await assertCommits(lab, second);
@@ -212,7 +212,7 @@ describe('three of five voters lost', { timeout: 300_000 }, () => {
     );
     assert.equal((await rowOf(lab, other, 'instance', 'there')).pnode, two);
     await assertCommits(lab, other);
-    // A follower is a member like any other: it is started anew as one.
+    // A host that has followed the recovery is a normal member, also after a reboot.
     await labPowerOff(lab, other);
     await assertCommits(lab, recovered);
     await labPowerOn(lab, other);

@@ -1,8 +1,8 @@
 /**
- * Agents that stand still while their keeper is well. One that hangs once is replaced before the lease is
- * over, and its guest runs on. Where every agent hangs and the guest cannot be held, the keeper kills and
- * releases it when the lease is over, and the next copy begins long before T. With a long lease, so that no
- * busy machine takes one for the other.
+ * Tests agents that hang while their keeper is healthy. An agent that hangs once is replaced before the lease
+ * expires, and its guest keeps running. If every agent hangs and the guest cannot be frozen, the keeper kills
+ * and releases it when the lease expires. The guest then starts elsewhere long before the failover timeout.
+ * The lease is long, so that the two cases stay distinct on a busy machine.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
@@ -15,8 +15,8 @@ import { addGuest, guestProcesses, runsOnce } from './support-guest.ts';
 
 const lease_ms = 20_000;
 /**
- * From the keeper's signature to the next copy that runs. Less than a second where the machine has nothing
- * else to do.
+ * The limit for the time from the keeper's signed release until the guest runs elsewhere. An idle machine
+ * needs less than a second.
  */
 const most_after_release_ms = 6_000;
 
@@ -31,7 +31,7 @@ describe('released', { timeout: 500_000 }, () => {
     await cliOk(lab, leader, ['cluster', 'modify', '-H', 'kvm:disk_aio=native,disk_cache=none']);
     await addGuest(lab, leader, 'web', host);
     const { pid } = await runsOnce(lab, leader, 'web');
-    // It takes seconds, and no guest of a lost host is to wait for it.
+    // Probing the accelerator takes seconds, which must not be added to the measured failover.
     for (const { name, run_dir } of lab.nodes)
       await waitUntil(
         () => existsSync(join(run_dir, 'kvm/accelerator.json')),
@@ -39,7 +39,7 @@ describe('released', { timeout: 500_000 }, () => {
       );
 
     let hung: ProcessId | null = null;
-    /** Whichever agent is there now. */
+    /** Stops the host's current agent with SIGSTOP. */
     const hang = (): void => {
       const agent = findAgent(lab, host);
       if (agent === null || agent.pid === hung?.pid) return;
@@ -57,7 +57,8 @@ describe('released', { timeout: 500_000 }, () => {
       [[host, pid, false]],
     );
 
-    // Its asynchronous I/O must be drained before it is held, and that needs its monitor.
+    // The guest's asynchronous I/O must be drained through its monitor before it is frozen. Without the
+    // socket, the keeper must kill it.
     rmSync(join(lab.node(host).run_dir, 'kvm/web/qmp.sock'));
     hang();
     const again_ms = Date.now();

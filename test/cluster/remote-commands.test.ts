@@ -1,6 +1,6 @@
 /**
- * Commands and files for all hosts, without SSH: output and status of each, a host that takes none,
- * restricted commands.
+ * Tests running commands on all hosts and copying files to them without SSH: each host's output and status, a
+ * host that refuses commands, and restricted commands.
  */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -38,8 +38,7 @@ test('commands, files and restricted commands reach every host', { timeout: 300_
   assert.equal(slow.code, 1);
   assert.match(slow.stdout, /did not finish within 1 s and was killed.*\nreturn code = 255/);
 
-  // The lab's hosts share their files: what comes from another host is a new file in the place of the old
-  // one.
+  // The lab's hosts share one file system, so a successful copy shows only as a new inode at the same path.
   const file = join(scratch, 'motd');
   writeFileSync(file, 'honk\n');
   const before = statSync(file).ino;

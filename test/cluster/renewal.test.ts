@@ -1,7 +1,7 @@
 /**
- * A follower's log is damaged on its disk while its agent is down: it comes back faulty, is given a new
- * member number and votes again, without an operator; its guest runs on. A host with an old copy of its data
- * directory is rebuilt in the same way, and bad files of services harm nothing else.
+ * Damages a follower's Raft log on disk while its agent is down. The follower starts as faulty, gets a new
+ * member number and votes again without an operator, and its guest keeps running. A host with an old copy of
+ * its data directory is rebuilt in the same way. A damaged file of one service affects no other service.
  */
 import assert from 'node:assert/strict';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -45,7 +45,10 @@ function damageLog(lab: Lab, name: string): void {
   writeFileSync(path, content);
 }
 
-/** Its keeper would start the agent again at once: it is held meanwhile. */
+/**
+ * Damages the Raft log while the agent is down. The keeper is stopped meanwhile, because it would restart the
+ * agent at once.
+ */
 async function damageWhileDown(lab: Lab, name: string): Promise<void> {
   const keeper = keeperPid(lab, name);
   process.kill(keeper, 'SIGSTOP');
@@ -57,8 +60,8 @@ async function damageWhileDown(lab: Lab, name: string): Promise<void> {
   }
 }
 
-// The long lease: the agent starts twice, and a slow machine must not lose the guest meanwhile for silence
-// alone.
+// The lease is long because the agent starts twice, and a slow machine must not fail the guest over
+// meanwhile.
 describe('a damaged log', { timeout: 400_000 }, () => {
   const started = suiteLab({ hypervisor: 'kvm', lease: 'default' });
 
@@ -146,7 +149,7 @@ describe('other files in the data directory', { timeout: 400_000 }, () => {
     await waitUntil(async () => (await row()).boot !== first.boot, 'its second boot');
     const second = await row();
 
-    // The copy counts the same boot number again, and the new leader knows of no acknowledgement.
+    // The old copy reuses a boot number, and the new leader does not know what this member had acknowledged.
     await labPowerOff(lab, name);
     rmSync(data_dir, { recursive: true });
     cpSync(backup, data_dir, { recursive: true });

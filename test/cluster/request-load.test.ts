@@ -65,7 +65,7 @@ test('no request causes an election, a pause or a restart', { timeout: 1_100_000
   };
   const incidents = await watchIncidents(lab);
 
-  // An incident explains more than the request that failed because of it.
+  // Incidents are checked first, because an incident explains more than the request that it made fail.
   const failure = await load
     .run((sendMix) => listDuring(lab, leader.name, sendMix))
     .catch((error: Error) => error);

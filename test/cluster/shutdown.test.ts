@@ -59,7 +59,8 @@ describe('planned shutdowns', { timeout: 900_000 }, () => {
       await cliOk(lab, name, ['node', 'prepare-shutdown'], slow);
       await labPowerOff(lab, name);
     }
-    // It counts once a second, and only after its disk has the number. A lease would run out meanwhile.
+    // The guest counts once a second, each time after a disk write. Fifteen counts take longer than a lease
+    // lasts.
     const counted = () => consoleLog(lab, 'n1', instance).split('COUNT').length;
     const count = counted();
     await waitUntil(() => counted() > count + 15, 'the guest to keep counting');

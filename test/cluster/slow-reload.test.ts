@@ -1,6 +1,6 @@
 /**
- * An agent that is missing for longer than the lease lasts costs no guest, under older keepers and under
- * today's.
+ * Tests that no guest is lost if the agent is absent for longer than the lease, both under older keepers and
+ * under the current one.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -32,7 +32,7 @@ import {
 /** Longer than the lease and the keeper's grace period, and shorter than the failover timeout. */
 const delay_ms = 14_000;
 
-/** Their firmware is guest enough. A guest with native I/O must be stopped before it is frozen. */
+/** The guests run only their firmware. A guest with native I/O must be paused before it is frozen. */
 const guests: Readonly<Record<string, string>> = {
   web1: '-t mirror -n n2:n3',
   shared: '-t sharedfile -n n2',
@@ -63,7 +63,10 @@ function delayBundle(installation: string, bundle: string): void {
   writeFileSync(path, wait + readFileSync(path, 'utf8'));
 }
 
-/** Resolves with what the host has logged meanwhile. */
+/**
+ * Restarts the agent of n2 and asserts that the guests keep their processes. Resolves with what the host has
+ * logged meanwhile.
+ */
 async function reloadKeepsGuests(
   lab: Lab,
   names: readonly string[],
@@ -113,7 +116,7 @@ test(
     delayBundle(installation, 'agent.mjs');
     assert.match(await reloadKeepsGuests(lab, names), /paused a guest/);
 
-    // The agent before it has noted when the lease ends.
+    // This time the previous agent has recorded when the lease ends, so a fast restart needs no pause.
     installCheckout(installation);
     assert.doesNotMatch(await reloadKeepsGuests(lab, names), /paused a guest/);
     delayBundle(installation, 'agent.mjs');

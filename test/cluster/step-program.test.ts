@@ -1,5 +1,5 @@
 /**
- * The script that installs on a shared disk is ended by the keeper when the agent that began it stands still.
+ * Tests that the keeper kills an OS script that installs on a shared disk if the agent that started it hangs.
  */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,10 @@ import { runCommand } from '../../src/drivers/process/run-command.ts';
 import { withHookedLab } from './jobs-support.ts';
 import { findAgent, leaderOf, othersThan, submitAndWait, waitUntil } from './support.ts';
 
-/** Its create script has a child in a session of its own, which holds a lock for as long as it lives. */
+/**
+ * Creates an OS definition whose create script starts a child in a separate session. The child holds a lock
+ * for as long as it lives.
+ */
 function makeDefinition(dir: string): string {
   const own = join(dir, 'os', 'endless');
   mkdirSync(own, { recursive: true });
@@ -52,7 +55,7 @@ test('an agent stands still while it installs: its keeper ends the script and it
   });
   await waitUntil(() => existsSync(join(dir, 'begun')), 'the script to begin');
   assert.equal(await lives(), true);
-  // The next agent may be in time to do the step again.
+  // Remove the definition, because the next agent might start in time to repeat the step.
   rmSync(join(dir, 'os'), { recursive: true });
   const agent = findAgent(lab, node);
   assert.ok(agent);

@@ -1,4 +1,7 @@
-/** A shared directory that is not shared, or hangs, and what else `cluster verify` must not overlook. */
+/**
+ * Tests a shared directory that is not really shared or that hangs, and other faults that `cluster verify`
+ * must report.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -23,7 +26,7 @@ const no_bindfs = spawnSync('bindfs', ['--version']).error !== undefined && 'nee
 
 describe('storage that fails', { timeout: 600_000 }, () => {
   const mounts: ChildProcess[] = [];
-  // Before the lab is taken down, which would wait for a stopped mount.
+  // This must run before the lab's clean-up, which would hang on a stopped mount.
   after(() => {
     for (const mount of mounts) mount.kill('SIGKILL');
   });
@@ -65,7 +68,7 @@ describe('storage that fails', { timeout: 600_000 }, () => {
 
   test('a master IP that cannot be held and a default bridge that is missing are errors', async () => {
     await run('cluster', 'modify', '--force', '--nic-parameters', 'link=br9');
-    // No other host has this interface, so the lead stays where it is.
+    // No other host has this interface, so the leader does not hand over.
     on(leader, 'ip', 'link', 'add', 'service', 'up', 'type', 'bridge');
     await run('cluster', 'modify', '--force', '--master-netdev', 'service');
     on(leader, 'ip', 'link', 'del', 'service');

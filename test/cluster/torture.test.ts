@@ -1,8 +1,8 @@
 /**
- * `skein lab torture` on a lab of three: clients on all nodes change and read registers while agents are
- * killed, hosts stopped and links cut. What the clients saw must be linearizable, nothing acknowledged may be
- * lost, and all must agree afterwards. A run in which some kind of fault or of operation never happened
- * proves nothing, and fails.
+ * Runs `skein lab torture` on three hosts. Clients on all nodes write and read registers while agents are
+ * killed, hosts are frozen and links are cut. The clients' history must be linearizable, nothing acknowledged
+ * may be lost, and all nodes must agree afterwards. The test also fails if some kind of fault or operation
+ * never happened.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -24,7 +24,7 @@ test('killed, stopped, cut off: what clients saw is linearizable, and nothing ac
   t.after(() => rmSync(scratch, { recursive: true, force: true }));
   const history = join(scratch, 'history.jsonl');
 
-  // Twenty seconds, or on a slow machine until every kind of fault has been done.
+  // The run lasts twenty seconds, or on a slow machine until every kind of fault has been injected.
   const kinds = faultKinds(lab);
   const done = new Set<string>();
   const enough = new AbortController();
@@ -41,7 +41,7 @@ test('killed, stopped, cut off: what clients saw is linearizable, and nothing ac
     signal: enough.signal,
     log: (line) => {
       const [kind = '', node] = line.split(' ');
-      // A fault is counted when the next one begins: then it has had its time.
+      // A fault counts only when the next one begins, so that it has had its full duration.
       look();
       if (lab.nodes.some(({ name }) => name === node)) done.add(kind);
       t.diagnostic(line);
@@ -59,7 +59,7 @@ test('killed, stopped, cut off: what clients saw is linearizable, and nothing ac
   assert.ok(write.unknown + cas.unknown > 0, 'no fault met an operation under way');
   assert.equal(report.judged < readFileSync(history, 'utf8').split('\n').length, true);
 
-  // It leaves the lab as it was: nothing of its own, all of one state, working.
+  // The torture run leaves no instances behind, and all nodes work and have the same state.
   assert.deepEqual(await rows(lab, 'n1', 'instance'), []);
   for (const { name } of lab.nodes) await assertCommits(lab, name);
   await sameState(lab);

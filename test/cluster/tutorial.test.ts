@@ -16,7 +16,7 @@ import { countOnConsole } from './support-guest.ts';
 const skip =
   (process.getuid?.() !== 0 && 'needs root') || (!existsSync('/usr/bin/qemu-system-x86_64') && 'needs QEMU');
 
-/** Text of the page, and what takes its place. */
+/** Returns pairs of a text on the page and its replacement in the lab. */
 function substitutions(lab: Lab): readonly (readonly [string, string])[] {
   const storage = `--file-storage-dir ${fileDir(lab.dir)}`;
   return [
@@ -34,7 +34,7 @@ function substitutions(lab: Lab): readonly (readonly [string, string])[] {
 type StandIn = (lab: Lab, node: string) => Promise<unknown>;
 const nothing: StandIn = () => Promise.resolve();
 
-/** What happens in place of each command other than `skein`. None of these is ever executed. */
+/** The action that replaces each command other than `skein`. The commands themselves are never run. */
 const stand_ins: readonly (readonly [RegExp, StandIn])[] = [
   // The lab's hosts have Skein and the bridge already.
   [/^(npm|apt|gpg) |^for host .* scp |^reboot$/, nothing],
@@ -93,8 +93,8 @@ function shows(actual: string, expected: string): boolean {
 }
 
 /**
- * Runs a command and returns its output. One that only reads is repeated, as a reader would while a change
- * settles.
+ * Runs a command and returns its output. A read-only command is repeated until it shows `expected`, as a
+ * reader would while a change takes effect.
  */
 async function run(lab: Lab, node: string, command: string, expected: string): Promise<string> {
   const args = command.trim().split(/\s+/).slice(1);

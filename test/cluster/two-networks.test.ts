@@ -34,7 +34,7 @@ const ip = (namespace: string, ...lines: readonly string[]): Promise<string> =>
 const setSwitch = (lab: Lab, network: keyof typeof switches, state: 'up' | 'down'): Promise<string> =>
   ip(switchNamespace(lab.record), `link set ${switches[network]} ${state}`);
 
-/** The new switch is down. */
+/** Adds a second switch, which is initially down, and connects all hosts to it. */
 async function addSecondSwitch(lab: Lab): Promise<void> {
   const namespace = switchNamespace(lab.record);
   await ip(namespace, 'link add sw1 type bridge');
@@ -91,7 +91,7 @@ test('hosts with two networks', { timeout: 600_000 }, async (t) => {
       60_000,
       1_000,
     );
-    // It repeats every probe, also those of single ports.
+    // `cluster verify` repeats every probe, including those of single ports.
     await cli(lab, 'n3', ['cluster', 'verify']);
     assert.equal((await pathProblems()).length, 1, JSON.stringify(await pathProblems()));
   }

@@ -1,5 +1,5 @@
 /**
- * A lab migrates guests as it would under KVM, while they run.
+ * Tests migrating guests while they keep running, as under KVM. (Emulated guests are normally paused.)
  * qemu-versions.test.ts also runs this file with QEMU 10.
  */
 import assert from 'node:assert/strict';

@@ -40,8 +40,8 @@ const guests = [
 ] as const;
 
 /**
- * Returns a directory. While it has a file `hold`, a guest with a NIC leaves its name there and does not
- * finish its start.
+ * Returns a directory. While it contains a file `hold`, the start of any guest with a NIC hangs and creates a
+ * file with the guest's name there.
  */
 function holdStarts(t: CleanUp): string {
   const dir = mkdtempSync(join(tmpdir(), 'skt-'));

@@ -1,7 +1,7 @@
 /**
- * Two versions in one cluster, really: one agent after the other is started from the files of a version that
- * knows an older feature level only, and back. Commands tell who is in the way, and what a newer version
- * brought has to go first.
+ * Tests a cluster with two real versions. One agent after another is restarted as a version that supports
+ * only an older feature level, and back. Commands must name the nodes that block a change of level, and newer
+ * features must be removed before a downgrade.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,7 +24,7 @@ import {
 
 const { oldest, newest } = known_levels;
 
-/** An installation of its own, whose agent can be replaced under the running ones. */
+/** A separate installation, so that the agent's program can be replaced while agents are running. */
 const installation = mkdtempSync(join(tmpdir(), 'skt-'));
 installPackage(installation);
 const agent = join(installation, 'dist', 'agent.mjs');
@@ -37,7 +37,7 @@ function install(program: string): void {
 }
 
 describe('an upgrade, host by host', { timeout: 480_000 }, () => {
-  // The long lease: a slow machine must lose nobody who is only started again.
+  // The lease is long, so that a slow machine does not declare a restarting node lost.
   const started = suiteLab({ lease: 'default', daemon: [join(installation, 'bin', 'skeind')] });
   after(() => rmSync(installation, { recursive: true, force: true }));
 
@@ -55,7 +55,8 @@ describe('an upgrade, host by host', { timeout: 480_000 }, () => {
     assert.notEqual(earlier, present, 'the bundle says which levels it knows');
     const upgrade = (...argv: readonly string[]) => cli(lab, 'n1', ['cluster', 'upgrade', ...argv]);
     const add = () => cli(lab, 'n1', ['network', 'add', '--network', '10.9.0.0/24', 'lan']);
-    // A slow machine may have lost one for a moment.
+    // On a slow machine a node may have been unreachable for a moment, so retry until all have the lower
+    // level.
     await waitUntil(
       async () =>
         /you can now install a version that supports only/.test((await upgrade('--to', `${oldest}`)).stderr),

@@ -1,5 +1,5 @@
 /**
- * A real guest that is powered off from within: it stays down where that is allowed, and is started again
+ * Tests a real guest that powers itself off. It stays down if user shutdowns are allowed, and is restarted
  * otherwise.
  */
 import assert from 'node:assert/strict';
@@ -10,7 +10,7 @@ import { addGuest, countOnConsole, guestProcesses, runsOnce } from './support-gu
 
 const instance = 'web1';
 
-/** As somebody who is logged in there. */
+/** Runs `poweroff` on the guest's console, as a logged-in user would. */
 async function powerOffFromWithin(lab: Lab, via: string): Promise<void> {
   const client = await connectApi(lab.node(via).socket);
   try {

@@ -1,4 +1,7 @@
-/** Names, addresses, sizes and options as Ganeti's users type them, and lists that say what they lack. */
+/**
+ * Tests names, addresses, sizes and options in the forms that Ganeti's users type, and that incomplete lists
+ * say so.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';

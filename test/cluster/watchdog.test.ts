@@ -1,6 +1,6 @@
 /**
- * The bundled keeper in a virtual machine with a watchdog (softdog): what stands still there is reset by it,
- * and only then. One machine, two boots; a disk of its own keeps the keeper's data.
+ * Runs the bundled keeper in a virtual machine with a watchdog (softdog). The watchdog must reset the machine
+ * if the keeper hangs, and only then. The machine boots twice, and keeps the keeper's data on its own disk.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -27,14 +27,17 @@ import { waitUntil } from './support.ts';
 const root = join(import.meta.dirname, '..', '..');
 const make_initrd = join(root, 'src/drivers/os/definitions/skein-busybox/make-initrd');
 /**
- * Time in the machine passes by the instructions that it has executed, and not by the clock: on a busy host a
- * keeper that gets no processor would stand still for W again and again.
+ * The machine's clock follows the executed instructions instead of real time. Otherwise the watchdog would
+ * fire whenever a busy host gives the machine no CPU.
  */
 const own_time = ['-icount', 'shift=0', '-rtc', 'clock=vm'];
-/** W, in seconds. */
+/** The watchdog's timeout, called W in the messages below. */
 const timeout_s = 3;
 const timeout_ms = 1000 * timeout_s;
-/** A record ends with the last note that was synced: on a busy disk, up to this long before the reset. */
+/**
+ * The fence test's record ends with its last synced write, which on a busy disk may be this long before the
+ * reset.
+ */
 const unrecorded_ms = 1_000;
 
 async function missing(): Promise<string | false> {
@@ -62,7 +65,10 @@ function softdogs(): readonly string[] {
 
 const command = (argv: readonly string[], cwd = '/') => runCommand([...argv], { timeout_ms: 60_000, cwd });
 
-/** Beside the initrd's own: the watchdog's modules, and an init that goes on from the disk. */
+/**
+ * The init script that is added to the initrd. It loads the watchdog's modules and runs the keeper from the
+ * disk.
+ */
 const init = `#!/bin/busybox sh
 export PATH=/bin
 /bin/busybox --install -s /bin
@@ -81,7 +87,7 @@ echo "@ended $?"
 exec sleep 1000
 `;
 
-/** Programs with the libraries that they need, as the loader finds them. */
+/** Copies a program to the machine's disk, together with the libraries that `ldd` lists for it. */
 async function copyProgram(from: string, disk: string, name: string): Promise<void> {
   copyFileSync(from, join(disk, 'bin', name));
   chmodSync(join(disk, 'bin', name), 0o755);
@@ -153,7 +159,7 @@ test('a keeper that stands still has its host reset within the recorded time; an
   await command([process.execPath, join(root, 'scripts/build.mjs')], root);
   await makeMachine(dir);
 
-  // One boot after the other: QEMU begins the file anew.
+  // The console output of earlier boots is kept here, because QEMU truncates the file at each start.
   let before = '';
   const log = () =>
     before + (existsSync(join(dir, 'serial')) ? readFileSync(join(dir, 'serial'), 'latin1') : '');
@@ -169,7 +175,7 @@ test('a keeper that stands still has its host reset within the recorded time; an
     });
     t.after(() => machine.kill('SIGKILL'));
     let running = true;
-    // A reset ends it (-no-reboot).
+    // With -no-reboot, a reset makes QEMU exit.
     machine.once('exit', () => {
       running = false;
     });
@@ -200,7 +206,7 @@ test('a keeper that stands still has its host reset within the recorded time; an
   t.diagnostic(`the keeper stood still: reset ${lived_ms} ms later; W is ${timeout_ms} ms`);
   assert.ok(lived_ms < 2 * timeout_ms, `${lived_ms} ms`);
 
-  // What the keeper of a third boot would find.
+  // Read the record of the fence test, as the keeper would at a third boot.
   const found = await command(['debugfs', '-R', 'cat /data/fence-test.json', join(dir, 'disk.img')]);
   writeFileSync(join(dir, 'fence-test.json'), found.stdout);
   const fence_test = readFenceTest(dir, 3);

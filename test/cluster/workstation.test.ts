@@ -1,4 +1,7 @@
-/** The tutorial's work with guests, from the installed client in a network namespace that has no agent. */
+/**
+ * Performs the tutorial's work with guests from the installed client, in a network namespace that has no
+ * agent.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -119,7 +122,7 @@ test(
     await shows(admin, /web1 +running +n2 +behind on n1/);
     assert.match(await admin('instance why web1'), /n1 -> n2/);
     await waitUntil(() => /success INSTANCE_SHUTDOWN/.test(watch.text), 'the events to continue');
-    // It would write its list of nodes again after the directory has been removed.
+    // End `watch` now, because it would rewrite its list of nodes after the test has removed the directory.
     watch.ended.child.kill();
     assert.match(await alice('instance console --log shop1'), /D/);
     await alice('instance start shop1');

@@ -1,4 +1,7 @@
-/** An export that boots a real helper first: what that writes where, and that it never stays. */
+/**
+ * Tests an export that first boots a real helper guest to zero free space: which disks the helper writes to,
+ * and that it never stays running.
+ */
 import assert from 'node:assert/strict';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +20,7 @@ import {
 } from './support.ts';
 import { fakeGuestOp, guestProcesses } from './support-guest.ts';
 
-/** Copies itself to the second sector of its image and of the disk after that. */
+/** Returns a boot image that writes itself to the second sector of its own disk and of the next disk. */
 function helperImage(powers_off: boolean): Buffer {
   // mov ax,0x301; mov bx,0x7c00; mov cx,2; mov dx,drive; int 0x13
   const write = (drive: number) => [0xb8, 1, 3, 0xbb, 0, 0x7c, 0xb9, 2, 0, 0xba, drive, 0, 0xcd, 0x13];
@@ -26,7 +29,8 @@ function helperImage(powers_off: boolean): Buffer {
     ...[0x31, 0xc0, 0x8e, 0xc0], // xor ax,ax; mov es,ax
     ...write(0x80),
     ...write(0x81),
-    ...[0xfb, 0xb9, 27, 0, 0xf4, 0xe2, 0xfd], // sti; mov cx,27; L: hlt; loop L: until its start is confirmed
+    // sti; mov cx,27; L: hlt; loop L (waits until the helper's start has been confirmed)
+    ...[0xfb, 0xb9, 27, 0, 0xf4, 0xe2, 0xfd],
     ...(powers_off ? [0xba, 4, 6, 0xb8, 0, 0x20, 0xef] : []), // mov dx,0x604; mov ax,0x2000; out dx,ax
     ...[0xf4, 0xeb, 0xfd], // L: hlt; jmp L
   ]);
@@ -61,7 +65,7 @@ test('the guest is back after a helper that ends, is late, or is canceled', {
     snode: via,
     disks: [{ size: 16 }],
     nics: [{}],
-    // The BIOS serves no virtio disk that it may not boot from.
+    // The BIOS gives no access to a virtio disk that is not bootable, so use IDE.
     hvparams: { disk_type: 'ide', kernel_path: '', initrd_path: '' },
   });
   const backup = {

@@ -1,6 +1,6 @@
 /**
- * The arithmetic of consensus against the data-driven tests of etcd's Raft library (quorum and configuration
- * changes), byte for byte. Skipped, with the reason, where the data is not installed.
+ * Checks quorums and configuration changes byte for byte against the data-driven tests of etcd's Raft
+ * library. The tests are skipped if that data is not installed.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,7 +11,9 @@ import { type DataFile, dataFiles, libraryFolder, missing } from './testdata.ts'
 
 const library = libraryFolder();
 
-/** Cases that every release since 2019 has; fewer would mean that some were not found. */
+/**
+ * The number of cases that every release of etcd since 2019 has. Fewer would mean that some were not found.
+ */
 const parts = { quorum: 127, confchange: 58 } as const;
 
 function checkFile(file: DataFile, run: (of: DataFile['cases'][number]) => string): void {
@@ -29,7 +31,8 @@ for (const part of ['quorum', 'confchange'] as const) {
       return;
     }
     const files = dataFiles(library, part);
-    // Releases before 3.5 begin a member at 0, later ones at 1; the data says which it is of.
+    // In etcd before 3.5, a new member's `next` index starts at 0, and later at 1. The data shows which
+    // applies.
     const least_next = files.some(({ text }) => text.includes(' next=0')) ? 0 : 1;
     for (const file of files) {
       await t.test(`${file.name}: ${file.cases.length} cases`, () => {

@@ -1,4 +1,4 @@
-/** The configuration that comes with Ganeti's own tests, as its release 2.16 writes it. */
+/** Tests importing the sample configuration from Ganeti's own test suite, in the format of release 2.16. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ const sample = (release: string): string =>
 
 test('the sample of 2.16: all of it has its place, or is named', { skip }, () => {
   const world = createFakeWorld(3);
-  // Its hosts are ours.
+  // Rename the sample's nodes to those of the fake cluster.
   const text = ['n1', 'n2', 'n3'].reduce(
     (before, name, at) => before.replace(`"node${at + 1}.example.com"`, `"${name}"`),
     sample('2.16'),

@@ -1,6 +1,7 @@
 /**
- * hail beside Ganeti's: on every sample the same answer, byte for byte; on generated clusters the same nodes,
- * or others with a score that is equal or better. Skipped, with the reason, where Ganeti's is not installed.
+ * Compares Skein's hail with Ganeti's. On every sample the answer must be identical. On generated clusters it
+ * must choose the same nodes, or nodes with an equal or better score. The tests are skipped if Ganeti's hail
+ * is not installed.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -28,7 +29,10 @@ async function both(argv: readonly string[]): Promise<{ readonly theirs: Said; r
   return { theirs: runPeer(program, argv), ours: await runHtool(hail, argv, read) };
 }
 
-/** Ours say more: what was found, and what was expected. */
+/**
+ * Removes the version and the details of error messages, because Skein's also say what was found and
+ * expected.
+ */
 const withoutDetails = (text: string): string =>
   text
     .replace(/\((ganeti|skein)\) version .*/, '')
@@ -37,7 +41,7 @@ const withoutDetails = (text: string): string =>
 describe('hail on the samples', { skip: no_samples }, () => {
   const sample = (name: string): string => join(folder ?? '', name);
   const names = folder === null ? [] : readdirSync(folder).filter((name) => /^hail-.*\.json$/.test(name));
-  /** These are requests only, to be asked of a cluster in a file. */
+  /** These samples contain only a request, and need a cluster from a separate file. */
   const bare = new Set(['hail-alloc-ext.json', 'hail-alloc-drbd-restricted.json']);
   const clusters = [
     'shared-n1-restriction',
@@ -120,7 +124,7 @@ interface Answer {
   readonly result: unknown;
 }
 
-/** The score that an allocation's text tells. */
+/** Returns the score from the info text of an allocation. */
 function scoreOf({ info }: Answer): number {
   return Number(/score: ([\d.]+),/.exec(info)?.[1] ?? Number.NaN);
 }

@@ -1,7 +1,7 @@
 /**
- * hbal, hcheck and hinfo against Ganeti's, byte for byte: on the samples of its test suite, on generated
- * clusters of every kind, and with every option that changes what is found. Skipped, with the reason, where
- * the original is not installed.
+ * Compares hbal, hcheck and hinfo byte for byte with Ganeti's: on the samples of its test suite, on generated
+ * clusters of every kind, and with every option that affects the result. The tests are skipped if Ganeti's
+ * programs are not installed.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -39,9 +39,9 @@ async function compare(name: keyof typeof programs, args: readonly string[]): Pr
   assert.equal(ours.status, peer.status, command);
 }
 
-/** Refused in other words: ours name the line. */
+/** Both refuse these samples, but Skein's message differs because it names the line. */
 const refused = new Set(['invalid-node.data']);
-/** Samples at which the original breaks off, because an instance's copy is in another group. */
+/** Ganeti's programs abort on these samples, because an instance's secondary node is in another group. */
 const breaks_off = new Set(['hbal-split-insts.data']);
 
 test('the samples: scores to the last digit printed, the same moves, the same tables', async (t) => {

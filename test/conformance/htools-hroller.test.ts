@@ -1,7 +1,7 @@
 /**
- * hroller beside Ganeti's: the same output and exit status on every sample, and on generated clusters the
- * same groups or fewer. Where there are fewer, each of them is put to Ganeti's hroller: asked for these nodes
- * alone, it must say that they can go down together.
+ * Compares Skein's hroller with Ganeti's. On every sample the output and exit status must be the same. On
+ * generated clusters Skein must find the same reboot groups or fewer. If it finds fewer, Ganeti's hroller
+ * must confirm for each group that its nodes can be rebooted together.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -30,7 +30,7 @@ async function both(argv: readonly string[]): Promise<{ readonly theirs: Said; r
   return { theirs: runPeer('hroller', argv), ours: await runHtool(hroller, argv, readFile) };
 }
 
-/** `a,b`: each group as printed, without the moves. */
+/** Returns the printed reboot groups, such as `a,b`, without the lines for moves. */
 function groupsIn(out: string): readonly string[] {
   return out
     .split('\n')
@@ -39,8 +39,9 @@ function groupsIn(out: string): readonly string[] {
 }
 
 /**
- * The same, or fewer groups. Theirs also moves what is on nodes that were not asked for, prints groups of
- * none for them, and takes them for no place to go to; so then only the groups are compared.
+ * Asserts that Skein finds the same groups as Ganeti, or fewer. With --node-tags, only the groups are
+ * compared: Ganeti also moves the instances of unselected nodes, prints empty groups for those nodes, and
+ * does not use them as targets.
  */
 function assertAsGood(theirs: Said, ours: Said, what: string): 'same' | 'better' {
   if (theirs.status === 0) assert.equal(ours.status, 0, `${what}: ${ours.err}`);
@@ -69,7 +70,7 @@ describe('hroller on the samples', { skip: no_samples }, () => {
       for (const options of option_sets) {
         const argv = ['-t', path, ...options];
         const { theirs, ours } = await both(argv);
-        // Ours also says in which line of the file, and what was expected.
+        // If loading fails, the messages differ, because Skein's also names the line and what was expected.
         const loads = !theirs.err.startsWith('Error: failed to load data');
         assert.equal(ours.status, theirs.status, argv.join(' '));
         if (loads) assert.equal(ours.err, theirs.err, argv.join(' '));
@@ -130,7 +131,7 @@ const shapes: readonly ClusterRequest[] = [
   { nodes: 200, instances: 400, seed: 9, templates: ['drbd', 'plain'], fill: 0.1 },
 ];
 
-/** What the command line says, as options of the engine. */
+/** Pairs of command line arguments and the equivalent options of the engine. */
 const option_sets: readonly (readonly [readonly string[], Partial<RebootOptions>])[] = [
   [[], {}],
   [['--offline-maintenance'], { offline_maintenance: true }],
@@ -168,7 +169,7 @@ describe('hroller on generated clusters', { skip: peer_missing }, () => {
             found.groups.map(({ nodes }) => nodes),
           );
       }
-      // The graph and what the colourings came to, too.
+      // The verbose output about the graph and its colourings must match too.
       const { theirs, ours } = await both(['-t', path, '-v', '-v', '-v', '--ignore-non-redundant']);
       const firstLines = (text: string): readonly string[] => text.split('\n').slice(0, 2);
       assert.deepEqual(firstLines(ours.out), firstLines(theirs.out));

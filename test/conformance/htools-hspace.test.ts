@@ -1,6 +1,6 @@
 /**
- * hspace beside Ganeti's: on the samples the same figures; on generated clusters counts that are equal or
- * higher. Skipped, with the reason, where Ganeti's is not installed.
+ * Compares Skein's hspace with Ganeti's. On the samples the figures must be the same, and on generated
+ * clusters the counts must be equal or higher. The tests are skipped if Ganeti's hspace is not installed.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -33,11 +33,11 @@ async function both(argv: readonly string[]): Promise<{ readonly theirs: Said; r
 }
 
 /**
- * Ours are sound where theirs are not: theirs crash, or find that they do not add up, where instances are
- * only reserved or split between groups.
+ * Ganeti's hspace crashes or reports inconsistent sums on these samples, which have forthcoming instances or
+ * instances split between groups. Skein's handles them.
  */
 const unsound = new Set(['hbal-forth.data', 'hbal-split-insts.data']);
-/** Theirs take minutes. */
+/** Ganeti's hspace takes minutes on these samples. */
 const slow = new Set([
   'clean-nonzero-score.data',
   'empty-cluster.data',
@@ -100,7 +100,8 @@ describe('hspace on the samples', { skip: no_samples }, () => {
       const { theirs, ours } = await both(argv);
       assert.equal(commonHelp(ours.out), commonHelp(theirs.out));
       assert.equal(ours.status, theirs.status);
-      // Ours also say in which line or part of the words it is, and what was expected.
+      // Errors from loading and parsing are not compared, because Skein's also give the position and what was
+      // expected.
       const first = (text: string): string => commonHelp(text).split('\n')[0]!;
       if (!theirs.err.includes('failed to load') && !theirs.err.includes('parsing')) {
         assert.equal(first(ours.err), first(theirs.err));

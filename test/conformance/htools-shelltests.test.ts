@@ -1,6 +1,6 @@
 /**
- * The shell tests that come with Ganeti's htools, run against ours: those that need nothing but our programs
- * and the samples. Skipped, with the reason, where they are not installed.
+ * Runs the shell tests of Ganeti's htools against Skein's programs, as far as they need only those programs
+ * and the samples. The tests are skipped if Ganeti's test files are not installed.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -31,8 +31,8 @@ function run<O>(program: Program<O>, args: readonly string[]): Promise<Said> {
 }
 
 /**
- * The program and its arguments; null if the test is not about one of ours, or needs files that other tests
- * make.
+ * Returns a function that runs a test's command with Skein's program. Returns null if the command is for
+ * another program, or needs files that other tests create.
  */
 function ours(command: string, samples: string): (() => Promise<Said>) | null {
   const [program = '', ...args] = command

@@ -1,6 +1,5 @@
 /**
- * Ganeti's own clients, as Debian has them, on a real cluster: the Python client, and the htools that read
- * (`-m`).
+ * Runs Ganeti's own clients from Debian against a real cluster: the Python client, and the htools with `-m`.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
@@ -14,13 +13,13 @@ import { promisify } from 'node:util';
 import { type Lab, rowOf, rows, submitAndWait, suiteLab, waitUntil } from '../cluster/support.ts';
 
 const timeout_ms = 540_000;
-/** Debian's own: its packages are there for no other. */
+/** Debian's Python packages are available only to Debian's own interpreter. */
 const python = '/usr/bin/python3';
 const program = fileURLToPath(new URL('rapi-client.py', import.meta.url));
 const run = (file: string, args: readonly string[]) =>
   promisify(execFile)(file, args, { timeout: timeout_ms });
 
-/** Why a test is left out; false: it is not, and never in CI. */
+/** Returns the reason for skipping a test, or false to run it. In CI, no test is skipped. */
 function lacks(file: string, args: readonly string[], debian_package: string): string | false {
   return process.env.CI || spawnSync(file, args).status === 0 ? false : `needs Debian's ${debian_package}`;
 }
@@ -33,7 +32,7 @@ function letWrite({ nodes }: Lab): string {
   return nodes[0]!.address;
 }
 
-/** Resolves once the certificate was accepted; null: nobody is there yet. */
+/** Resolves with the server's certificate once it is accepted, or with null if nothing listens yet. */
 function shown(host: string, options: ConnectionOptions): Promise<DetailedPeerCertificate | null> {
   return new Promise((resolve, reject) => {
     const socket = connect({ ...options, host, port: 5080 }, () => {
@@ -60,7 +59,7 @@ describe("Ganeti's clients as they are", { timeout: timeout_ms }, () => {
   test('each node proves itself to who trusts the authority that any of them shows', async () => {
     const { nodes } = started();
     const authority = await waitUntil(() => authorityOf(nodes[0]!.address), 'a certificate');
-    // Rejects unless the certificate is by that authority, and for this address.
+    // This rejects unless the certificate is signed by that CA and is valid for the address.
     for (const { address } of nodes)
       await waitUntil(() => shown(address, { ca: authority }), `the certificate of ${address}`);
     await assert.rejects(shown(nodes[0]!.address, {}), /self-signed|unable to verify/);
@@ -76,7 +75,7 @@ describe("Ganeti's clients as they are", { timeout: timeout_ms }, () => {
     const { stdout } = await run(python, [program, letWrite(lab)]);
     t.diagnostic(stdout.trim().replaceAll('\n', '; '));
     assert.match(stdout, /\d\d methods\n$/);
-    // The client had it rebooted, last of all.
+    // The client's last request has rebooted n3.
     const isBack = async () => {
       const now = await last();
       return Number(now.boot) > Number(boot) && now.health === 'member' && now.mtotal !== null;
@@ -96,7 +95,7 @@ describe("Ganeti's clients as they are", { timeout: timeout_ms }, () => {
         instance_name,
         beparams,
       });
-    // Any node will do.
+    // Any node can serve as the master for the htools.
     const master = lab.nodes[1]!.address;
     const tool = async (name: string) => (await run(name, ['-m', master])).stdout;
     assert.match(await tool('hinfo'), /Loaded 3 nodes, 2 instances, 1 node group/);

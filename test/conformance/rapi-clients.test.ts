@@ -13,7 +13,7 @@ interface Job {
   readonly opresult: readonly unknown[];
 }
 
-/** What the fake hypervisor runs. */
+/** Returns the specification with which the fake hypervisor runs a guest. */
 const fakeGuest = (run_dir: string, name: string): GuestSpec =>
   JSON.parse(readFileSync(join(run_dir, 'fake', `${name}.json`), 'utf8')).guest;
 
@@ -111,8 +111,8 @@ test('what clients depend on', { timeout: 300_000 }, async (t) => {
   });
 });
 
-// Without namespaces, both replicas would be one file, and the generations would refuse the start whenever
-// they noticed.
+// This test needs namespaces. Without them both replicas would be the same file, and the check of replica
+// generations could refuse the start.
 test('migrating a mirrored instance of the fake hypervisor fails with the reason', {
   skip: process.getuid?.() !== 0 && 'needs root',
   timeout: 300_000,

@@ -1,6 +1,7 @@
 /**
- * Thousands of requests that mean little, by somebody who may write: each is answered in time, none ends the
- * agent or changes anything. Drawn from SKEIN_TEST_SEED.
+ * Sends thousands of nonsensical requests to the remote API as a user with write access. Each must be
+ * answered in time, and none may crash the agent or change anything. The requests are generated from
+ * SKEIN_TEST_SEED.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -47,7 +48,7 @@ function ask(
   });
 }
 
-/** Everything that the cluster keeps but jobs. */
+/** Returns the identity and version of every object in the cluster except jobs. */
 async function everything(lab: Lab): Promise<unknown> {
   const kinds = ['cluster', 'group', 'node', 'instance', 'network', 'filter'] as const;
   const all = await Promise.all(kinds.map((kind) => rows(lab, 'n1', kind)));
@@ -56,7 +57,7 @@ async function everything(lab: Lab): Promise<unknown> {
   );
 }
 
-/** What is not even HTTP. */
+/** Sends random bytes that are not HTTP. */
 function garbage(host: string): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect({ host, port: 5080, rejectUnauthorized: false }, () =>
@@ -72,7 +73,7 @@ test(`noise changes nothing (SKEIN_TEST_SEED=${seed})`, { timeout: 170_000 }, as
   const [{ address, data_dir } = assert.fail()] = lab.nodes;
   mkdirSync(join(data_dir, 'rapi'), { recursive: true });
   writeFileSync(join(data_dir, 'rapi', 'users'), 'writer pw write\n');
-  // Whatever is a job after all is refused before it begins.
+  // This filter rejects every job, in case a request happens to be valid.
   const rule = { method: 'POST', path: '/2/filters', body: '{"action":"REJECT"}' };
   await waitUntil(async () => (await ask(address, rule).catch(() => null))?.status === 200, 'the remote API');
   const before = await everything(lab);
@@ -110,7 +111,7 @@ test(`noise changes nothing (SKEIN_TEST_SEED=${seed})`, { timeout: 170_000 }, as
   assert.deepEqual(await everything(lab), before);
   const log = readFileSync(logFile(lab.nodes[0]!), 'utf8');
   assert.doesNotMatch(log, /MaxListeners|unhandled/i);
-  // Of the password, or as it is sent.
+  // The log must not contain the password, either in plain text or in base64.
   assert.doesNotMatch(log, /writer:pw|d3JpdGVyOnB3/);
   agent.destroy();
 });

@@ -1,7 +1,7 @@
 /**
- * What a client asked a cluster of Ganeti 3.0.2, and what it was answered, asked again here in the same
- * order: statuses, names and types of fields, how jobs end. `rapi-recorded.json` has the requests and the
- * shapes of the answers.
+ * Replays requests that were recorded against Ganeti 3.0.2, in the same order. It compares the statuses, the
+ * names and types of fields, and the outcomes of jobs. `rapi-recorded.json` has the requests and the shapes
+ * of Ganeti's answers.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -18,23 +18,23 @@ interface Recorded {
   readonly method: string;
   readonly path: string;
   readonly body?: unknown;
-  /** Instead of a body: what is none, with its type. */
+  /** A raw body that is sent instead of the JSON `body`, with the content type in `type`. */
   readonly text?: string;
   readonly type?: string;
-  /** Absent: one who may write. null: nobody. */
+  /** The user who sends the request. Undefined means a user with write access, and null means no login. */
   readonly user?: string | null;
   readonly status: number;
-  /** Number of the job that it was answered. */
+  /** The job ID that Ganeti returned. */
   readonly job?: number;
   readonly answer?: Shape;
-  /** Of a job: how it ended, and the class and code of its error. */
+  /** For a request that reads a job: its final status and, in `error`, the class and code of its error. */
   readonly ended?: string;
   readonly error?: readonly string[];
 }
 
 /**
- * Where Skein answers otherwise on purpose (docs/reference/ganeti-differences.md): by request and Ganeti's
- * status, ours.
+ * Intended differences (docs/reference/ganeti-differences.md). The key is the request and Ganeti's status,
+ * and the value is Skein's status.
  */
 const otherwise: Readonly<Record<string, number>> = {
   'GET /2/query/os/fields 500': 200,
@@ -45,13 +45,13 @@ const otherwise: Readonly<Record<string, number>> = {
   'PUT /2/query/node 502': 400,
   'PUT /2/tags?tag=bad%20tag%21 200': 400,
 };
-/** Number of the recorded job that Skein refuses to make: one node for disks that are mirrored. */
+/** The recorded jobs that Skein refuses to submit. Job 258 gives only one node for mirrored disks. */
 const refused_jobs: readonly number[] = [258];
-/** By number of the recorded job, the class and code of its error here. */
+/** The error class and code of the jobs that end differently in Skein, by their recorded ID. */
 const other_errors: Readonly<Record<number, string>> = {
-  // NICs change while the instance is down.
+  // Skein makes this change to a NIC only while the instance is stopped.
   254: 'OpPrereqError,wrong_state',
-  // More memory than the node has is said before the policy is looked at.
+  // Skein checks the node's memory before the instance policy.
   259: 'OpPrereqError,insufficient_resources',
 };
 
@@ -95,7 +95,8 @@ function ask(host: string, { method, path, body, text, type, user = 'writer' }: 
 }
 
 /**
- * What another's validator finds wrong with an answer, by the cluster's own OpenAPI document; null: nothing.
+ * Validates an answer against the cluster's own OpenAPI document with a third-party validator. Returns the
+ * error, or null if the answer is valid.
  */
 function undescribed(openapi: string, { method, path }: Recorded, { status, body }: Answer): string | null {
   const { paths, components } = JSON.parse(openapi);
@@ -127,7 +128,7 @@ test('a client of Ganeti is answered as by Ganeti', { timeout: 600_000 }, async 
     const ours = JSON.parse(
       JSON.stringify(one)
         .replace(/node([123])\.example\.com/g, 'n$1')
-        // Where it goes is the allocator's choice, which was this.
+        // Name the target node that Ganeti's allocator chose in the recording.
         .replace('{"mode":"live"}', '{"mode":"live","target_node":"n3"}')
         // There is no bridge on the hosts of a small lab.
         .replaceAll('"bridged"', '"routed"')
@@ -137,7 +138,7 @@ test('a client of Ganeti is answered as by Ganeti', { timeout: 600_000 }, async 
     const what = `${one.method} ${one.path}`;
     const recorded_job = Number(/^\/2\/jobs\/(\d+)/.exec(one.path)?.[1]);
     if (not_made.has(recorded_job)) continue;
-    // Any node will do.
+    // The requests go to all nodes in turn, because any node can answer them.
     const host = hosts[at % hosts.length]!;
     const { status, body } = await waitUntil(() => ask(host, ours).catch(() => null), `an answer to ${what}`);
     const unlike = undescribed(openapi, ours, { status, body });

@@ -71,7 +71,7 @@ test('a dead leader is reported and resolved, also to a webhook that was down at
   assert.match(listed, /CRITICAL node-lost since .* \(alert raised\)/);
   assert.match(listed, /hook +[1-9] +\S+ +attempt \d+ failed/);
 
-  // The alert is still owed after another change of leader, and the mail is not sent again.
+  // The alert stays pending for the webhook after another change of leader, and the mail is not sent again.
   await waitUntil(
     async () => (await listing(lab, third)).targets[1]?.pending === 0,
     'the mail to be recorded',
@@ -116,7 +116,7 @@ test('a lost quorum is reported without a leader, and resolved although the agen
 test('a guest that crashes is reported', async (t) => {
   const { lab, gotPost } = await alertingLab(t);
   await cliOk(lab, 'n1', words('instance add -t sharedfile -s 16M -o noop -n n1 web1'));
-  // A fake guest is only a file.
+  // A fake guest is only a file, so deleting the file simulates a crash.
   const guests = join(lab.node('n1').run_dir, 'fake');
   for (const name of readdirSync(guests)) rmSync(join(guests, name), { recursive: true });
   const { text } = await gotPost('firing', 'instance-crashed/web1');

@@ -1,4 +1,7 @@
-/** Whose backups and targets are whose, and what a restore needs and keeps, with real agents and QEMU. */
+/**
+ * Tests which instance owns a backup and which cluster owns a target, and what a restore requires and
+ * preserves. It uses real agents and QEMU.
+ */
 
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -70,7 +70,7 @@ function overwrite(path: string, bytes: Buffer, offset: number): void {
   closeSync(file);
 }
 
-/** With enough data that a backup can be interrupted. */
+/** Adds a guest with so much data that its backup can be interrupted. */
 async function addLargeGuest(lab: Lab, node: string): Promise<void> {
   await addRecordGuest(lab, 'n1', 'web', 'sharedfile', node);
   overwrite((await imagesOf(lab, 'n1', 'web'))[0]!, randomBytes(96 << 20), static_offset);
@@ -191,7 +191,7 @@ test('a node with a target dies during a backup, and another cluster restores fr
   await skein(other, 'backup restore web');
   assertUnbroken(await diskOf(other, 'web'), last.acknowledged, original);
 
-  // A manifest is untrusted.
+  // A manifest is untrusted, so a restore refuses a path of the host in it.
   const path = join(folder, `${last.id}.json`);
   writeFileSync(
     path,

@@ -21,7 +21,7 @@ const skip =
   (process.getuid?.() !== 0 && 'needs root for the lab') ||
   (mirror === undefined && 'needs qemu-system-x86 and a Debian mirror in the configuration of apt');
 
-/** The second option makes the model depend on a flag that the emulator lacks. */
+/** The second option makes Westmere depend on a flag that the emulator lacks. */
 const without_aes = '-global x86_64-cpu.aes=off -global Westmere-v1-x86_64-cpu.misalignsse=on';
 const common = 'Nehalem-v1,+pdpe1gb';
 

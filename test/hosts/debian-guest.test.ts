@@ -23,7 +23,7 @@ const skip =
   (process.getuid?.() !== 0 && 'installing Debian needs root') ||
   ((await findProgram('debootstrap')) === null && 'debootstrap is not installed');
 
-/** What a command prints in root's shell on the serial console, as soon as the guest has one. */
+/** Waits for root's shell on the guest's serial console, runs a command there, and returns its output. */
 async function inGuest(lab: Lab, command: string): Promise<string> {
   const client = await connectApi(lab.node('n1').socket);
   try {

@@ -58,7 +58,7 @@ class Network {
   readonly site = siteOf(`${scratch}/networks`, randomUUID());
   readonly service = new DhcpService(keeper);
   readonly #t: TestContext;
-  /** It only filters and connects the NICs. The tests call the service themselves. */
+  /** This object only filters and connects the NICs. The tests call the DHCP service directly. */
   readonly #host = new GuestNetworks({
     run_dir: scratch,
     modes: [createBridgedNetworkDriver(), createRoutedNetworkDriver()],
@@ -306,7 +306,8 @@ await inNamespaces(import.meta.url, ['dnsmasq', 'busybox', 'dhclient', 'dig', 'n
     const guest = await network.addGuest('web');
     assert.equal(await guest.getsOffer(), true);
 
-    // The plan lists this machine, so only the wiring keeps it from the server.
+    // The plan lists this outside machine as a member, so only the network setup keeps it from reaching the
+    // server.
     const outside = new DhcpGuest(99);
     await network.change({ members: [{ ...remote, mac: outside.mac, is_local: true }] });
     await outside.plug('uplink');

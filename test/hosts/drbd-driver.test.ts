@@ -167,7 +167,8 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     await a.ask('allow', true);
     await b.call('down');
     await asked(a);
-    // DRBD forgets a change in the last 256 KiB when the device comes up again.
+    // The write goes to the last 256 KiB on purpose, because DRBD forgets a change there when the device
+    // comes up again.
     await a.write(4095);
     await a.ask('allow', false);
     await a.call('down');
@@ -211,7 +212,7 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     await a.reaches({ connection: 'connecting' });
     await b.powerOn();
     await b.call('up');
-    // It cannot connect before the other side knows that it is the source.
+    // The replicas cannot connect until `a` is also told to discard the peer's data.
     await a.link();
     await b.link({ discard_local: true });
     const states = () => both(async (side) => (await side.call('status')).connection);

@@ -32,8 +32,8 @@ import { useOwnTmpdir } from './support/own-tmpdir.ts';
 useOwnTmpdir();
 
 /**
- * Like the definitions that work with images, it needs block devices. Its export waits while the file `hold`
- * exists.
+ * Creates an OS definition that needs block devices, like those that work with images. Its export waits while
+ * the file `hold` exists.
  */
 function makeDefinition(dir: string): void {
   const scripts = {
@@ -51,7 +51,10 @@ function makeDefinition(dir: string): void {
     writeFileSync(join(dir, 'records', name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
 }
 
-/** The numbers that a record guest has reported after this letter. */
+/**
+ * Returns the record numbers that the guest has printed after `letter`: A for a written record, F for the
+ * last record found at boot.
+ */
 function said(lab: Lab, node: string, name: string, letter: string): readonly number[] {
   if (!existsSync(join(lab.node(node).run_dir, 'kvm', name, 'console.log'))) return [];
   const lines = consoleLog(lab, node, name).matchAll(new RegExp(`${letter} ([0-9a-f]{8})\n`, 'g'));
@@ -119,7 +122,7 @@ test('exports of running guests', { timeout: 900_000 }, async (t) => {
       rmSync(join(dir, 'hold'));
       assert.equal((await waitForJob(lab, 'n1', job)).status, 'success');
       assert.equal(readFileSync(dump(), 'latin1').slice(0, 7), 'disk 0\n');
-      // What is left is all that Ganeti writes.
+      // Without this file, the export contains only what Ganeti would write.
       rmSync(join(exported, 'instance.json'));
       await run(`backup import --src-node n1 --src-dir ${instance} -t file -n n3 copy`);
       assert.equal(lastRecord(globSync(join(lab.node('n3').disk_dir!, 'copy', '*'))[0]!), restarted_at);

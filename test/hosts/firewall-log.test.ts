@@ -41,7 +41,7 @@ describe('the dropped packets of a guest', { skip }, () => {
     await skein(
       `instance add --project shop -t diskless -o noop --no-install --no-start --ignore-ipolicy -B memory=128 --net 0:network=lan,ip=${ip},mac=${mac},firewall=web -n n2 web1`,
     );
-    // The guest has no system that could answer ARP.
+    // The guest has no operating system that could answer ARP.
     await onN1(`ip neighbor add ${ip} lladdr ${mac} dev br0`);
     member = await onWorkstation(lab(), 'shop', '--project shop --role viewer');
   });

@@ -140,7 +140,10 @@ async function blocksWithoutGroup() {
   await onlyWebPasses();
 }
 
-/** Most of these lists are loaded without sets, and the shortest ones decide the probes. */
+/**
+ * Loads the largest allowed number of rules. Most of their address lists are loaded without nftables sets,
+ * and the shortest lists decide the probes.
+ */
 async function loadsLargestRules() {
   const groups = Array.from({ length: 15 }, (_, group) => `large${group}`);
   for (const [group, name] of groups.entries()) {
@@ -159,7 +162,10 @@ async function loadsLargestRules() {
   await configure({});
 }
 
-/** Sends frames from `a` to `b`. Each is built around its own name, and only the honest ones may arrive. */
+/**
+ * Sends frames from `a` to `b`. Each frame has its own name as its payload, and only those in `honest` may
+ * arrive.
+ */
 async function sendFrames(t, forged, honest) {
   let [captured, log] = ['', ''];
   const capture = await b.start(t, ['socat', '-d', '-d', '-u', 'INTERFACE:eth0', '-'], 'pipe');
@@ -234,7 +240,7 @@ async function seesBehindHeaders(t) {
 }
 
 async function keepsConnections() {
-  // The guest may open nothing, so the target host cannot take its packets for a new connection.
+  // The guest may not open TCP connections, so the target host cannot accept its packets as a new connection.
   await configure({ b: { firewall: 'web' } }, ['in tcp 80', 'out gre']);
   const connections = await host.probe([0, 1].map((family) => toB('tcp', 80, true, family)));
   const push = async (word) => {

@@ -1,4 +1,7 @@
-/** UEFI variables and the TPM belong to their instance: real OVMF and swtpm in a lab of three hosts. */
+/**
+ * Tests that UEFI variables and the TPM's state stay with their instance, with real OVMF and swtpm in a lab
+ * of three hosts.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +40,7 @@ async function store(shell: Shell, number: number): Promise<void> {
   assert.equal(await defineTpmIndex(shell, number), 0);
 }
 
-/** The guest has exactly these boot variables, and the TPM index of the last one. */
+/** Asserts that the guest has exactly these boot variables, and the TPM index of the last one. */
 async function expectStored(shell: Shell, numbers: readonly number[]): Promise<void> {
   assert.deepEqual(await bootVariables(shell), numbers);
   assert.equal(await hasTpmIndex(shell, numbers.at(-1)!), true);
@@ -45,7 +48,7 @@ async function expectStored(shell: Shell, numbers: readonly number[]): Promise<v
 
 describe('firmware state', () => {
   const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
-  // n3 never loses power.
+  // Commands go through n3, which never loses power.
   const run = (...args: readonly string[]) => cliOk(lab(), 'n3', args, { timeout_ms });
   const row = (name: string) => rowOf(lab(), 'n3', 'instance', name);
   const inSync = (name: string) =>

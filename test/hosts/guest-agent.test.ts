@@ -39,7 +39,10 @@ test('the guest agent', { skip }, async (t) => {
   const listed = () => run('instance', 'list', '--no-headers', '-o', 'name,guest_addresses');
   const addressListed = () =>
     waitUntil(async () => (await listed()).includes(guest_address), 'the address', patience_ms, 1_000);
-  /** No job freezes a guest yet, so the test runs the driver's code on the node's files. */
+  /**
+   * Returns the driver's freezer for the guest's files on the node, so that the test can freeze the guest
+   * without a job.
+   */
   async function freezer() {
     const { pid } = await runsOnce(lab, 'n1', 'web');
     return new GuestAgent(guestFiles(join(lab.node('n2').run_dir, 'kvm'), 'web'), pid, assert.fail).freezer;

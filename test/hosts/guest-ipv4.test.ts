@@ -1,6 +1,6 @@
 /**
- * What guests get over IPv4, in each NIC mode and with all services of a host. without-ipv6.test.ts also runs
- * this file.
+ * Tests the network services that guests get over IPv4, in each NIC mode. without-ipv6.test.ts also runs this
+ * file.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

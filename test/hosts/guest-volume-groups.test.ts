@@ -1,4 +1,7 @@
-/** A guest's own volume group on a shared device, and the sector size of the host's, with real LVM. */
+/**
+ * Tests with real LVM that a host leaves a guest's own volume group on a shared device alone, and that it
+ * reports the sector size of its own group.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { waitUntil } from '../cluster/support.ts';

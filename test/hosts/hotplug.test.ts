@@ -49,7 +49,7 @@ describe('hotplug', { timeout: 900_000 }, () => {
     return {
       run,
       shell,
-      /** All that a successful command prints. */
+      /** Returns the standard output and standard error of a command that must succeed. */
       async output(line: string) {
         const { code, stdout, stderr } = await cli(lab, leader, argv(line), options);
         assert.equal(code, 0, stderr);

@@ -27,7 +27,7 @@ test('a host with KVM and an IPMI watchdog', { skip: await whyNoEmulatedHost() }
     platform: 'node',
     format: 'esm',
   });
-  // The KVM driver looks for it beside its own bundle.
+  // The KVM driver looks for the storage helper beside its own bundle.
   copyFileSync(path('../../dist/storage-helper.mjs'), join(dir, 'storage-helper.mjs'));
   const keepers = [path('../../dist/keeper.cjs'), ...(no_old_keeper ? [] : [join(dir, 'dist/keeper.cjs')])];
   const { status, output } = await runInEmulatedHost(

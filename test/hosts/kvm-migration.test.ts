@@ -22,7 +22,7 @@ test('a sandboxed KVM guest migrates live, by pre-copy and by post-copy, and los
   const outfile = join(dir, 'checks.mjs');
   const entryPoints = [path('support/kvm-migration-checks.ts')];
   buildSync({ entryPoints, outfile, bundle: true, platform: 'node', format: 'esm' });
-  // The KVM driver looks for it beside its own bundle.
+  // The KVM driver looks for the storage helper beside its own bundle.
   copyFileSync(path('../../dist/storage-helper.mjs'), join(dir, 'storage-helper.mjs'));
   const { status, output } = await runInEmulatedHost([process.execPath, outfile], 330_000, console.log);
   assert.equal(status, 0, output);

@@ -26,11 +26,13 @@ import { SystemdHost, startSwitch } from './support/systemd-hosts.ts';
 interface Site {
   readonly hosts: readonly [SystemdHost, SystemdHost, SystemdHost];
   readonly guests: readonly [CountingGuest, CountingGuest];
-  /** File names in /share. */
+  /** The file names of the two packages in /share. */
   readonly packages: { readonly old: string; readonly new: string };
 }
 
-/** Shorter than any timeout of a shutdown, so a host that hangs until one is over fails the test. */
+/**
+ * This is shorter than every timeout of a shutdown, so the test fails if a host hangs until such a timeout.
+ */
 const poweroff_timeout_ms = 100_000;
 
 async function createSite(t: TestContext): Promise<Site> {
@@ -81,7 +83,9 @@ const allAre = (host: SystemdHost, noun: string, field: string, value: string): 
     180_000,
   );
 
-/** Every guest writes and could fail over, and has had exactly these events since the last call. */
+/**
+ * Asserts that every guest writes and could fail over, and has had exactly these events since the last call.
+ */
 async function recovers({ hosts: [host], guests }: Site, events: readonly string[]): Promise<void> {
   await Promise.all(guests.map((guest) => guest.writes()));
   await allAre(host, 'node', 'condition', 'member');
@@ -126,15 +130,15 @@ async function upgrade(site: Site): Promise<void> {
     const versions = (await column(host1, 'node', 'version')).map((one) => one.replace(/(?<=-dev)\.\d+/, ''));
     assert.deepEqual(versions, [version, version, latest_version]);
   });
-  // A host of the release holds the cluster back only if this version has a newer feature level.
+  // A host that still runs the release blocks the upgrade only if this version has a newer feature level.
   if (known_levels.newest > latest_level)
     await assert.rejects(
       host1.sh('skein cluster upgrade'),
       new RegExp(`too old for feature level \\d+: host3 \\(version ${latest_version.replaceAll('.', '\\.')}`),
     );
   else assert.match(await host1.sh('skein cluster upgrade 2>&1'), /already at feature level/);
-  // The repository also has the previous version, for a host that must go back. As the manual asks, this one
-  // runs no guest.
+  // The repository also has the previous version, so a host can be downgraded. As the manual requires, this
+  // host runs no guest.
   await host1.sh(`apt install --yes --allow-downgrades skein=${latest_version}`);
   await until(
     'the previous version',
@@ -150,8 +154,8 @@ async function upgrade(site: Site): Promise<void> {
 }
 
 /**
- * The manual advises against this, but automation does it. For dpkg, the same version is an upgrade like any
- * other.
+ * Upgrades all hosts at once. The manual advises against that, but automation does it. For dpkg, reinstalling
+ * the same version is an ordinary upgrade.
  */
 async function upgradeTogether(site: Site): Promise<void> {
   await Promise.all(site.hosts.map((host) => host.sh('apt install --yes --reinstall skein')));
@@ -177,7 +181,7 @@ async function powerOffInTurn(site: Site): Promise<void> {
   await recovers(site, ['powers off', 'up']);
 }
 
-/** As in docs/runbooks/change-address.md. */
+/** Gives all hosts new addresses, as described in docs/runbooks/change-address.md. */
 async function renumber(site: Site): Promise<void> {
   const [host1] = site.hosts;
   await Promise.all(site.hosts.map(powerOff));
@@ -218,7 +222,7 @@ async function cutPowerAfterReboot({ hosts, guests }: Site): Promise<void> {
   await allAre(host, 'instance', 'mirror', 'in sync');
 }
 
-/** What a reader of a failed run needs first. */
+/** Prints each host's instances, jobs and journal, to help diagnose a failed run. */
 async function describeFailure({ hosts }: Site, t: TestContext): Promise<void> {
   const report =
     'skein instance list; skein job list | tail; journalctl --unit skeind --output cat --lines 150';

@@ -35,7 +35,10 @@ const filesIn = (dir: string): readonly string[] =>
 
 function observe(lab: Lab) {
   const files = (node: string) => guestFiles(join(lab.node(node).run_dir, 'kvm'), name);
-  /** The numbers that the guest has reported on a node after this letter. */
+  /**
+   * Returns the record numbers that the guest has printed on a node after `letter`: A for a written record, F
+   * for the last record found at boot.
+   */
   const said = (node: string, letter: string): readonly number[] =>
     [...consoleLog(lab, node, name).matchAll(new RegExp(`${letter} ([0-9a-f]{8})\n`, 'g'))].map(
       ([, hex = '']) => Number.parseInt(hex, 16),

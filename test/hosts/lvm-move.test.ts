@@ -12,7 +12,7 @@ const skein_program = resolve(import.meta.dirname, '../../bin/skein');
 
 test('disks on logical volumes keep their data', { skip: await whyNoUmlHosts() }, async (t) => {
   const [h1, h2] = (await withUmlHosts(t, 2)) as [UmlHost, UmlHost];
-  // The free extents hold earlier data.
+  // Fill the free extents with old data.
   const prepare = "tr '\\0' x </dev/zero | head -c 128M >/dev/ubdb";
   await Promise.all([h1, h2].map((host) => ok(host.sh(prepare))));
   const { skein, fails, shows, output } = commandsOn(h1);

@@ -22,7 +22,10 @@ test('mirrored disks on logical volumes', { skip: await whyNoUmlHosts() }, async
       }
       throw new Error(`${error.message}: ${await field('mirror')}`);
     });
-  /** The numbers that the guest has reported on a host after this letter. */
+  /**
+   * Returns the record numbers that the guest has printed on a host after `letter`: A for a written record, F
+   * for the last record found at boot.
+   */
   const said = async (host: UmlHost, letter: string): Promise<readonly number[]> => {
     const { stdout } = await host.sh('cat /run/skein/kvm/a/console.log');
     return [...stdout.matchAll(new RegExp(`${letter} ([0-9a-f]{8})\n`, 'g'))].map(([, hex = '']) =>
@@ -41,7 +44,7 @@ test('mirrored disks on logical volumes', { skip: await whyNoUmlHosts() }, async
   await skein(
     'cluster modify --vg-name xenvg --enabled-disk-templates mirror,plain,file -D mirror:storage=lvm',
   );
-  // These hosts copy slowly, so the disk is small. It has room for ten minutes of records.
+  // These hosts copy slowly, so the disk is small. It is large enough for ten minutes of records.
   await skein(
     `instance add -t mirror -s 13m -n h2:h3 --no-install --no-start --ignore-ipolicy -B memory=32m a`,
   );

@@ -1,6 +1,6 @@
 /**
- * Snapshots by reflinks on XFS and by a storage provider's script. LVM and Ceph have theirs beside their
- * other tests.
+ * Tests snapshots by reflinks on XFS and by a storage provider's script. The snapshots of LVM and Ceph are
+ * tested in separate files.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -72,7 +72,8 @@ function contracts(): void {
             logical_id: ['reflink', uuid],
           })
         ).path;
-      // Providers cannot list their volumes.
+      // External storage providers cannot list their volumes, so the test adds a `list` that reads the
+      // directory.
       const list = () =>
         Promise.all(
           fs

@@ -23,7 +23,7 @@ async function refused(host: UmlHost, line: string, reason: RegExp): Promise<voi
   assert.match(stdout + stderr, reason);
 }
 
-/** The members of the bond, as the daemon has them. */
+/** Returns the enabled members of the bond, as Open vSwitch reports them. */
 async function bondOf(host: UmlHost): Promise<string> {
   const { stdout } = await host.sh('ovs-appctl bond/show switch1-bond');
   return [...stdout.matchAll(/^member (\S+): enabled/gm)]
@@ -36,8 +36,8 @@ const awaitBond = (host: UmlHost, members: string) =>
   waitUntil(async () => (await bondOf(host)) === members, `the bond ${members} on ${host.name}`, 30_000, 500);
 
 /**
- * For each switch, the subnets in which the guest gets an answer: V if it sends untagged frames, 100+V if it
- * tags them.
+ * Returns, for each switch, the subnets in which the guest's pings are answered. VLAN V has the subnet V for
+ * untagged frames, and 100+V for tagged frames.
  */
 async function reachable(lab: NetworkLab): Promise<readonly string[]> {
   const ping = '(ping -c1 -W6 10.$n.$s.1 >/dev/null 2>&1 && echo $n.$s) &';
@@ -164,7 +164,7 @@ test('networks', { skip, timeout: 900_000 }, async (t) => {
   });
 
   await t.test('packets keep to the limits', async () => {
-    // How close they come is measured by bench/nic-rate.ts.
+    // This checks only the upper bound. bench/nic-rate.ts measures how close the rates come to the limits.
     for (const { name, net } of all)
       for (const [direction, limit] of [
         ['in', 2],

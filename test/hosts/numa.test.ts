@@ -13,7 +13,10 @@ import { type HostOptions, runInEmulatedHost, systemd, whyNoEmulatedHost } from 
 const root = resolve(import.meta.dirname, '../..');
 const skip = await whyNoEmulatedHost();
 
-/** @param checks the title of each check, by the name that the script prints */
+/**
+ * Runs a script of checks in an emulated host, and reports each check as a subtest.
+ * @param checks The title of each check, by the name that the script prints.
+ */
 async function runChecks(
   t: TestContext,
   [script, argument]: readonly [string, string],
@@ -26,7 +29,7 @@ async function runChecks(
   const outfile = join(dir, 'checks.mjs');
   const entryPoints = [join(import.meta.dirname, 'support', script)];
   buildSync({ entryPoints, outfile, bundle: true, platform: 'node', format: 'esm' });
-  // The KVM driver looks for it beside its own bundle.
+  // The KVM driver looks for the storage helper beside its own bundle.
   copyFileSync(join(root, 'dist/storage-helper.mjs'), join(dir, 'storage-helper.mjs'));
   const { output } = await runInEmulatedHost(
     [process.execPath, outfile, argument],

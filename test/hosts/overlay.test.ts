@@ -427,7 +427,7 @@ await inNamespaces(import.meta.url, ['nft', 'conntrack', 'socat', 'ping'], () =>
 
     await newAgent(() => null).update();
     assert.equal(await sh(h2.net, 'nft list tables'), '');
-    // From now on, the host is not touched.
+    // From now on, the agent must run no command on the host.
     const { mock } = t.mock.method(h2.net, 'run');
     const later = newAgent(() => null);
     await later.repair();

@@ -283,7 +283,7 @@ describe('guests on a private network', { skip, timeout: 600_000 }, () => {
     await killAgent(lab(), 'n1');
     await waitUntil(async () => (await statusOf(lab(), 'n1'))?.in_cluster, 'the new agent');
     await untilServed(served());
-    // This agent has never had a lease.
+    // The new agent must repair the network although it has never had a lease.
     await inNetwork('n1', 'ip link set lan down');
     await untilServed(served());
   });

@@ -50,9 +50,9 @@ const skip =
 const has_7_2 = own_qemu !== null && /version 7\.2\./.test(String(execFileSync(own_qemu, ['--version'])));
 
 /**
- * A script that starts one of the two versions and notes which. A host is recognised by its run directory
- * among the arguments: in a mixed cluster the lab's n3 and the target "b" of the driver tests have QEMU 10.
- * As docs/guide/maintenance.md advises for such a cluster, every guest gets the machine type of 7.2.
+ * Returns a script that starts one of the two QEMU versions and logs which. It recognises a host by its run
+ * directory among the arguments. In a mixed cluster, the lab's n3 and the target "b" of the driver tests have
+ * QEMU 10. Every guest then gets the machine type of 7.2, as docs/guide/maintenance.md advises.
  */
 function chooser(hosts: Hosts, old_program: string, new_program: string, log: string): string {
   if (hosts === 'QEMU 10') return `#!/bin/sh\necho 10 >>'${log}'\nexec '${new_program}' "$@"\n`;

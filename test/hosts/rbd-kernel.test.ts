@@ -19,7 +19,7 @@ test('a blocklist entry cuts off one kernel mapping, and no other', { skip }, as
   const host = (await withUmlHosts(t, 1, no_agent))[0]!;
   const ceph = await withCeph(t, '10.99.0.254', host.namespace);
   for (const name of ['a', 'b']) await ceph.run('rbd', 'create', '--size', '8', name);
-  // The host may have seen the directory while it was empty.
+  // Use a copy of /etc/ceph, because the host may have cached that directory while it was empty.
   await ceph.run('cp', '-r', '/etc/ceph', dir);
   await ok(host.sh(`mount --bind ${dir}/ceph /etc/ceph`));
   assert.match(

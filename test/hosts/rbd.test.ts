@@ -75,7 +75,7 @@ test('instances on Ceph', { skip }, async (t) => {
     await skein('instance modify --ignore-ipolicy -t file web');
     await skein('instance modify --ignore-ipolicy -t rbd web');
     assert.equal(await checksum('web'), before);
-    // The checksum of 64 MiB of zeros.
+    // This is the checksum of 64 MiB of zeros, so the disk is not empty.
     assert.doesNotMatch(before, /^7f614da9329cd3aebf59b91aadc30bf0/);
     await skein('instance remove --force web');
     assert.doesNotMatch((await cli(lab, 'n1', ['cluster', 'verify'])).stdout, /ERROR/);

@@ -1,4 +1,7 @@
-/** What another program undoes on a host is restored for the running guests, and real packets pass again. */
+/**
+ * Tests that the agent restores the network setup of running guests after another program has removed it, and
+ * that real packets pass again.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import test from 'node:test';
@@ -21,7 +24,7 @@ const sh = (script, where = host_network) => where.run(['sh', '-ec', script]);
 const new_bridge = `ip link add br0 up address 02:00:00:00:00:fe type bridge mcast_snooping 0
   ip address add 10.0.0.254/24 dev br0`;
 
-/** One round of the agent. Resolves with its events. */
+/** Runs one round of the agent's restoring of NICs, and resolves with its events. */
 async function round(networks, nics) {
   const events = [];
   networks.problems.onEvent(({ instance, text }) => events.push(`${instance}: ${text}`));
@@ -51,7 +54,7 @@ async function assertTraffic() {
   await host.probe([to(a, b, 80, true), to(a, b, 22, false), to(r, b, 80, true), to(a, r, 22, true)]);
 }
 
-/** A guest with only a tap, for what needs no packets. */
+/** Sets up a guest that has only a tap device, for tests that need no packets. */
 async function lone(modes, fields) {
   const networks = new GuestNetworks({
     run_dir: '/run/lone',

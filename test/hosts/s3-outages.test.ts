@@ -111,7 +111,7 @@ test('S3 transfers survive an outage', { skip: whyNoS3, timeout: 400_000, concur
     }),
   ]);
   const refused = t.test('a refusal is reported, and not waited out', async () => {
-    // With this timeout, the test would end before the retries.
+    // The timeout is a whole day, so the test would time out if these errors were retried.
     const store = driver.s3({ ...settings, secret_key: 'wrong' }, 86_400, new AbortController().signal);
     const endless = { ...task, timeout_s: 86_400 };
     await assert.rejects(store.files('web'), /SignatureDoesNotMatch/);

@@ -1,6 +1,6 @@
 /**
- * Snapshots and clones of a guest that writes numbered records hold an unbroken sequence, also after agents
- * and hosts died.
+ * Tests that snapshots and clones of a guest that writes numbered records contain an unbroken sequence, even
+ * after agents and hosts have died.
  */
 import assert from 'node:assert/strict';
 import { renameSync, writeFileSync } from 'node:fs';

@@ -103,7 +103,7 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await act('web', 'Edit…');
     await run('firewall modify web --drop', 'out tcp 25');
     const allow = ['in tcp 80,443', 'in tcp 22 from group:admin'];
-    // Another spelling of a rule must not remove it.
+    // Writing a rule in another spelling must not remove it.
     await fill({ Allow: `in TCP 443,80\n${allow[1]}` });
     await confirm(page, 'Save');
     await assertFields(theLab(), 'firewall', 'web', { allow, drop: ['out tcp 25'] });
@@ -269,7 +269,8 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await run('instance remove -f web1');
     await open('security-groups');
     await act('web', 'Remove…');
-    // The cluster refuses it for a use that has begun since the dialog was opened.
+    // The cluster refuses the removal, because another rule has started to use the group since the dialog was
+    // opened.
     await run('firewall add late --allow', 'in tcp 22 from group:web');
     await assert.rejects(confirm(page, 'Remove'), /still used by a rule of late/);
     await run('firewall remove late');

@@ -65,8 +65,8 @@ describe('the first week in the web interface', { skip: no_browser }, () => {
   }
 
   /**
-   * Runs axe on what is shown, and tries it at a phone's width. SKEIN_TEST_SCREENSHOTS is a prefix for
-   * pictures of both.
+   * Runs the accessibility checker axe on the page, and checks that the page fits the width of a phone and of
+   * a laptop. If SKEIN_TEST_SCREENSHOTS is set, screenshots are saved with that prefix.
    */
   async function inspect(name: string): Promise<void> {
     const prefix = process.env['SKEIN_TEST_SCREENSHOTS'];

@@ -154,7 +154,7 @@ describe('the instance pages', { skip: no_browser }, () => {
     const jobs = (await rows(theLab(), 'n1', 'job')).length;
     for (const path of ['instances', 'create', ...tabs]) {
       await open(path, reader);
-      // Sorting, filtering and copying remain.
+      // A reader gets no controls except those for sorting, filtering and copying.
       const controls = reader.locator(
         'main :is(.button:not(.quiet), input:not([type=search]), canvas:not(.graph *))',
       );

@@ -1,4 +1,7 @@
-/** Finding things in Chromium, and the ways out of refusals. The tests are the steps of one visit. */
+/**
+ * Tests searching in the web interface with Chromium, and the remedies that it offers after a refusal. The
+ * tests are the steps of one visit.
+ */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';

@@ -63,7 +63,8 @@ describe('warnings in the web interface', { skip: no_browser }, () => {
     const notice = page.getByRole('dialog').locator('.silent-node');
     await notice.waitFor({ state: 'hidden' });
     await labCut(lab(), 'n3', 'in');
-    // The silence begins with the last answer, which may still be on its way.
+    // The page's timeout counts from the last response, which may still be in flight. So advance its clock
+    // after each response.
     const afterLateAnswer = () => page.clock.runFor(5_000);
     page.on('response', afterLateAnswer);
     // The limit is measured on the page's own clock, so that a slow machine cannot fail the test.

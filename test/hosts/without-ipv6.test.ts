@@ -1,4 +1,4 @@
-/** A host that was booted with ipv6.disable=1. */
+/** Tests a host that was booted with ipv6.disable=1. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { shellWord } from '../../src/text/escape.ts';
@@ -13,7 +13,8 @@ test('a host without IPv6 listens on its default addresses, and serves guests', 
 }, async (t) => {
   const [host] = await withUmlHosts(t, 1, undefined, { kernel: ['ipv6.disable=1'], agent: [] });
   await ok(host.sh('test ! -e /proc/sys/net/ipv6'));
-  // This kernel must complete checksums by itself. The host has its own copy of the file system.
+  // Remove ethtool, so that this kernel completes checksums by itself. That affects only the host's own copy
+  // of the file system.
   await ok(host.sh('rm -f /usr/sbin/ethtool'));
   // User-Mode Linux has no inet tables. So the DNS link goes without its rules, and private networks are left
   // out.

@@ -69,7 +69,8 @@ const printed = (host: XenDriverHost, pattern: RegExp) =>
   until(`the guest prints ${pattern}`, async () => pattern.test(await host.call('output', 'web')));
 
 /**
- * Under emulation the keeper's time for one attempt may be too short. The agent tries again in the same way.
+ * Retries holding the guest, as the agent would, because under emulation a single attempt of the keeper may
+ * time out.
  */
 const hold = (host: XenDriverHost) =>
   until('the guest is held', () =>
@@ -101,7 +102,7 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
       throw new Error(`${error.message}\n${readFileSync(join(dir, 'server1.log'), 'utf8')}`);
     });
   }
-  /** What the guest has last written to the disk that both hosts share. */
+  /** Returns the count that the guest last wrote to the disk that both hosts share. */
   const count = (): number =>
     Number(/^count (\d+)/.exec(readFileSync(join(dir, 'disk'), 'latin1'))?.[1] ?? 0);
   const writes = (before = count()) => until('the guest writes', async () => count() !== before);
@@ -148,7 +149,7 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
   });
 
   await step('a PV guest has its disks, NIC, console and CPU, and its memory comes from Xen', async () => {
-    // dom0 has only half of it.
+    // dom0 has only half of the host's memory, so a larger total must come from Xen.
     await until('Xen has answered', async () => (await a.call('resources')).total_memory_mib > 3000);
     const before = await a.call('resources');
     await a.call('start', web, run);
@@ -257,7 +258,7 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
     },
   );
 
-  // Its console is silent afterwards, which docs/guide/xen.md lists as a known fault.
+  // The guest's console stays silent after this migration, which docs/guide/xen.md lists as a known fault.
   await step('a PVH guest migrates live with its disk and its NIC', async () => {
     await migrate(pvh, true);
     await b.powerOff();

@@ -1,7 +1,8 @@
 /**
- * `migration_caps=auto-converge` with real QEMUs. It takes the busy record guest: what the smaller ones of
- * the driver's own tests write again and again is missed by an emulating QEMU (docs/reference/kvm.md, "Live
- * migration"), so that they converge anyway.
+ * Tests `migration_caps=auto-converge` with real QEMUs. It needs the busy record guest. An emulating QEMU
+ * misses the repeated writes of the smaller guests in the driver's own tests, so those always converge.
+ *
+ * See docs/reference/kvm.md, "Live migration".
  */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';

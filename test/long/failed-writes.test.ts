@@ -1,7 +1,7 @@
 /**
- * The boot-sector guests that acknowledge writes must be able to fail. After a failed write the firmware sets
- * the sector count of the address packet to 0, and a write of no sectors succeeds: a guest that does not set
- * the count again reports every later write as done.
+ * Tests that the boot-sector guests which acknowledge writes also report failed writes. After a failed write,
+ * the firmware sets the sector count in the disk address packet to 0, and a write of zero sectors succeeds. A
+ * guest that does not reset the count would report every later write as done.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
@@ -57,7 +57,7 @@ for (const { name, sector, done, failed } of guests) {
         return reports.length >= 5;
       });
       assert.equal(reports.slice(0, 5).join(''), failed + (once ? done : failed).repeat(4));
-      // Both keep the number of their last write in the second sector.
+      // Both kinds of guest keep the number of their last write in the second sector.
       if (once) assert.ok((await readFile(path)).readUInt32LE(512) >= 4);
     });
   }

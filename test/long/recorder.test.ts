@@ -3,7 +3,10 @@ import test from 'node:test';
 import { missingRecords, record, record_disk_mib, recordOffset } from './record-guest.ts';
 import { Judge } from './recorder.ts';
 
-/** `n1 A 5`: who says what. */
+/**
+ * Feeds console lines to a new judge. In `n1 A 5`, the guest on n1 acknowledges record 5. `F` reports the
+ * last record found at boot.
+ */
 function judged(lines: readonly string[], excused: readonly string[] = []): Judge {
   const judge = new Judge();
   for (const name of excused) judge.excused.add(name);

@@ -36,7 +36,7 @@ const skein = (line: string, env?: NodeJS.ProcessEnv): SpawnSyncReturns<string> 
 before(() => {
   const script = join(import.meta.dirname, '../../scripts/package/build-client.ts');
   const tarball = execFileSync(process.execPath, [script, '--out', home], { encoding: 'utf8' }).trim();
-  // That user may be unable to enter the checkout.
+  // Copy Node, because that user may have no access to the checkout.
   fs.copyFileSync(process.execPath, join(home, 'node'));
   if (nobody) fs.chownSync(home, nobody.uid, nobody.gid);
   const { status, stderr, error } = run('npm', ['install', '-g', '--offline', '--prefix', prefix, tarball], {

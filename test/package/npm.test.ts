@@ -21,8 +21,8 @@ const search_path = (process.env['PATH'] ?? '').split(delimiter).filter((path) =
 const has = (program: string): boolean => search_path.some((path) => existsSync(join(path, program)));
 const skip = !has('qemu-system-x86_64') && 'needs the Debian package qemu-system-x86';
 
-// What `npm run` tells its scripts about the checkout must not reach another npm. The CA of a registry mirror
-// must.
+// The variables that `npm run` sets for the checkout must not reach another npm. NODE_EXTRA_CA_CERTS is kept,
+// because a registry mirror may need it.
 const inherited =
   /^(npm_(package_|lifecycle_|config_local_prefix)|NODE_(?!EXTRA_CA_CERTS)|SKEIN_|INIT_CWD|GIT_(DIR|INDEX))/;
 const env = {
@@ -68,7 +68,8 @@ async function repository(name: string): Promise<string> {
 }
 
 /**
- * One lab at a time: installations may run side by side, but a lab needs the processor to keep its leases.
+ * Only one lab runs at a time. Installations may run in parallel, but a lab needs enough CPU time to renew
+ * its leases.
  */
 let labs: Promise<unknown> = Promise.resolve();
 

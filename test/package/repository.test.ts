@@ -1,4 +1,6 @@
-/** What `npm run package` writes and refuses. test/hosts/package.test.ts shows the repository to apt. */
+/**
+ * Tests what `npm run package` writes and refuses. test/hosts/package.test.ts tests the repository with apt.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync, type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';

@@ -3,7 +3,10 @@ import { test } from 'node:test';
 import { assertWell, runSimulator, swarmBase } from './budgeted.ts';
 
 const big_hosts = 200;
-/** Others take five times as long to come together again: those are for who asks for seeds. */
+/**
+ * The default seed is fixed, because other seeds take five times as long to converge. They are used only if
+ * SKEIN_SWARM_BASE is set.
+ */
 const big_seed = process.env['SKEIN_SWARM_BASE'] === undefined ? '31516898' : swarmBase();
 const big_limit_s = 900;
 

@@ -1,10 +1,10 @@
 /**
- * The swarm, eight minutes of it: consensus alone, and beside it whole agents, in small clusters and then in
- * those of up to 50 hosts. What fails ends with the line that replays it.
+ * Runs the simulators for eight minutes: consensus alone and, in parallel, whole agents, first in small
+ * clusters and then with up to 50 hosts. A failure prints the command that replays it.
  *
- * The seeds are drawn from SKEIN_TEST_SEED: others with every change of the code, the same ones in the same
- * order wherever it is tested. `SKEIN_SWARM_BASE=new` draws others until the time is over, and
- * `SKEIN_SWARM_BASE=0x…` takes those again.
+ * The seeds derive from SKEIN_TEST_SEED. They differ with every change of the code, but are the same on every
+ * machine. `SKEIN_SWARM_BASE=new` draws new seeds until the time is up, and `SKEIN_SWARM_BASE=0x…` repeats
+ * those.
  */
 import { test } from 'node:test';
 import { assertWell, type Ended, runSimulator, swarmBase, swarmSeconds } from './budgeted.ts';
@@ -15,7 +15,9 @@ const base = swarmBase();
 const grace_s = 400;
 
 /**
- * @param seeds that eight minutes hold on two slow processors: a faster machine judges the same, only sooner
+ * Runs a simulator for `share` of the time budget.
+ * @param seeds The number of seeds that fit into the budget on two slow CPUs. A faster machine runs the same
+ * seeds and finishes sooner.
  */
 function runFor(share: number, seeds: number, ...args: readonly string[]): Promise<Ended> {
   const most = process.env['SKEIN_SWARM_BASE'] === undefined ? ['--seeds', String(seeds)] : [];

@@ -143,7 +143,7 @@ describe('the provider', () => {
       };
       await assertFields(lab(), 'instance', name, { ...kept, description: 'New', 'hv/hyperv': true });
       await assertFields(lab(), 'schedule', name, { keep: 'last=2,daily=7' });
-      // What the file has named returns to its default.
+      // A setting that is removed from the file returns to its default.
       declare(second, bare);
       await converge(second);
       await assertFields(lab(), 'instance', name, { ...kept, description: '', 'hv/hyperv': null });

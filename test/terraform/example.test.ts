@@ -1,4 +1,4 @@
-/** OpenTofu applies the shipped example with QEMU guests. */
+/** Tests that OpenTofu applies the shipped example, with real QEMU guests. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +18,10 @@ import {
   workspaceOf,
 } from './support.ts';
 
-/** A member looks up the image and the network, and has no placement rules. */
+/**
+ * Adapts the example for a project member, who looks up the image and the network instead of creating them,
+ * and sets no placement rules.
+ */
 const forMember = (example: string): string =>
   example
     .replace(/^resource ("skein_(?:image|network)" .*?\n.*?\n).*?^}/gms, 'data $1}')

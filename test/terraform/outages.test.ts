@@ -1,4 +1,4 @@
-/** OpenTofu while hosts fail. */
+/** Tests OpenTofu with the provider while hosts fail. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,7 @@
-/** One instance that moves between two sites, with a workspace at each. */
+/**
+ * Tests the Terraform provider with an instance that moves between two sites, each of which has its own
+ * workspace.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { waitUntil } from '../cluster/support.ts';

@@ -74,7 +74,7 @@ for (const request of [
     const cluster = { call: async (method: string) => plans[method] } as unknown as ClusterApi;
     const asked = { query: new QueryArgs(query) } as RapiRequest;
     const plan = (await route('GET', path).resource.answer(asked, cluster)) as Plan;
-    // The command makes its own plan.
+    // The command computes its own plan, so the planned moves are compared separately.
     const { skein_moves, ...op } = plan.op;
     assert.deepEqual(skein_moves, path.endsWith('maintenance') ? undefined : [['web', 'n1', 'n2']]);
     const action = {

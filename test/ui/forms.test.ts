@@ -1,4 +1,7 @@
-/** The pure parts of the forms: errors at fields, what an edit sends, and titles. */
+/**
+ * Tests the pure functions behind the web interface's forms: assigning errors to fields, what an edit sends,
+ * and titles.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from 'yaml';

@@ -1,4 +1,4 @@
-/** The pure readers of what users type into the instance pages. */
+/** Tests the pure functions that parse what users type into the instance pages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseSize, sizeText } from '../../ui/actions/sizes.ts';

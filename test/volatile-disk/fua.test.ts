@@ -58,7 +58,10 @@ async function setUp(t: TestContext, path: string | undefined) {
   const stable = (disk: GuestDisk): Buffer =>
     readFileSync(join(volatile.stable_dir, relative(join(dir, 'disks'), disk.path)));
 
-  /** The fault shows in the first write, and in the first one after a flush. */
+  /**
+   * Asserts that each write is durable. QEMU's bug affects the first write, and the first write after a
+   * flush.
+   */
   async function assertSyncs(disk: GuestDisk, write: (byte: number) => Promise<unknown>): Promise<void> {
     for (const byte of [0x51, 0, 0x52]) {
       await write(byte);

@@ -1,4 +1,7 @@
-/** The walk's judgment of disks accepts what a guest can leave behind, and nothing else. */
+/**
+ * Tests the disk check of the random walk (test/walk). It must accept every disk state that a guest can leave
+ * behind, and no other.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {

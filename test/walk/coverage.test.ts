@@ -1,4 +1,7 @@
-/** A new opcode must join the walk, or be listed here with the reason why it need not. */
+/**
+ * Tests that every opcode is either used by the random walk (test/walk), or listed here with the reason why
+ * not.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 import { testWalk } from './as-test.ts';
 
-// This file runs beside another one. The busy outage has a time limit, so it is in a file that runs alone.
+// Runs the random walk on file storage. This file runs in parallel with another, so it leaves out the busy
+// outage, which has a time limit and runs alone.
 await testWalk('files', 160, '^(?!busy-outage)');

@@ -18,7 +18,10 @@ const damageAt =
     error instanceof GuestFault && error.message.includes(`damaged: the sector at offset ${offset} `);
 
 const mac = (guest: number, nic: number): string => `aa:00:00:00:0${guest}:f${nic}`;
-/** Guest 1 listens, and the others connect to it. */
+/**
+ * Returns QEMU's arguments for one NIC per socket. Guest 1 listens on the sockets, and the other guests
+ * connect to it.
+ */
 const nicArguments = (sockets: readonly string[], guest: number, bus: string): string[] =>
   sockets.flatMap((path, nic) => [
     '-netdev',
@@ -65,7 +68,7 @@ describe('the burn-in guest', { skip, concurrency: 3 }, () => {
   });
 
   test('accepts a torn record in flight, but finds a lost write and other damage', async (t) => {
-    // On the smallest disk, the records follow each other.
+    // On a disk of the minimum size, the guest's records are in consecutive sectors.
     const disk = newDisk(t, least_disk_mib);
     const machine = await boot(t, disk);
     await machine.client.initialize(7);

@@ -29,7 +29,7 @@ beforeEach(() => {
   listing(null);
 });
 
-/** The opcodes that the command submitted. */
+/** Runs a command line and returns the opcodes that it submitted. */
 async function submitted(line: string): Promise<readonly unknown[]> {
   agent.requests.length = 0;
   await run(line);

@@ -1,4 +1,4 @@
-/** The htools as commands of `skein`, and what `-L` asks of an agent over its socket. */
+/** Tests the htools as commands of `skein`, including the requests that `-L` sends to the agent's socket. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -16,7 +16,10 @@ import {
 } from '../../testing/fake-agent.ts';
 
 const file = join(import.meta.dirname, '../../htools', 'golden', 'lopsided.data');
-/** Four instances on one node; the nodes in the engine's order, which is not that of their names. */
+/**
+ * A cluster with four instances on one node. The nodes are in the order of the placement engine, which is not
+ * alphabetical.
+ */
 const cluster = smallCluster({
   nodes: [['b'], ['a']],
   instances: ['4', '3', '2', '1'].map((at) => [`i${at}`, 'a', { memory_mib: 2_048 }]),
@@ -44,7 +47,8 @@ test('a tool has all that follows its name, and its output and status are those 
   const plan = await run('htools', 'hbal', '-t', file, '-q');
   assert.deepEqual([plan.status, plan.err], [0, '']);
   assert.match(plan.out, /Cluster score improved from 7\.45785888 to 1\.74025239\n/);
-  // These are options of skein, too, or none of the tool's.
+  // These arguments must reach the tool, although some are also options of `skein`, and the tool rejects most
+  // of them.
   for (const [word, status, text] of [
     ['--json', 2, /unrecognized option `--json'/],
     ['-N', 2, /unrecognized option `-N'/],
@@ -55,7 +59,7 @@ test('a tool has all that follows its name, and its output and status are those 
     assert.equal(said.status, status, word);
     assert.match(said.err, text);
   }
-  // Behind `--` nothing is an option.
+  // Arguments after `--` are not options.
   assert.equal((await run('htools', 'hinfo', '--', '--help')).status, 1);
   assert.equal((await run('htools', 'hinfo', '--', '--', '--help')).status, 1);
   assert.equal((await run('htools', 'hail')).status, 1);

@@ -1,4 +1,6 @@
-/** `skein import` and `skein export` against an agent that has a real state and the real opcodes. */
+/**
+ * Tests `skein import` and `skein export` against a fake agent that uses the real state and the real opcodes.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -128,7 +130,7 @@ test('an instance that QEMU refuses is named, and no step stops its guest', asyn
 });
 
 test('a job that fails ends it, and what was entered stays', async () => {
-  // Between the plan and its jobs somebody takes a name.
+  // Another client takes an instance name after the import was planned and before its job is submitted.
   agent.handle('submit', ({ params }) => {
     const [ops = []] = (params.jobs as { ops: OpInput[] }[]).map((job) => job.ops);
     if (ops.some((op) => JSON.stringify(op).includes('instance-add'))) world.addInstance('vm1.example.com');

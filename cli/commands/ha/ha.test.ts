@@ -17,7 +17,7 @@ test('disarming asks first, and takes a time as people write it', async () => {
   assert.equal(refused.status, 13);
   assert.match(refused.err, /For 30 min, instances of a failed node will not fail over/);
   assert.match((await runCli(agent.socket, ['ha', 'disarm', '--for', '30'])).err, /For 30 s, /);
-  // Each question has only asked for the name of the cluster.
+  // The two unconfirmed commands have only queried the name of the cluster for their prompts.
   assert.deepEqual(
     agent.requests.splice(0).map(({ method }) => method),
     ['query', 'query'],

@@ -9,7 +9,7 @@ import {
 } from '../../testing/fake-agent.ts';
 import { resetFakeCluster } from '../../testing/fake-rows.ts';
 
-/** The first job leaves two others. */
+/** Ends every job successfully. Job 40 reports that it has submitted jobs 41 and 42. */
 const jobsEnd: FakeHandler = ({ params }) => {
   const jobs = [41, 42].map((id) => [true, id]);
   return fakeJob(Number(params.job), 'success', params.job === 40 ? { result: { jobs } } : {});

@@ -14,7 +14,10 @@ const notified = join(agent.dir, 'notified');
 writeFileSync(join(agent.dir, 'systemd-notify'), `#!/bin/sh\necho "$@" >${notified}\n`, { mode: 0o755 });
 const in_unit = { NOTIFY_SOCKET: join(agent.dir, 'notify'), PATH: agent.dir };
 
-/** The limit that the agent gets, what systemd is told, and whether there is a warning. */
+/**
+ * Runs `node go-down`. Returns the time limit that the agent receives, the notification that systemd
+ * receives, and whether the command printed a warning.
+ */
 async function goDown(minutes: number | null, env: Record<string, string>): Promise<readonly unknown[]> {
   writeFileSync(notified, '');
   agent.handle('query', (request) => {

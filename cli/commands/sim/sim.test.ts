@@ -51,7 +51,7 @@ function clusterOf(instances: readonly object[], lease_ms: number): void {
     instance: instances,
   };
   agent.handle('query', ({ params }) => {
-    // Names would select by name, of which the simulation is to know none.
+    // The query must not select by name, because no name from the real cluster may reach the simulation.
     assert.deepEqual(params['names'], []);
     return { rows: rows[String(params['resource'])], stale_ms: null, index: 1 };
   });

@@ -1,6 +1,6 @@
 /**
- * What a client writes down for each answer of an agent: only what the API promises. The agents here are
- * stand-ins.
+ * Tests the history that a client of the torture test records for each answer of an agent. A record may claim
+ * only what the API guarantees. The agents are fakes.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,10 +19,10 @@ interface Request {
   readonly method: string;
 }
 
-/** What the stand-in does with a request; null: it hangs up. */
+/** Returns the fake agent's answer to a request, or null to close the connection. */
 type Reply = (request: Request) => object | null;
 
-/** Runs a client against one stand-in until `enough` records are there; all that it wrote down. */
+/** Runs a client against one fake agent until it has written `enough` records, and returns all records. */
 async function recordsOf(reply: Reply | null, enough: number): Promise<readonly HistoryRecord[]> {
   const scratch = mkdtempSync(join(tmpdir(), 'skein-client-'));
   const sockets = new Set<Socket>();
@@ -49,7 +49,8 @@ async function recordsOf(reply: Reply | null, enough: number): Promise<readonly 
     const context: RunContext = {
       nodes: [node],
       registers: [{ name: 'r', uuid: 'u' }],
-      // In turn low, middle and high: a write, a compare-and-set, a read.
+      // Each operation draws two numbers. The second is low, medium and high in turn, which selects a write,
+      // a compare-and-set and a read.
       random: () => [0.1, 0.1, 0.1, 0.7, 0.1, 0.9][turn++ % 6]!,
       now_us: () => ++now_us,
       pause: () => new Promise((resolve) => setImmediate(resolve)),

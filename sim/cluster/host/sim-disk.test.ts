@@ -1,4 +1,7 @@
-/** The faults of a simulated disk: one bit and no more, no room and no errors beyond what was asked for. */
+/**
+ * Tests that a simulated disk injects exactly the requested faults: a flipped bit, a power cut, a full disk
+ * or I/O errors.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SimDisk } from './sim-disk.ts';
@@ -52,7 +55,8 @@ test('at a power cut each change that was not synced is there or not, in its tur
   await file.write(0, Buffer.from('SOME'));
   await file.write(2, Buffer.from('--'));
   await file.truncate(5);
-  // Of the names first, then of each change: the second write is lost.
+  // The first value keeps the directory changes. The others apply to the three unsynced changes in order, so
+  // the second write is lost.
   const shares = [1, 1, 0, 1];
   disk.powerCut(() => shares.shift() ?? assert.fail('asked once more than there are changes'));
   assert.equal(Buffer.from(await opened.read('a')).toString(), 'SOMEt');

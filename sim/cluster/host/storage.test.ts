@@ -13,7 +13,7 @@ import { newMirrorStore } from './mirror.ts';
 import type { SimProcess } from './sim-process.ts';
 import { createSimStorage } from './storage.ts';
 
-// The contract is not about time, so everything is answered at once.
+// The storage contract does not test timing, so this fake process answers without delay.
 const proc = {
   answer: async <T>(_delay_ms: number, act: () => T): Promise<T> => act(),
   sleep: async () => undefined,
@@ -51,7 +51,7 @@ function withoutPeer(driver: StorageDriver, { here }: Pick<DrbdDeps, 'here'>): S
   };
 }
 
-// The contract creates volumes, which a template that only adopts them cannot.
+// Templates that can only adopt existing volumes are left out, because the contract tests create volumes.
 for (const template of templatesWhere((name) => hasDisks(name) && templateOf(name).adoption !== 'only')) {
   storageContract(
     template,

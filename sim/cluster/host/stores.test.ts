@@ -1,5 +1,6 @@
 /**
- * What is being written when its agent or the power goes is there or not, whole; a device that fails says so.
+ * Tests the simulated stores. A write that a crash or power cut interrupts is stored completely or not at
+ * all, and a failing device reports errors.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

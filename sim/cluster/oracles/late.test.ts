@@ -1,4 +1,7 @@
-/** The oracles of placement, explanations, bounds of the wire, and of promises after a recovery. */
+/**
+ * Tests the oracles (the simulator's invariant checkers) for placement, explanations, network limits, and the
+ * guarantees after a recovery.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { accept, instanceAdd, node, stateWith, three_nodes } from '../../../src/config/testing/fixtures.ts';
@@ -193,8 +196,8 @@ test('a leader takes up its duties with less applied than somebody had in an ear
   all.knows('n1', member(1, 3, 40));
   all.knows('n2', member(1, 3, 39));
   all.leads('n2', member(1, 4, 40));
-  // A follower may apply the first entry of a term before its leader does; terms of another generation are
-  // others.
+  // Neither case is a violation. A follower may apply the first entry of a term before its leader does, and
+  // terms of different cluster generations are unrelated.
   all.knows('n1', member(1, 4, 42));
   all.leads('n2', member(1, 4, 41));
   all.leads('n3', member(2, 5, 12));

@@ -1,4 +1,7 @@
-/** The oracles of leases, jobs and harm see what they are there for, and leave alone what is right. */
+/**
+ * Tests that the oracles (the simulator's invariant checkers) for leases, jobs, and paused or killed guests
+ * report violations and accept correct behaviour.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha, scaled_ha } from '../../../src/config/defaults.ts';
@@ -55,7 +58,7 @@ test('a lease granted by a leader of an earlier term, for a renewal sent when a 
   oracle.elected(1, 5);
   oracle.granted('a', grant(4), before);
   oracle.granted('a', grant(5), oracle.latestTerm(1));
-  // In another generation of the cluster terms are others.
+  // The terms of another generation of the cluster are counted separately.
   oracle.granted('b', grant(2), oracle.latestTerm(2));
   assert.equal(breaches.length, 0);
   oracle.granted('a', grant(4), oracle.latestTerm(1));
@@ -114,13 +117,15 @@ test('harm is needless where the leader, or long enough a majority, was in reach
     harms(default_ha, 'paused', 12_000, 12_000),
     harms(default_ha, 'killed', 10_000, 10_000),
     harms(default_ha, 'killed', 16_000, 16_000),
-    // A new leader a moment ago: it is the lack of one that counts.
+    // A leader was elected a moment ago, so the oracle judges by how long a majority has been reachable.
     harms(default_ha, 'paused', 100, 14_000),
     harms(default_ha, 'paused', 100, 20_000),
-    // Another leads, whose entries do not come here: renewals through others count for T.
+    // The leader's Raft entries do not reach this host. Its relayed lease renewals are accepted only for the
+    // failover timeout, so the second pause is justified.
     harms(default_ha, 'paused', 0, 24_000, 24_000),
     harms(default_ha, 'paused', 0, 32_000, 32_000),
-    // Shorter than an election: it does not outlast one.
+    // The scaled lease is shorter than an election, so a reachable majority alone does not make a pause a
+    // violation.
     harms(scaled_ha, 'paused', 100, 20_000),
     harms(scaled_ha, 'paused', 9_000, 20_000),
   ];

@@ -1,4 +1,7 @@
-/** O16 and O17 accept a repair that is in time and predicted, and report one that is not. */
+/**
+ * Tests that the oracles O16 (repair time) and O17 (prediction by `ha what-if`) accept a timely, predicted
+ * repair and report any other.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { WhatIf } from '../../../src/node/services/api/plan-types.ts';

@@ -1,4 +1,7 @@
-/** The workload has every opcode, and its jobs really run. */
+/**
+ * Tests that the simulator's workload has a recipe (a job generator) for every opcode, and that its jobs
+ * succeed.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { opcodes } from '../../../src/ops/opcodes/registry.ts';
@@ -7,7 +10,7 @@ import { settle } from '../runs/run-seed.ts';
 import { op, type Recipe } from './recipe.ts';
 import { exemptions, recipes } from './table.ts';
 
-/** Some recipes suit only one instance or one node in five. */
+/** The number of attempts per recipe. Some recipes succeed for only one in five instances or nodes. */
 const most_draws = 100;
 
 test('every opcode has either a recipe or an exemption with a reason', () => {
@@ -16,7 +19,10 @@ test('every opcode has either a recipe or an exemption with a reason', () => {
   for (const [id, reason] of Object.entries(exemptions)) assert.match(reason, /^.{20,}\.$/, id);
 });
 
-/** The last error of a recipe that never succeeds; otherwise null. */
+/**
+ * Submits jobs of a recipe until one succeeds, and then returns null. Returns the last error if none
+ * succeeds.
+ */
 async function failureOf({ jobs, finish, rest }: QuietCluster, recipe: Recipe): Promise<string | null> {
   let error: unknown;
   for (let draw = 0; draw < most_draws; draw += 1) {
@@ -35,7 +41,8 @@ test('every recipe gives a job that succeeds', async () => {
   const failures: (string | null)[] = [];
   for (const recipe of recipes) {
     failures.push(await failureOf(quiet, recipe));
-    // The next recipe may need the name of a copy, or a disk without snapshots.
+    // Remove copies and snapshots, because the next recipe may need a copy's name or a disk without
+    // snapshots.
     const { state } = quiet.cluster.leader()!.member;
     for (const { name } of state.list('instances'))
       if (name.startsWith('copy')) await quiet.finish([op('INSTANCE_REMOVE', { instance_name: name })]);

@@ -1,4 +1,6 @@
-/** Many guests are repaired at once, in log entries that they share. All oracles apply. */
+/**
+ * Tests the repair of many guests at once, which shares Raft log entries among them. All oracles are active.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../../src/config/defaults.ts';

@@ -1,6 +1,7 @@
 /**
- * A host loses power while it makes a disk: the job is undone without it. What it made goes when it is back,
- * or, on shared storage, at once by another host; what belongs to an instance is not touched.
+ * A host loses power while it creates a disk, and the job is rolled back without that host. The leftover
+ * volume is deleted when the host returns, or at once by another host if the storage is shared. Volumes that
+ * belong to an instance must stay.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,4 @@
-/** Every partial failure of a host, on `mirror` and on DRBD. */
+/** Simulates every kind of partial host failure, with the disk templates `mirror` and DRBD. */
 import { test } from 'node:test';
 import { runPartialFailures } from './run-partial-failures.ts';
 

@@ -1,7 +1,7 @@
 /**
- * An instance that becomes protected while it runs: its keeper does not know and will not end it without the
- * agent's help, so it must not be started elsewhere for silence alone before it was started anew
- * (docs/internals/fencing.md, property P).
+ * Tests an instance that becomes protected (eligible for automatic failover) while it runs. Its keeper does
+ * not know that, and will not stop the guest without the agent's help. So until the guest has been restarted,
+ * an unreachable host alone must not cause a failover (docs/internals/fencing.md, property P).
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -66,7 +66,10 @@ const create = (cluster: SimCluster, tags: readonly string[]) =>
     tags,
   });
 
-/** Its host is cut off while its agent is not there to see: only the keeper can stop the guest. */
+/**
+ * Cuts off the guest's host and crashes its agent, so that only the keeper can stop the guest. Returns a
+ * function that tells whether the guest runs on a given host.
+ */
 async function loseHost(cluster: SimCluster): Promise<(host: string) => boolean> {
   await cluster.run(20_000);
   const lost = cluster.hosts[1]!;
@@ -87,7 +90,10 @@ async function isFailedOver(cluster: SimCluster): Promise<void> {
   assert.equal(cluster.marks.count('keeper killed'), 0);
 }
 
-/** Left where it is, and running: nobody there would have ended it. */
+/**
+ * Asserts that the guest keeps running on its unreachable host and does not fail over, since nothing on that
+ * host would stop it.
+ */
 async function waitsForItsHost(cluster: SimCluster): Promise<void> {
   const runsOn = await loseHost(cluster);
   await cluster.run(120_000);

@@ -1,4 +1,4 @@
-/** The job queue as a whole, by the API of an agent: drained, with rules, and emptied of what is old. */
+/** Tests the job queue through an agent's API: draining, job filters, and archiving old jobs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { QueryAnswer } from '../../../src/node/services/query/types.ts';
@@ -16,7 +16,7 @@ const habits = {
   start_fails: 0,
 };
 
-/** Founds a cluster; to a way to call its agent. */
+/** Creates a cluster of one node, and returns a function that calls its agent. */
 async function found() {
   const cluster = new SimCluster({
     seed: 1,

@@ -1,4 +1,7 @@
-/** What no replica would take is refused before it is written to any log, by whichever way it comes. */
+/**
+ * Tests that a request which every replica would reject is refused before it reaches the Raft log, whether it
+ * comes from a client or from another agent.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Trace } from '../../kit/trace.ts';
@@ -55,7 +58,7 @@ test('requests, archives and tokens of a wrong shape cost no entry', async () =>
     await refused(() => host!.agent!.call('token.revoke', { id: 'no such id' })),
     /^invalid: token-revoke\.id: "no such id" is not a valid ID/,
   );
-  // Another agent's word, past its own local checks.
+  // Calls the leader as another agent would, which bypasses the checks of the local API.
   const lead = (method: 'lead.submit' | 'lead.propose', params: unknown) => () =>
     host!.member!.leader.call(method, params as never, { timeout_ms: 5_000, repeat: true });
   assert.match(

@@ -55,7 +55,10 @@ async function start(disk_template: string) {
     assert.equal(job(id).status, 'success', JSON.stringify(job(id).ops[0]!.result));
   }
 
-  /** Calls of this verb get no answer any more. Resolves when the job has made one. */
+  /**
+   * Submits a job and makes all calls of `verb` hang. Resolves with the job's ID once the job has made such a
+   * call.
+   */
   async function hangIn(verb: string, ...ops: readonly OpInput[]): Promise<number> {
     const send = member.mesh.call.bind(member.mesh);
     let hangs = false;

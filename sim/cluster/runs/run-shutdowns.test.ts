@@ -1,4 +1,4 @@
-/** Every way of shutting hosts down, on `mirror` and on DRBD. */
+/** Simulates every way of shutting hosts down, with the disk templates `mirror` and DRBD. */
 import { test } from 'node:test';
 import { runShutdowns } from './run-shutdowns.ts';
 

@@ -1,4 +1,7 @@
-/** Starts and shutdowns that end halfway: what repair does about them, and which of them O8 excuses. */
+/**
+ * Tests starts and shutdowns that are interrupted halfway: how automatic repair handles them, and which of
+ * them the convergence oracle O8 tolerates.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Job, OpInput } from '../../../src/config/model.ts';
@@ -53,7 +56,7 @@ async function start() {
     no_install: true,
   };
   assert.equal(await run({ ...create, disk_template: 'file', disks: [{ size: 8 }], nics: [] }), 'success');
-  // Acts begin at a whole millisecond.
+  // Advance to a whole millisecond, because acts (the injected faults) can only begin at one.
   await cluster.run(Math.ceil(cluster.time.now_ms) - cluster.time.now_ms);
   const n2 = cluster.hosts[1]!;
   const guest = (): string | undefined => n2.kernel?.guests.get('guest/web')?.monitor;

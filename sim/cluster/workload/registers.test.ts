@@ -1,6 +1,6 @@
 /**
- * What clients write down of the registers, for each answer of an agent; and that an agent which errs is
- * found out.
+ * Tests the history that simulated clients record when they read and write registers (values in the
+ * configuration). Also tests that wrong answers of an agent are detected.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,7 +14,9 @@ const turn = (next: () => void) => void setImmediate(next);
 const keys = ['os', 'tag/a', 'tag/b'];
 
 type Params = Readonly<Record<string, unknown>>;
-/** Stands before every agent: what it answers, or what `ask`, the agent itself, does. */
+/**
+ * Intercepts every call to an agent. It returns its own answer, or calls `ask` to get that of the real agent.
+ */
 type Between = (
   ask: () => Promise<unknown>,
   method: string,
@@ -22,7 +24,10 @@ type Between = (
   host: string,
 ) => Promise<unknown>;
 
-/** Registers of a small cluster without faults, after 30 s; `between` from the first client on. */
+/**
+ * Runs a small cluster without faults for 30 s and returns its registers. `between` intercepts the calls of
+ * all clients.
+ */
 async function ran(between: Between): Promise<Registers> {
   const habits = { sync_ms: 1, pipe_ms: 0.1, deaf_guests: 0, mute_monitors: 0, start_fails: 0 };
   const cluster = new SimCluster({

@@ -1,4 +1,7 @@
-/** A new generation: it only rises, and silence says nothing of a node that was not seen in it. */
+/**
+ * Tests `cluster-recover`, which starts a new generation of the cluster. The generation only rises. If a node
+ * has not been seen in the new generation, its being unreachable does not prove that its guests have stopped.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { State } from '../api.ts';

@@ -1,4 +1,4 @@
-/** Instance policies: inheritance, what makes one sound, and states of before there were any. */
+/** Tests instance policies: inheritance, validation, and loading a state from before policies existed. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -30,7 +30,7 @@ const pair: fc.Arbitrary<SpecRange> = fc
   .tuple(spec, spec)
   .map(([a, b]) => ({ min: higher(a, b, Math.min), max: higher(a, b, Math.max) }));
 const ratio = fc.integer({ min: 10, max: 990 }).map((tenths) => tenths / 10);
-/** Sound in its parts; keys are there or not. */
+/** Generates group policies in which each key is either absent or valid by itself. */
 const group_parts: fc.Arbitrary<GroupIPolicy> = fc.record(
   {
     minmax: fc.array(pair, { minLength: 1, maxLength: 4 }),

@@ -1,4 +1,4 @@
-/** Mirrored disks: which copies count, and under which epoch. */
+/** Tests the commands for mirrored disks: which replicas count as in sync, and under which epoch. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Command } from '../commands.ts';
@@ -254,12 +254,12 @@ describe('mirrored disks', () => {
     const { epoch, in_sync } = mirrorOf(state);
     assert.deepEqual([epoch, in_sync], [2, ['node-1', 'node-2']]);
 
-    // Its own copy had answered an error.
+    // The replica on the source node has returned an error, so only the new owner's replica stays in sync.
     const differs = made(inSync(), { ...begin, node: 'node-2' });
     accept(differs, { ...arrives, alone: true });
     assert.deepEqual(mirrorOf(differs).in_sync, ['node-2']);
 
-    // The other copy was lost while the guest was on its way: it stays.
+    // The target's replica falls out of sync during the migration, so the guest must stay on its node.
     const degraded = made(inSync());
     accept(degraded, { ...begin, node: 'node-2' });
     accept(degraded, alone());
@@ -282,7 +282,8 @@ describe('mirrored disks', () => {
     accept(state, { type: 'cluster-recover', time, generation: 1, node: 'node-3', words: [] });
     assert.deepEqual(mirrorOf(state).in_sync, ['node-1']);
     assert.ok(mirrorOf(state).epoch > 1_000_000);
-    // The lost voters may have given it another second copy, which alone has what was written then.
+    // The lost voters may have given the disk another secondary replica, which alone has the writes of that
+    // time. So `since` is reset to the new epoch.
     assert.equal(mirrorOf(state).since, mirrorOf(state).epoch);
   });
 

@@ -1,5 +1,6 @@
 /**
- * An instance gets other disks: all of them in one entry, with another node only when its data is given up.
+ * Tests `instance-disks`, which replaces all disks of an instance in one Raft log entry. It may change the
+ * node only if the old data is given up.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

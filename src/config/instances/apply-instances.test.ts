@@ -1,4 +1,6 @@
-/** Instances and their owners. */
+/**
+ * Tests the commands that add, change and remove instances, and that change their owner (the primary node).
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Command } from '../commands.ts';
@@ -53,7 +55,7 @@ describe('migration', () => {
     const begun = accept(state, begin());
     assert.deepEqual(begun, { job: 7, node: 'node-2', boot: 1, epoch: 2, guarded: true });
     assert.deepEqual(accept(state, begin()), begun, 'once more: the same');
-    // What would be decided anew now does not matter.
+    // The values chosen at the start of the migration apply, even if the settings have changed since.
     accept(state, { type: 'cluster-set', time, changes: { ha: { autorepair: 'off' } } });
     assert.deepEqual(accept(state, owner({ evidence: migrated })), { node: 'node-2', boot: 1, epoch: 2 });
     const after = state.get('instances', web1)!;

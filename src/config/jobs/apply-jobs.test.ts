@@ -1,4 +1,7 @@
-/** Jobs, opcodes and steps: accepted once, in order, with an end. */
+/**
+ * Tests that the commands for jobs, opcodes and steps are accepted only once and in order, and that each of
+ * these ends.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { State } from '../api.ts';

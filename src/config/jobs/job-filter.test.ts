@@ -26,7 +26,7 @@ const table: readonly [predicates: readonly (readonly [string, unknown])[], hold
   [[['jobid', ['==', 'id', '12']]], false],
   [[['opcode', ['==', 'OP_ID', 'OP_INSTANCE_CREATE']]], true],
   [[['opcode', ['=', 'OP_ID', 'OP_INSTANCE_REMOVE']]], false],
-  // One op must have both.
+  // Both conditions must hold for the same opcode.
   [[['opcode', ['&', ['==', 'OP_ID', 'OP_TEST_DELAY'], ['=~', 'instance_name', '^web']]]], false],
   [[['opcode', ['|', ['==', 'OP_ID', 'OP_TEST_DELAY'], ['=~', 'instance_name', '^db']]]], true],
   [[['opcode', ['=[]', 'tags', 'a']]], true],

@@ -1,4 +1,4 @@
-/** Networks, and the addresses that NICs are given. */
+/** Tests the commands for networks, and how addresses are assigned to NICs. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -121,7 +121,7 @@ describe('networks', () => {
   });
 });
 
-/** Of an empty state, as version 0.1.0 wrote it before the table of networks came. */
+/** The hash of an empty state in version 0.1.0, which had no table of networks. */
 const early_empty_hash = '0a56085a0db8fee05da719fcee99ed7d472bb52af3a7d1ba2e247f04e5233fea';
 
 describe('addresses of NICs', () => {
@@ -209,7 +209,9 @@ describe('addresses of NICs', () => {
     assert.deepEqual(state.get('networks', 'u-net1')!.reserved, ['10.0.0.0-10.127.255.255']);
   });
 
-  /** `of`: an instance, or an address of the prefix 10.0.0.0/29. */
+  /**
+   * Generates a random action. Depending on its kind, `of` selects an instance or an address in 10.0.0.0/29.
+   */
   const act = fc.record({
     kind: fc.constantFrom(
       'add',
@@ -288,7 +290,10 @@ function freeIn(state: State, name: string): readonly string[] {
   return all.filter((ip) => !used.has(ip) && !reserved.includes(ip));
 }
 
-/** Counted by hand, not by what the code under test counts with. */
+/**
+ * Asserts that every address is unique and inside its network. It does not use the address index of the code
+ * under test.
+ */
 function checkAddresses(state: State): void {
   const seen = new Set<string>();
   for (const { name, nics } of state.list('instances')) {

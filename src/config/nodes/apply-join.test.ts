@@ -1,4 +1,7 @@
-/** A host that is a node already asks to join: what it is told, and that no number is given to it twice. */
+/**
+ * Tests a join request from a host that is already a node: which answer it gets, and that no Raft member
+ * number is given out twice. A `life` is an ID that an agent keeps until it starts as a member.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { State } from '../api.ts';
@@ -20,7 +23,7 @@ type NodeJoin = Extract<Command, { type: 'node-join' }>;
 
 const time = now + 100;
 
-/** Node 4, let in with token t4 in life `life-1` of its agent; then the tokens of later tries. */
+/** Node 4 has joined with the token t4 and the life `life-1`. The tokens t5 and t6 are for later attempts. */
 const half_in: readonly Command[] = [
   ...three_nodes,
   tokenAdd('t4'),
@@ -29,7 +32,7 @@ const half_in: readonly Command[] = [
   tokenAdd('t6'),
 ];
 
-/** The same host asks again. */
+/** Returns another join request from the host of node 4. */
 const again = (token: string, life: string, changes: Partial<NodeJoin> = {}): NodeJoin => ({
   ...nodeJoin(4, token),
   time,
@@ -80,8 +83,8 @@ describe('a host that asks again in the life in which it was let in', () => {
   });
 
   it('is not put out again by what it asked for before, with a token that it gave up', () => {
-    // Its agent asked with t5, was not answered, and was let in with t6; it is a member when the first entry
-    // comes.
+    // The agent sent a request with t5, got no answer, and then joined with t6. The first request arrives
+    // late.
     const state = stateWith(...three_nodes, tokenAdd('t5'), tokenAdd('t6'), again('t6', 'life-1'));
     refuses(state, again('t5', 'life-1', { uuid: 'late' }), 'in-use', /not known to be down/);
   });
@@ -116,11 +119,11 @@ describe('a host that may have voted', () => {
     );
     assert.deepEqual([node.primary_ip, node.secondary_ip, node.serial_no], ['192.0.2.99', '192.0.2.99', 1]);
     assert.deepEqual(numbers(state), ['node1 1', 'node2 2', 'node3 3', 'node4 5']);
-    // The same entry once more, as a leader that died in between leaves it to its successor.
+    // The same entry is applied again, as may happen when the leader dies in between.
     const before = state.hash();
     assert.deepEqual(accept(state, asked), { uuid: asked.uuid, member: 5 });
     assert.equal(state.hash(), before);
-    // And a late one of the life before.
+    // A late request from the agent's previous life is refused.
     refuses(state, again('t6', 'life-1'), 'in-use', /not known to be down/);
   });
 

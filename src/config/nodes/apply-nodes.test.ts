@@ -1,4 +1,7 @@
-/** Cluster, tokens, nodes and tags: what is accepted, what is refused, and that a refusal changes nothing. */
+/**
+ * Tests which commands for the cluster, tokens, nodes and tags are accepted, and that a refused command
+ * changes nothing.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Command } from '../commands.ts';
@@ -104,7 +107,7 @@ describe('tokens and joining', () => {
     const state = stateWith(init, tokenAdd('t2'));
     assert.deepEqual(accept(state, nodeJoin(2, 't2')), { uuid: 'node-2', member: 2 });
     assert.equal(state.get('nodes', 'node-2')?.master_candidate, true);
-    // The same host again: its answer was lost.
+    // The same host repeats its request, because the answer was lost.
     const before = state.hash();
     assert.deepEqual(accept(state, { ...nodeJoin(2, 't2'), uuid: 'drawn-anew', time: now + 10_000 }), {
       uuid: 'node-2',

@@ -1,4 +1,4 @@
-/** A reinstalled host in the place of node 1: what it inherits, and what it does not. */
+/** Tests a reinstalled host that joins in place of node 1, and what it inherits from that node. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../commands.ts';
@@ -34,7 +34,7 @@ const confirmed: Command = {
 };
 const token = { ...tokenAdd('again'), replaces: 'node-1' } as Command;
 const ready = [lost('node-1'), confirmed, token];
-/** The host has a new key, and calls itself something else. */
+/** The reinstalled host has a new key and a different name. */
 const join: Command = { ...nodeJoin(9, 'again'), life: 'life-1' };
 
 function mirrored(name: string, nodes: readonly string[], changes: Partial<Instance> = {}): Command {

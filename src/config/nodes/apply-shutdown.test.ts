@@ -1,4 +1,4 @@
-/** The records of a planned shutdown, in the orders in which several hosts may write them. */
+/** Tests the commands of a planned shutdown, in the different orders in which several hosts may send them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../commands.ts';

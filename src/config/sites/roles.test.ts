@@ -64,7 +64,7 @@ for (const [name, own, theirs, expected] of cases)
 
 interface Side {
   readonly replica: SiteReplica;
-  /** Any of them may still arrive. */
+  /** All reports that this side has sent. Any of them may still arrive at the other side. */
   readonly told: readonly ReplicaReport[];
 }
 

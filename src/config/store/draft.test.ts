@@ -1,6 +1,6 @@
 /**
- * What a command is told by the indexes is what it would find by going through all, whatever it has written
- * so far.
+ * Tests that the indexes of a draft give the same results as a full scan, including after the command's own
+ * writes.
  */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';

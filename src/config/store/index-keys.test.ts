@@ -1,6 +1,6 @@
 /**
- * One command that enters many: what each of them may not have is seen among the others of the same command,
- * too.
+ * Tests the indexes of the state. If one command adds many objects, conflicts among those objects must be
+ * detected too.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** What must hold for any sequence of commands; and that no input breaks the state. */
+/**
+ * Property tests of the state: the invariants hold after any sequence of commands, and no input corrupts the
+ * state.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -27,7 +30,7 @@ const nodeId = small.map((n) => `node-${n}`);
 const instanceId = small.map((n) => `instance-i${n}`);
 const ended = fc.constantFrom('success' as const, 'error' as const, 'canceled' as const);
 
-/** Small numbers of names and ids, so that commands often meet. */
+/** The commands use only a few names and IDs, so that they often refer to the same objects. */
 const simple: fc.Arbitrary<Command> = fc.oneof(
   fc.constant(init),
   fc.tuple(small, small).map(([n, t]): Command => nodeJoin(n, `t${t}`)),

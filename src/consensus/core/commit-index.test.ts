@@ -1,6 +1,6 @@
 /**
- * How members hear of the commit index when it has nothing to travel with, in a core that is told when
- * (`defer_commit`).
+ * Tests how followers learn a new commit index when no append carries it. With the option `defer_commit`, the
+ * leader sends the index only when `tellCommit` is called.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -46,7 +46,8 @@ test('the next append takes it along, and then there is nothing to tell', () => 
   assert.equal(cluster.core(1).untoldCommit(), 0);
   cluster.settle();
   assert.ok(cluster.status(2).commit >= first);
-  // Somebody asked when the first was untold: the second is younger, and may still find company.
+  // A late `tellCommit` for the first entry sends nothing. The commit index of the second entry is newer, and
+  // a later append may still carry it.
   const said = recorded(cluster);
   cluster.core(1).tellCommit(first);
   cluster.settle();

@@ -1,5 +1,6 @@
 /**
- * Elections: thesis, sections 3.4, 3.6.1, 4.2.3, 6.2 and 9.6, and what went wrong elsewhere with pre-vote.
+ * Tests Raft elections (Ongaro's thesis, sections 3.4, 3.6.1, 4.2.3, 6.2 and 9.6), including pre-vote bugs of
+ * other implementations.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -35,7 +36,7 @@ function heartbeat(from: number, term: number): Message {
   return { type: 'heartbeat', from, to: 1, term, commit: 0, round: 1 };
 }
 
-/** All that the core wants to say, synced. */
+/** Returns all pending messages of the core, and reports each of its writes as synced. */
 function said(core: Core): Message[] {
   const messages: Message[] = [];
   for (let ready = core.ready(); ready !== null; ready = core.ready()) {
@@ -236,7 +237,8 @@ test('once lost, a campaign that comes to nothing is repeated within ticks, with
     if (said(core).some((m) => m.type === 'vote')) rounds.push(tick);
     core.tick();
   }
-  // random is 0.5: 7 ticks, then the cap of 5 to 10, drawn.
+  // With `random` at 0.5, the first wait is 7 ticks. Later waits hit the upper limit and are drawn from 5 to
+  // 10 ticks.
   assert.deepEqual(rounds.slice(0, 4), [0, 7, 15, 23]);
   assert.ok(rounds.every((at, i) => i === 0 || at - rounds[i - 1]! <= 10));
 });

@@ -1,4 +1,7 @@
-/** The in-memory tail: what counts as durable, what may go, and the assertions. */
+/**
+ * Tests the in-memory tail of the Raft log: which entries count as durable, which may be dropped, and its
+ * assertions.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvariantError } from '../invariant.ts';

@@ -1,7 +1,7 @@
 /**
- * A member with damaged storage: it listens and applies, and neither votes nor counts, at either side of the
- * wire (Alagappan et al., FAST 2018, section 3: a corrupted node must not take part in what its lost entries
- * could decide).
+ * Tests a member whose storage is damaged. It still receives and applies entries, but does not vote and does
+ * not count towards a quorum. Both the member and its peers enforce that. See Alagappan et al., FAST 2018,
+ * section 3: a corrupted node must not take part in decisions that its lost entries could affect.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,7 +13,10 @@ import { createCore } from './core.ts';
 const seeds = 250;
 const steps = 1_200;
 
-/** Three voters of which 1 leads and 3 was damaged after everything was acknowledged. */
+/**
+ * Returns three voters with leader 1. The storage of member 3 was damaged after it had acknowledged all
+ * entries.
+ */
 function withDamage(keeps_image = true): TestCluster {
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
@@ -154,7 +157,7 @@ test('what it says counts for nothing even if it says yes', () => {
     hint_term: 0,
   } as const;
   core.step({ ...acknowledged, from: 3, faulty });
-  // An answer from before the damage, still on its way.
+  // An acknowledgement that was sent before the damage arrives late.
   core.step({ ...acknowledged, from: 3 });
   core.step({ type: 'heartbeat-reply', from: 3, to: 1, term: 1, round: 1, faulty });
   pump();
@@ -192,7 +195,7 @@ test('only under a new number does it vote again', () => {
 });
 
 test('the most advanced log is the damaged one: what it acknowledged is not lost', () => {
-  // 3 acknowledged `b` with the leader alone; 2 never heard of it. Then 3 is damaged and the leader gone.
+  // Only the leader and member 3 store `b`. Then member 3 is damaged and the leader crashes.
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.propose(1, 'a');
@@ -240,8 +243,8 @@ test(`safety: ${seeds} seeds of ${steps} steps, with damage to a minority and, i
 });
 
 /**
- * The four properties are checked by the cluster itself; here: nobody faulty leads, and the rest goes on in
- * the end.
+ * Runs one seed. TestCluster checks Raft's four safety properties. This function also checks that no faulty
+ * member leads, and that the cluster makes progress in the end.
  */
 function run(seed: number, reached: Reached): void {
   const chance = seededRandom(seed * 104_729);

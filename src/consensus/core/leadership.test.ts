@@ -1,5 +1,6 @@
 /**
- * What a leader does for others: reads, changes of members, handing over (thesis, sections 3.10, 4 and 6.4).
+ * Tests the leader's services: reads, membership changes and leadership transfer (Ongaro's Raft thesis,
+ * sections 3.10, 4 and 6.4).
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** Which configuration follows from which changes, and what is refused in which words (thesis, chapter 4). */
+/**
+ * Tests which configuration results from a membership change, and the messages for refused changes (Ongaro's
+ * Raft thesis, chapter 4).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

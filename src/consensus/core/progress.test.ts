@@ -1,4 +1,4 @@
-/** Flow control towards one member. */
+/** Tests the leader's flow control for a single follower. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Progress } from './progress.ts';

@@ -1,4 +1,4 @@
-/** Counting, against other ways to count (thesis, sections 3.6 and 4.3). */
+/** Compares the quorum calculations with simple counting (Ongaro's Raft thesis, sections 3.6 and 4.3). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -10,7 +10,7 @@ const indexes = fc.dictionary(fc.integer({ min: 1, max: 9 }).map(String), fc.int
 const votes = fc.dictionary(fc.integer({ min: 1, max: 9 }).map(String), fc.boolean());
 const numRuns = 10_000;
 
-/** From the definition: try every index, count who has it. */
+/** Returns the highest index that a majority has, by trying every index. */
 function counted(voters: readonly MemberId[], of: Record<string, number>): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY;
   for (let index = 20; index > 0; index--) {

@@ -17,7 +17,7 @@ function coreOf(id: number, fault?: string): Core {
   return createCore(testOptions(id), fault === undefined ? initial : { ...initial, fault });
 }
 
-/** What it says after this, with all it writes on disk. */
+/** Delivers the messages to the core, syncs all its writes, and returns the messages that it sends. */
 function said(core: Core, ...messages: readonly Message[]): Message[] {
   const out: Message[] = [];
   for (const m of messages) core.step(m);
@@ -76,7 +76,7 @@ test('a relay passes heartbeats on, and reports the answers with the next', () =
     answers.map((m) => m.reports),
     [[{ id: 5, match: 0, round: 1 }, ...reports]],
   );
-  // Relieved: nothing goes on.
+  // Once the leader has taken its children away, the relay forwards no more heartbeats.
   assert.deepEqual(heartbeats(said(relay, heartbeat(4, [], { round: 3 }))), []);
 });
 
@@ -122,7 +122,8 @@ test('a relay of an old term, or with an old round, is not answered', () => {
   assert.equal(learner.status().leader, 3);
   assert.deepEqual(said(learner, heartbeat(5, [], { from: 4, round: 9 })), []);
   assert.equal(learner.status().term, 2);
-  // The next term is heard of in another way first; its rounds are counted from 1 all the same.
+  // The learner first learns the new term directly from the leader. It must still accept a relayed heartbeat
+  // of round 1, because rounds restart in each term.
   said(learner, { type: 'heartbeat', from: 2, to: 5, term: 3, commit: 0, round: 1 });
   const first = heartbeat(5, [], { from: 6, term: 3, round: 1, relay: { leader: 2, below: [] } });
   assert.equal(said(learner, first).length, 1);

@@ -88,7 +88,8 @@ test('when one of a thousand dies only its children move', () => {
     check(after, of);
     assert.equal(after.size, 999);
     const others = moved(before, after).filter((id) => !children.includes(id));
-    // Children of a relay of the first level may have to give up theirs where those would hang too deep.
+    // A child of a first-level relay may lose its own children, if these would otherwise be too deep in the
+    // tree.
     const allowed = children.filter((id) => id > 16).flatMap((id) => [...before].filter(([, p]) => p === id));
     const kin = new Set(allowed.map(([id]) => id));
     assert.deepEqual(

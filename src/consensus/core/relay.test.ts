@@ -3,8 +3,8 @@ import { Worker } from 'node:worker_threads';
 import type { SceneName } from '../testing/relay-scenes.ts';
 
 /**
- * Runs a scene of test-relay-scenes.ts in a thread of its own; what it says is a diagnostic, what it throws
- * fails.
+ * Returns a test that runs a scene of ../testing/relay-scenes.ts in a worker thread. The scene's messages
+ * become diagnostics, and an exception fails the test.
  */
 function run(name: SceneName, variant = 0) {
   return (t: TestContext) =>

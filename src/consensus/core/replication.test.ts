@@ -1,4 +1,7 @@
-/** Replication, commitment, durability and snapshots: thesis, sections 3.5, 3.6, 5 and 10.2.1. */
+/**
+ * Tests replication, commitment, durability and snapshots (Ongaro's Raft thesis, sections 3.5, 3.6, 5 and
+ * 10.2.1).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InvariantError } from '../invariant.ts';
@@ -134,7 +137,9 @@ test('the leader counts its own log only as far as it is on disk', () => {
   }
 });
 
-/** Leads term 5 over this log; what it says on the way is synced and dropped. */
+/**
+ * Returns a core that has this log and is the leader of term 5. The messages of its election are discarded.
+ */
 function leading(log: readonly Entry[]): Core {
   const core = open({ hard_state: { term: 4, vote: 0, commit: 0 }, entries: log });
   while (core.status().role === 'follower') core.tick();
@@ -163,7 +168,7 @@ test('after a rejection the leader goes back by whole terms, not entry by entry'
   const twos = new Array<number>(30).fill(2);
   const threes = new Array<number>(30).fill(3);
   const core = leading(entries(1, 1, ...threes));
-  // The follower has 1, then only entries of term 2: they part after entry 1.
+  // After entry 1, the follower has only entries of term 2, so the two logs diverge there.
   core.step(answer({ ok: false, index: twos.length + 1, hint_index: twos.length + 1, hint_term: 2 }));
   const sent = core.ready()?.messages.find((m) => m.type === 'append' && m.to === 2);
   assert.equal(sent?.type === 'append' && sent.prev_index, 1);
@@ -268,7 +273,8 @@ test('an installed snapshot that the log has passed is ignored; one of a term un
   core.installed({ index: 9, term: 4, configuration: configurationOf([1, 2]) });
   const { term, commit, applied, last_index, configuration: now } = core.status();
   assert.deepEqual([term, commit, applied, last_index, now.voters], [4, 9, 9, 9, [1, 2]]);
-  // Died before that term was written: the store says more than the hard state.
+  // The member crashed before it had stored the new term, so its snapshot has a higher term than its hard
+  // state.
   const again = open({
     snapshot: { index: 9, term: 4, configuration },
     hard_state: { term: 1, vote: 2, commit: 9 },

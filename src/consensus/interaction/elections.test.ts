@@ -1,19 +1,20 @@
 /**
- * Interaction behaviours of the widely used Go implementation, theme elections. Script -> test here (or where
- * it is).
+ * Tests of Raft elections that correspond to the interaction tests of etcd's Raft library. Each item names
+ * etcd's script and says what is checked here.
  *
- * | script | here |
- * |---|---|
- * | campaign | the first election, word for word |
- * | vote (newer) | two ask in one term: one is elected, the other follows |
- * | prevote | a member whose log is behind costs nobody a term |
- * | prevote_checkquorum | while a leader is heard, no pre-vote succeeds; once a majority misses it, one does at once |
- * | checkquorum | only voters keep a leader in office; … one voter of two is enough (its end: ../election.test.ts, "check-quorum: …") |
- * | campaign_learner_must_vote | a learner that is a voter already and has not heard of it votes |
- * | single_node | a single voter: asks nobody, commits what is on its disk, and only that |
- * | campaign_now_lease (newer) | whoever the leader tells to campaign is elected although all hear the leader |
+ * - campaign: the exact messages of the first election.
+ * - vote (newer): if two members campaign in the same term, one is elected and the other follows it.
+ * - prevote: a member with an outdated log does not raise anybody's term.
+ * - prevote_checkquorum: a pre-vote fails while the leader is reachable, and succeeds as soon as a majority
+ *   has lost the leader.
+ * - checkquorum: only voters keep a leader in office, and one of two other voters is enough. Stepping down is
+ *   tested in ../core/election.test.ts, "check-quorum: …".
+ * - campaign_learner_must_vote: a learner votes even if it does not know yet that it was promoted.
+ * - single_node: a single voter sends no vote requests, and commits only the entries that are on its disk.
+ * - campaign_now_lease (newer): a member that the leader tells to campaign is elected, although all members
+ *   can reach the leader.
  *
- * Unit cases of votes and pre-votes: ../election.test.ts.
+ * The unit tests of votes and pre-votes are in ../core/election.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -35,7 +36,8 @@ test('the first election, word for word', () => {
     '2>1 t1 vote yes',
     '3>1 t1 vote yes',
   ]);
-  // Then the first entry of the term, which makes everything before it final (thesis, section 3.6.2).
+  // The leader then commits the first entry of its term, which also commits all earlier entries (Ongaro's
+  // thesis, section 3.6.2).
   for (const id of [1, 2, 3]) {
     const { leader, term, commit } = cluster.status(id);
     assert.deepEqual([leader, term, commit, diskOf(cluster, id)], [1, 1, 1, ['1/1']]);
@@ -44,7 +46,7 @@ test('the first election, word for word', () => {
 
 test('two ask in one term: one is elected, the other follows', () => {
   const cluster = new TestCluster([1, 2, 3]);
-  // Both at once, and without a pre-vote, which would tell them apart.
+  // `timeout-now` makes both campaign at once and skips the pre-vote, which would break the tie.
   for (const id of [1, 2]) cluster.core(id).step({ type: 'timeout-now', from: 3, to: id, term: 0 });
   const said = recorded(cluster, (m) => m.type === 'vote-reply' && !m.pre);
   cluster.settle();
@@ -83,7 +85,7 @@ test('while a leader is heard, no pre-vote succeeds; once a majority misses it, 
   cluster.elect(1);
   cluster.ticks(2);
   const said = recorded(cluster, noHeartbeat);
-  // Only 2's time passes: it alone finds the leader silent.
+  // Only member 2's election timer expires. The others still follow the leader.
   campaign(cluster, 2);
   cluster.settle();
   assert.deepEqual(said, [
@@ -93,7 +95,7 @@ test('while a leader is heard, no pre-vote succeeds; once a majority misses it, 
     '3>2 t1 pre-vote no',
   ]);
   assert.deepEqual([cluster.leader(), cluster.status(1).term], [1, 1]);
-  // Then 3's as well: two of three miss the leader, which is alive.
+  // Now member 3's timer expires too. The leader is alive, but a majority considers it lost.
   campaign(cluster, 3);
   cluster.settle();
   assert.deepEqual([cluster.leader(), cluster.status(3).term], [3, 2]);
@@ -120,7 +122,7 @@ test('a learner that is a voter already and has not heard of it votes', () => {
   const cluster = new TestCluster([1, 2], { learners: [3] });
   cluster.elect(1);
   cluster.ticks(2);
-  // The promotion reaches 2, never 3; then the leader is gone.
+  // Member 2 receives the promotion of member 3, but member 3 does not. Then the leader crashes.
   cluster.cut = (m) => m.to === 3 && m.type === 'append';
   assert.equal(cluster.core(1).proposeChange([{ type: 'add-voter', id: 3 }]).ok, true);
   cluster.settle();

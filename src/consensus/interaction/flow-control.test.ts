@@ -1,18 +1,21 @@
 /**
- * Interaction behaviours of the widely used Go implementation, theme replication and snapshots. Script ->
- * test here.
+ * Tests of replication and snapshots that correspond to the interaction tests of etcd's Raft library. Each
+ * item names etcd's script and says what is checked here.
  *
- * | script | here |
- * |---|---|
- * | probe_and_replicate | a leader makes every log its own, whatever was in it (Raft paper, figure 7) |
- * | replicate_pause | a full window stays full until an answer; one lost in it is found by the next heartbeat |
- * | heartbeat_resp_recovers_from_probing | after an interruption a heartbeat is enough to replicate again |
- * | lagging_commit | a follower that missed the last commit index has it after one heartbeat |
- * | slow_follower_after_compaction | a slow follower whose entries are compacted away under its full window gets a snapshot |
- * | snapshot_succeed_via_app_resp | an acknowledgement ends the wait for a snapshot, no report is needed |
- * | snapshot_succeed_via_app_resp_behind | one that is behind the snapshot ends it too, if the log reaches it |
+ * - probe_and_replicate: the leader makes every follower's log equal to its own (Raft paper, figure 7).
+ * - replicate_pause: a full send window stays full until an answer arrives. The next heartbeat detects a lost
+ *   append.
+ * - heartbeat_resp_recovers_from_probing: after an interruption, one heartbeat is enough to resume
+ *   replication.
+ * - lagging_commit: a follower that missed the last commit index learns it from the next heartbeat.
+ * - slow_follower_after_compaction: a slow follower gets a snapshot if the entries that it needs are
+ *   compacted while its send window is full.
+ * - snapshot_succeed_via_app_resp: an acknowledgement ends the leader's wait for a snapshot, without a report
+ *   about the transfer.
+ * - snapshot_succeed_via_app_resp_behind: so does an acknowledgement of an index before the snapshot, if the
+ *   leader's log goes back that far.
  *
- * Unit cases: ../progress.test.ts and ../replication.test.ts.
+ * The unit tests are in ../core/progress.test.ts and ../core/replication.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -22,7 +25,7 @@ import type { Message } from '../types.ts';
 
 const isAppend = (m: Message): boolean => m.type === 'append';
 
-/** Three members, 1 leads term 1 and has one entry, replicated. */
+/** Returns three members. Member 1 is the leader of term 1 and has replicated one entry. */
 function trio(more: ConstructorParameters<typeof TestCluster>[1] = {}): TestCluster {
   const cluster = new TestCluster([1, 2, 3], more);
   cluster.elect(1);
@@ -74,7 +77,8 @@ test('a full window stays full until an answer; one lost in it is found by the n
   assert.equal(appends.filter((entries) => entries > 0).length, 4, 'max_inflight');
   assert.equal(flow(cluster, 1, 3), 'replicate 1');
   assert.equal(cluster.status(1).commit, 21, 'the others are not held up');
-  // Still cut: each heartbeat's answer lets one append through the full window, without entries.
+  // Appends are still lost. Each answer to a heartbeat lets the leader send one empty append despite the full
+  // window.
   appends = [];
   cluster.ticks(2);
   assert.deepEqual(appends, [0]);
@@ -88,8 +92,8 @@ test('a full window stays full until an answer; one lost in it is found by the n
 
 test('after an interruption a heartbeat is enough to replicate again', () => {
   const cluster = trio();
-  // The transport says that the link to 2 is down, and never that it is up again; nothing was lost, nothing
-  // is new.
+  // The transport reports that the link to member 2 is down, and never reports its return. No entry was lost,
+  // and there are no new entries.
   cluster.core(1).peer(2, false);
   assert.equal(flow(cluster, 1, 2), 'probe 1');
   cluster.cut = (m) => m.to === 2 && isAppend(m);
@@ -156,7 +160,7 @@ test('a heartbeat names no commit index beyond what the follower has acknowledge
 test('a slow follower whose entries are compacted away under its full window gets a snapshot', () => {
   const cluster = trio();
   const late: Message[] = [];
-  // What goes to 3 is late, not lost.
+  // Appends to member 3 are delayed, not lost.
   cluster.cut = (m) => {
     if (m.to !== 3 || !isAppend(m)) return false;
     late.push(m);
@@ -179,7 +183,10 @@ test('a slow follower whose entries are compacted away under its full window get
   assert.equal(cluster.commands(3).length, 20);
 });
 
-/** 1 leads {1, 2, 3}; 3 has only the first entry and waits for a snapshot, which nobody sends. */
+/**
+ * Returns three members with leader 1. Member 3 has only the first entry and waits for a snapshot that is
+ * never delivered.
+ */
 function awaiting(keep: number): { cluster: TestCluster; image: number } {
   const cluster = trio();
   cluster.cut = (m) => m.to === 3;

@@ -1,26 +1,38 @@
 /**
- * Bugs that others' implementations of Raft had, as regression tests of the core. Bug -> test here, or where
- * it is.
+ * Regression tests of the Raft core for bugs that other implementations have had. Each item names a bug and
+ * says what is checked here, or where else it is tested.
  *
- * | bug | here |
- * |---|---|
- * | single-server changes of two terms overlap (raft-dev, 2015) | a change begun in an earlier term and one of this term never commit side by side |
- * | an uncommitted configuration survives, or the one before it is lost with the log | … rolled back to the snapshot's (and ../leadership.test.ts, "an uncommitted change is rolled back …") |
- * | a leader with unapplied changes campaigns on the wrong quorum | a configuration counts from its append on, for votes too |
- * | pre-vote resets the vote | a pre-vote in between frees no vote |
- * | pre-vote refreshes the idea that a leader is there | one who asks and cannot win keeps nobody from campaigning |
- * | the leader's own pre-vote is refused: two of three alive, never a leader | a leader that lost touch and stepped down is elected again by one who still follows it |
- * | an answer does not say what it answers | ../election.test.ts, "an answer says whether it answers a pre-vote …" |
- * | a refusal of a higher term is ignored | ../election.test.ts, "a refusal of a pre-vote from a higher term …", "a member that comes back …" |
- * | read index before an entry of the own term | ../leadership.test.ts, "no read before an own-term entry …" |
- * | a read survives the end of the lead and is confirmed by the next one | a read ends with the lead in which it was asked, also when the same member leads again |
- * | a read confirmed by those who do not vote | learners confirm no read; in a joint configuration both halves must |
- * | lease reads without check-quorum | none: no read rests on time here |
- * | a lease is kept across a transfer of the lead | from the moment the heir is told, the age of the quorum promises nothing; … nor when the transfer was given up, until …; an heir that is gone for good … |
- * | partial connectivity: an election loop | ./partial-connectivity.test.ts (links that close: ./replica-known-bugs.test.ts) |
- * | a truncation meets a write under way | ./storage.test.ts, "entries replaced and put back …" |
- * | a group of one answers before its disk | ./elections.test.ts, "a single voter …" |
- * | a process stands still and goes on as if nothing were; a new leader acts before it applied; a leader cannot write | ./replica-known-bugs.test.ts |
+ * - Single-server changes from two terms overlap (raft-dev, 2015): a change from an earlier term and a change
+ *   from the current term never both commit.
+ * - An uncommitted configuration survives, or the previous one is lost with the log: the member falls back to
+ *   the configuration of its snapshot. See also ../core/leadership.test.ts, "an uncommitted change is rolled
+ *   back …".
+ * - A leader with unapplied changes campaigns with the wrong quorum: a configuration counts as soon as it is
+ *   appended, for elections too.
+ * - A pre-vote resets the vote: a member cannot vote twice in a term, even with a pre-vote in between.
+ * - A pre-vote is taken as a sign of a live leader: a candidate that cannot win does not keep others from
+ *   campaigning.
+ * - The former leader's pre-vote is refused, so two live members of three never elect a leader: a leader that
+ *   has stepped down is elected again by a member that still follows it.
+ * - A reply does not say whether it answers a vote or a pre-vote: see ../core/election.test.ts, "an answer
+ *   says whether it answers a pre-vote …".
+ * - A refusal from a higher term is ignored: see ../core/election.test.ts, "a refusal of a pre-vote from a
+ *   higher term …" and "a member that comes back …".
+ * - A read index is served before an entry of the leader's term is committed: see ../core/leadership.test.ts,
+ *   "no read before an entry of the own term …".
+ * - A pending read survives the loss of leadership and is confirmed in a later term: the read fails, even if
+ *   the same member is elected again.
+ * - Non-voters confirm a read: learners do not count, and a joint configuration needs both majorities.
+ * - Lease reads are served without check-quorum: there is no test, because no read depends on time here.
+ * - A lease stays valid across a leadership transfer: once the transfer's target (the "heir") is told to
+ *   campaign, the leader reports no recent quorum. If the transfer is abandoned, this lasts until the target
+ *   answers a later message or an entry that it lacks is committed.
+ * - Partial connectivity causes an election loop: see ./partial-connectivity.test.ts and, for connections
+ *   that close, ./replica-known-bugs.test.ts.
+ * - A truncation races with a write in progress: see ./storage.test.ts, "entries replaced and put back …".
+ * - A single voter answers before its disk write is done: see ./elections.test.ts, "a single voter …".
+ * - A paused process continues with outdated state, a new leader acts before it has applied earlier entries,
+ *   or a leader cannot write: see ./replica-known-bugs.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -37,7 +49,7 @@ function led(voters: readonly MemberId[], learners: readonly MemberId[] = []): T
   return cluster;
 }
 
-/** Only messages among `group` arrive. */
+/** Returns a filter for `cluster.cut` that lets only the messages within `group` arrive. */
 function only(group: readonly MemberId[]): (m: Message) => boolean {
   return (m) => !group.includes(m.from) || !group.includes(m.to);
 }
@@ -45,12 +57,13 @@ function only(group: readonly MemberId[]): (m: Message) => boolean {
 test('a change begun in an earlier term and one of this term never commit side by side', () => {
   const cluster = led([1, 2, 3, 4]);
   cluster.add(5);
-  // Term 1: 1 adds 5, and reaches nobody but 5.
+  // In term 1, leader 1 adds member 5, but the change reaches only member 5.
   cluster.cut = only([1, 5]);
   assert.equal(cluster.core(1).proposeChange([{ type: 'add-voter', id: 5 }]).ok, true);
   cluster.ticks(3);
   assert.deepEqual(cluster.status(5).configuration.voters, [1, 2, 3, 4, 5]);
-  // Term 2: 2 is elected by 3 and 4, wants to remove 1, and its first entry has reached nobody.
+  // In term 2, member 2 is elected by 3 and 4. It tries to remove member 1 before the first entry of its term
+  // has reached any follower.
   cluster.cut = (m) => only([2, 3, 4])(m) || (m.type === 'append' && m.from === 2);
   cluster.core(3).leaderLost(1, 50);
   cluster.core(4).leaderLost(1, 50);
@@ -59,7 +72,7 @@ test('a change begun in an earlier term and one of this term never commit side b
   assert.equal(cluster.status(2).role, 'leader');
   const early = cluster.core(2).proposeChange([{ type: 'remove', id: 1 }]);
   assert.match(early.ok ? 'accepted' : early.detail, /no entry of term 2 is committed yet/);
-  // Once it has, it may: with {2, 3} of {2, 3, 4}.
+  // Once that entry is committed, the removal is accepted. {2, 3} is a majority of the new voters {2, 3, 4}.
   cluster.cut = only([2, 3, 4]);
   cluster.ticks(2);
   cluster.cut = only([2, 3]);
@@ -67,7 +80,8 @@ test('a change begun in an earlier term and one of this term never commit side b
   const kept = cluster.propose(2, 'kept');
   cluster.settle();
   assert.ok(cluster.status(2).commit >= kept);
-  // 1, 4 and 5 would be a majority of the five that 1 has in mind. 4 knows better.
+  // {1, 4, 5} is a majority in member 1's configuration of five voters, but member 4 has a newer log and
+  // refuses its vote.
   cluster.cut = only([1, 4, 5]);
   cluster.ticks(100);
   assert.ok([1, 4, 5].every((id) => cluster.status(id).role !== 'leader'));
@@ -87,7 +101,7 @@ test('an uncommitted configuration is rolled back to that of the snapshot', () =
   cluster.settle();
   cluster.crash(1);
   cluster.restart(1);
-  // Its log holds nothing but the change: what was before is known from the snapshot alone.
+  // Member 1's log holds only the change. The previous configuration is known only from the snapshot.
   assert.deepEqual(
     cluster.member(1).disk.map((entry) => entry.kind),
     ['config'],
@@ -108,7 +122,7 @@ test('a configuration counts from its append on, for votes too', () => {
   assert.equal(cluster.core(1).proposeChange(changes).ok, true);
   cluster.settle();
   assert.deepEqual(cluster.status(2).configuration.voters, [1, 2, 3, 4, 5]);
-  // Committed it is not; 2 and 3 are a majority of the old half, of the new one they are none.
+  // The change is not committed. Members 2 and 3 are a majority of the old voters, but not of the new ones.
   cluster.crash(1);
   cluster.cut = only([2, 3]);
   cluster.ticks(100);
@@ -136,7 +150,7 @@ test('a pre-vote in between frees no vote', () => {
 });
 
 test('one who asks and cannot win keeps nobody from campaigning', () => {
-  // All draws are long: 19 ticks of silence.
+  // This value of `random` makes every election timeout 19 ticks long.
   const cluster = new TestCluster([1, 2, 3], { options: { random: () => 0.9 } });
   cluster.elect(1);
   cluster.ticks(2);
@@ -144,7 +158,7 @@ test('one who asks and cannot win keeps nobody from campaigning', () => {
   cluster.propose(1, 'a');
   cluster.settle();
   cluster.crash(1);
-  // 2 is behind, and asks again at every tick.
+  // Member 2 has an outdated log, and requests a pre-vote at every tick.
   cluster.cut = () => false;
   let ticks = 0;
   while (cluster.status(3).role === 'follower') {
@@ -162,7 +176,7 @@ test('one who asks and cannot win keeps nobody from campaigning', () => {
 test('a leader that lost touch and stepped down is elected again by one who still follows it', () => {
   const cluster = led([1, 2, 3]);
   cluster.crash(3);
-  // 2 hears 1, 1 does not hear 2.
+  // Member 2 still receives messages from the leader, but the leader receives none.
   cluster.cut = (m) => m.to === 1;
   while (cluster.status(1).role === 'leader') cluster.ticks(1);
   assert.equal(cluster.status(2).leader, 1);
@@ -182,7 +196,8 @@ test('a read ends with the lead in which it was asked, also when the same member
   };
   cluster.settle();
   assert.equal(answers.length, 2);
-  // The answers are late; meanwhile another leads, commits, and hands the lead back.
+  // The answers are delayed. Meanwhile another member becomes leader, commits an entry, and transfers the
+  // leadership back.
   cluster.core(1).stepDown();
   cluster.settle();
   const next = cluster.leader();
@@ -256,8 +271,8 @@ test('from the moment the heir is told, the age of the quorum promises nothing',
 });
 
 /**
- * 1 hands the lead to 3, which stands still for longer than an election timeout; what is sent to 3 waits, in
- * order.
+ * Leader 1 tries to transfer the leadership to member 3, which hangs for longer than an election timeout. The
+ * messages to member 3 are collected in `late`, in order.
  */
 function givenUp(lost: (m: Message) => boolean): { cluster: TestCluster; late: readonly Message[] } {
   const cluster = led([1, 2, 3]);
@@ -275,7 +290,7 @@ function givenUp(lost: (m: Message) => boolean): { cluster: TestCluster; late: r
 }
 
 test('nor when the transfer was given up, until the heir has answered something later', () => {
-  // What is appended after it is lost, or 3 would be behind and lose.
+  // All later appends are dropped. Otherwise member 3 would have an outdated log and lose the election.
   const { cluster, late } = givenUp((m) => m.type === 'append');
   assert.equal(cluster.core(1).quorumAgeTicks(), no_quorum_round, '2 answers every round');
   cluster.cut = (m) => m.to === 1 || m.type === 'append';
@@ -298,7 +313,7 @@ test('… which it does when the order to campaign was lost', () => {
 test('an heir that is gone for good costs the lead no trust for long: an entry that it lacks is committed', () => {
   const { cluster, late } = givenUp(() => false);
   assert.ok(cluster.core(1).quorumAgeTicks() <= 2, 'although 3 has answered nothing');
-  // And rightly so: it wakes up, campaigns, and 2 refuses it.
+  // That is safe: when member 3 resumes and campaigns, member 2 refuses its vote.
   cluster.cut = (m) => m.to === 1;
   const said = recorded(cluster, (m) => m.from === 2 && m.to === 3);
   for (const m of late.filter((of) => of.type === 'timeout-now')) cluster.core(3).step(m);

@@ -1,15 +1,16 @@
 /**
- * Event-driven failure detection: what happens when connections to the leader close, in ticks and word for
- * word; and the behaviours of the widely used Go implementation about forgetting a leader. Script -> test
- * here.
+ * Tests event-driven failure detection: the exact messages and the number of ticks after the connections to
+ * the leader close. It also covers the interaction tests of etcd's Raft library about forgetting a leader.
+ * Each item names etcd's script and says what is checked here.
  *
- * | script | here |
- * |---|---|
- * | forget_leader | a follower that forgot the leader follows it again at its next word; nobody else forgets by being told to |
- * | forget_leader_prevote_checkquorum | one closed connection disturbs nobody …; a majority that forgot elects at once |
- * | forget_leader_read_only_lease_based | reads never rest on a lease here, so forgetting is never refused; what the age of the quorum still says then: the last test |
+ * - forget_leader: a follower that has forgotten the leader follows it again at its next message. The leader,
+ *   a candidate and the follower of another leader ignore the call to forget.
+ * - forget_leader_prevote_checkquorum: one closed connection does not disturb the cluster, but a majority
+ *   that has forgotten the leader elects a new one at once.
+ * - forget_leader_read_only_lease_based: reads never depend on a lease here, so forgetting is never refused.
+ *   The last test shows what the age of the quorum still means in that case.
  *
- * A *site* in the tests of duration is a network in which each message takes a number of ticks.
+ * The timing tests use a `Site`, which is a network in which each message takes a fixed number of ticks.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -43,7 +44,7 @@ test('a closed connection starts a pre-vote at once, and while the others hear t
   assert.equal(cluster.status(2).role, 'pre-candidate', 'inside the call: no tick has passed');
   cluster.settle();
   assert.deepEqual(said, ['2>1 t2 pre-vote? log 1/1', '2>3 t2 pre-vote? log 1/1', '3>2 t1 pre-vote no']);
-  // For as long as it stays so: asked again and again, with a back-off, and no term is raised.
+  // While the link stays down, member 2 repeats its pre-vote with a back-off, and no term is raised.
   cluster.ticks(20 * election_ticks);
   const asked = said.filter((of) => of.startsWith('2>3')).length;
   assert.ok(asked >= 20 && asked <= 40 + 6, `${asked} pre-votes in 20 election timeouts`);
@@ -136,7 +137,10 @@ test('the first by number goes first, each of the others a pre-vote and a vote l
   );
 });
 
-/** Ticks until somebody leads when `first` dies and all others see it at once, in a site of `hop_ticks`. */
+/**
+ * Returns the number of ticks until a new leader is elected, if the leader dies and all others notice at
+ * once. Each message takes `hop_ticks`.
+ */
 function ticksToLeader(
   voters: readonly MemberId[],
   seed: number,
@@ -169,7 +173,7 @@ const sizes = [
   [1, 2, 3, 4, 5, 6, 7],
 ];
 
-/** Of all seeds, in rising order. */
+/** Returns the durations of the election for all seeds, in ascending order. */
 function durations(voters: readonly MemberId[], hop_ticks: number, staggered: boolean): number[] {
   const ticks: number[] = [];
   for (let seed = 1; seed <= seeds; seed++) ticks.push(ticksToLeader(voters, seed, hop_ticks, staggered));
@@ -208,7 +212,7 @@ test('slower than the stagger the vote may be split, but not for ever: bounds in
 test('slower than the stagger most votes of three are not split: the higher number stands back for the lower', () => {
   for (const hop_ticks of [2, 3]) {
     const ticks = durations([1, 2, 3], hop_ticks, true);
-    // A pre-vote and a vote, each asked and answered.
+    // An election without a split takes four messages: a pre-vote, a vote, and the replies to both.
     const at_once = ticks.filter((of) => of === 4 * hop_ticks).length;
     assert.ok(at_once >= seeds / 2, `${hop_ticks} ticks a message: ${ticks.join(' ')}`);
   }
@@ -248,9 +252,10 @@ test('those that cannot win do not keep the one that can from winning: the first
 });
 
 /**
- * A difference on purpose. Others serve reads by a lease: as long as a quorum is younger than an election
- * timeout nobody else leads. Here followers whose connections close elect within ticks, which is worth more
- * than such a lease: so nothing that is read, granted or committed rests on the age of the quorum.
+ * This differs from other implementations on purpose. They serve reads under a lease, which assumes that no
+ * other leader is elected within an election timeout of the last quorum. Here, followers elect a new leader
+ * within ticks when their connections close, which is worth more than such a lease. Therefore no read, grant
+ * or commit may depend on the age of the quorum.
  */
 test('a quorum younger than an election timeout is no lease: another may lead; the old leader can commit and confirm nothing', () => {
   const cluster = led([1, 2, 3]);

@@ -1,23 +1,32 @@
 /**
- * Interaction behaviours of the widely used Go implementation, theme changes of members. Theirs take effect
- * when applied, ours when appended (thesis, section 4.1), and the caller never chooses between simple and
- * joint. Script -> test here.
+ * Tests of membership changes that correspond to the interaction tests of etcd's Raft library. In etcd a
+ * change takes effect when it is applied, but here when it is appended (Ongaro's thesis, section 4.1). Also,
+ * the caller never chooses between a simple and a joint change here. Each item names etcd's script and says
+ * what is checked here.
  *
- * | script | here |
- * |---|---|
- * | confchange_v1_add_single | one voter more: from nothing, by snapshot and log, and it counts from the append on |
- * | confchange_v2_add_single_auto | (the same) … in one config entry, never joint |
- * | confchange_v2_add_single_explicit | does not apply: nobody can ask for a joint configuration that waits to be left (no configuration of ours is joint for longer than it must be) |
- * | confchange_v2_add_double_auto | two voters more, then less: two config entries each, the second written by the leader itself |
- * | confchange_v2_add_double_implicit | (the same); while joint, nothing else is changed |
- * | confchange_v1_remove_leader | a leader that removes itself counts for nothing in that, and serves until it is done |
- * | confchange_v1_remove_leader_stepdown | … and what was proposed behind its removal is not lost |
- * | confchange_v2_replace_leader | the lead is handed to the newcomer in the middle of the change |
- * | confchange_v2_replace_leader_stepdown | a leader that replaces itself leads to the end of the change, and goes |
- * | confchange_drop_if_unapplied | a second change is refused until the first is applied, and leaves no trace in the log |
- * | confchange_disable_validation | does not apply: the check cannot be switched off (test above) |
+ * - confchange_v1_add_single: a new, empty voter catches up by snapshot and log, and counts as soon as the
+ *   change is appended.
+ * - confchange_v2_add_single_auto: the same test shows that this takes one config entry and no joint
+ *   configuration.
+ * - confchange_v2_add_single_explicit: does not apply, because a joint configuration cannot be requested and
+ *   is left as soon as possible.
+ * - confchange_v2_add_double_auto: adding or removing two voters takes two config entries, and the leader
+ *   appends the second by itself.
+ * - confchange_v2_add_double_implicit: the same test. In addition, other changes are refused while the
+ *   configuration is joint.
+ * - confchange_v1_remove_leader: a leader that removes itself does not count towards the quorum for that
+ *   change, but serves until it is done.
+ * - confchange_v1_remove_leader_stepdown: entries proposed after the leader's removal are not lost.
+ * - confchange_v2_replace_leader: the leadership is transferred to the new member in the middle of the
+ *   change.
+ * - confchange_v2_replace_leader_stepdown: a leader that replaces itself completes the change and then steps
+ *   down.
+ * - confchange_drop_if_unapplied: a second change is refused until the first is applied, and adds nothing to
+ *   the Raft log.
+ * - confchange_disable_validation: does not apply, because the check of the previous item cannot be switched
+ *   off.
  *
- * Unit cases: ../membership.test.ts; single changes: ../leadership.test.ts.
+ * The unit tests are in ../core/membership.test.ts and, for single changes, in ../core/leadership.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -116,7 +125,7 @@ test('two voters more, then less: two config entries each, the second written by
 test('while joint, nothing else is changed, not even by a new leader', () => {
   const cluster = led([1, 2, 3]);
   for (const id of [4, 5]) cluster.add(id);
-  // The joint entry reaches everybody; that it is there is not told to the leader by the old half.
+  // All members receive the joint entry, but the acknowledgements of the old voters do not reach the leader.
   cluster.cut = (m) => m.type === 'append-reply' && m.to === 1 && m.from < 4;
   accepted(cluster, 1, [add(4), add(5)]);
   cluster.ticks(3);
@@ -138,7 +147,7 @@ test('a second change is refused until the first is applied, and leaves no trace
   assert.match(refusal(cluster, 1, [add(3)]), /not applied yet/);
   assert.deepEqual(cluster.status(1).last_index, last_index);
   assert.deepEqual(cluster.status(1).configuration, configuration);
-  // Committed, and still not applied: a state machine takes its time.
+  // The change gets committed but not applied, as with a slow state machine.
   const core = cluster.core(1);
   let handed = 0;
   for (let i = 0; i < 4; i++) {
@@ -164,7 +173,8 @@ test('a leader that removes itself counts for nothing in that, and serves until 
   const index = cluster.status(1).last_index;
   const behind = cluster.propose(1, 'behind');
   cluster.settle();
-  // On the disks of 1 and 2 it would be a majority of three; of {2, 3} it is none.
+  // The entry is on the disks of members 1 and 2. That is a majority of the old voters, but not of the new
+  // voters {2, 3}.
   assert.deepEqual([cluster.status(1).role, cluster.status(1).commit], ['leader', index - 1]);
   assert.ok(behind > index, 'it goes on taking proposals');
   cluster.cut = () => false;
@@ -199,7 +209,7 @@ test('a leader that replaces itself leads to the end of the change, and goes', (
   assert.deepEqual(configEntries(cluster, next), [before + 1, before + 2]);
   for (const id of [2, 3, 4]) assert.deepEqual(cluster.status(id).configuration, configurationOf([2, 3, 4]));
   assert.equal(cluster.status(1).role, 'follower');
-  // It may not have heard of the end; it cannot disturb those who have.
+  // The removed member may not know that the change is complete, but it cannot disturb the others.
   const { term } = cluster.status(next);
   cluster.ticks(100);
   assert.deepEqual([cluster.leader(), cluster.status(next).term], [next, term]);
@@ -208,7 +218,7 @@ test('a leader that replaces itself leads to the end of the change, and goes', (
 test('the lead is handed to the newcomer in the middle of the change', () => {
   const cluster = led([1, 2, 3]);
   cluster.add(4);
-  // 4 catches up; the old half's answers are late, so that the joint configuration stays.
+  // Member 4 catches up. The old voters' acknowledgements are dropped, so the configuration stays joint.
   cluster.cut = (m) => m.type === 'append-reply' && m.to === 1 && m.from !== 4;
   accepted(cluster, 1, [add(4), remove(1)]);
   const joint = cluster.status(1).last_index;

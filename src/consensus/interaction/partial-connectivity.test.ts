@@ -1,7 +1,7 @@
 /**
- * Some hear each other and some do not (Cloudflare, 2020: a switch that forwarded only in part, and election
- * after election). With pre-vote and check-quorum whoever leads stays, as long as a majority hears it and it
- * them.
+ * Tests Raft when only some pairs of members can communicate. At Cloudflare in 2020, a partly failed switch
+ * caused one election after another. With pre-vote and check-quorum, a leader stays as long as it can
+ * exchange messages with a majority.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -27,7 +27,7 @@ test('A and B cannot hear each other, C hears both: the leader stays, whoever it
 test('five of which no two neighbours in a ring hear each other: one leads, and stays', () => {
   const cluster = new TestCluster([1, 2, 3, 4, 5]);
   cluster.cut = (m) => [1, 4].includes(Math.abs(m.from - m.to));
-  // Everybody hears two others: just a majority with itself.
+  // Each member reaches two others, so together with itself it has a bare majority.
   cluster.ticksUntil(() => cluster.leader() !== 0, 'a leader');
   const leader = cluster.leader();
   cluster.ticks(20);
@@ -58,7 +58,7 @@ test('a leader that is deaf gives up, one that is mute is replaced: each within 
     const cluster = new TestCluster([1, 2, 3]);
     cluster.elect(1);
     cluster.ticks(2);
-    // One direction only.
+    // The leader either receives no messages (`deaf`) or cannot send any.
     cluster.cut = (m) => (deaf ? m.to === 1 : m.from === 1);
     cluster.ticksUntil(() => cluster.status(1).role !== 'leader', 'it goes', deaf ? 10 : 30);
     cluster.ticksUntil(() => cluster.leader() > 1, 'another leads', 30);
@@ -70,7 +70,8 @@ test('a leader that is deaf gives up, one that is mute is replaced: each within 
 });
 
 test('who has lost only its link to the leader learns from the others what is committed, and disturbs nobody', () => {
-  // Once a voter, once a learner; the link is cut in both directions, or the leader is mute to it.
+  // The affected member is a voter (3) or a learner (4). Its link to the leader is cut in both directions or,
+  // with `mute`, only from the leader.
   for (const away of [3, 4]) {
     for (const mute of [true, false]) {
       const cluster = new TestCluster([1, 2, 3], { learners: [4] });
@@ -97,7 +98,7 @@ test('heartbeats that come late, of a leader that has given up, hold up no elect
   cluster.ticks(2);
   cluster.crash(5);
   const late: Message[] = [];
-  // As a link does that is blocked: what was sent comes when it is whole again.
+  // Like a blocked TCP connection, the link delivers the held heartbeats when it recovers.
   cluster.cut = (m) => {
     const blocked = m.from === 1 && m.to > 2;
     if (blocked && m.type === 'heartbeat') late.push(m);

@@ -1,17 +1,21 @@
 /**
- * Bugs that others' implementations had around the core (processes that stand still, disks, links that
- * close), as regression tests of the replica in virtual time. Bug -> test here, or where it is.
+ * Regression tests of the replica, in virtual time, for bugs that other Raft implementations have had with
+ * paused processes, disks and closed connections. Each item names a bug and says what is checked.
  *
- * | bug | here |
- * |---|---|
- * | stale reads after a process stood still | a process that wakes up after a successor was elected answers no read, old or new (and ../replica.test.ts, "a leader that stood still …") |
- * | … | a pause shorter than an election timeout costs nothing |
- * | read index before an entry of the own term | a new leader answers no read before its first entry is committed |
- * | a new leader acts before it has applied what was committed before it | `established` comes after everything that was committed before |
- * | a leader that cannot write its log stays leader | a disk that never answers costs the lead, once; and no term after that |
- * | everything waits for the slowest disk | a follower whose disk never answers holds up nobody |
- * | partial connectivity, an election loop | a closed link between two of three: the leader stays; links that flap cost no election |
- * | what a deposed leader had answered is lost | all links of the leader close at once: another leads within ticks, nothing acknowledged is lost |
+ * - Stale reads after a process was paused: a leader that resumes after its successor was elected answers
+ *   neither pending nor new reads. See also ../replica/replica.test.ts, "a leader that stood still …". A
+ *   pause shorter than an election timeout has no effect.
+ * - A read index is served before an entry of the leader's term is committed: a new leader answers no read
+ *   until its first entry is committed.
+ * - A new leader acts before it has applied the earlier commits: `established` is reported only after all of
+ *   them are applied.
+ * - A leader that cannot write its log stays leader: a hung disk ends its leadership, and causes no further
+ *   elections.
+ * - Everything waits for the slowest disk: a follower with a hung disk delays no other member.
+ * - Partial connectivity causes an election loop: the leader stays if the connection between two of three
+ *   members closes, or if connections flap.
+ * - Entries that a deposed leader has acknowledged are lost: if all connections of the leader close, another
+ *   member leads within ticks and has every acknowledged entry.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -28,14 +32,14 @@ async function refusedAs(c: Cluster, promise: Promise<unknown>, code: ConsensusE
   });
 }
 
-/** The connection closes, and none comes up again. */
+/** Closes the connection between two members and keeps them from reconnecting. */
 function close(c: Cluster, a: MemberId, b: MemberId): void {
   c.network.cut(a, b);
   c.network.cut(b, a);
   c.network.reset(a, b, Number.MAX_SAFE_INTEGER / 2);
 }
 
-/** Everybody's term, and whom they follow. */
+/** Returns each member's term and leader. */
 function view(c: Cluster): string[] {
   return [...c.members.values()].map(({ id, replica }) => {
     const { term, leader } = replica.status();
@@ -49,8 +53,8 @@ test('a process that wakes up after a successor was elected answers no read, old
   const old = c.member(1);
   const before = old.replica.readIndex();
   before.catch(() => undefined);
-  // The round for it has left; its answers, and all that comes later, wait in the sockets of the process that
-  // stands still.
+  // Let the leader send the heartbeats for this read, then freeze it. The replies and all later messages wait
+  // in its sockets.
   await c.clock.run(0);
   old.node.freeze();
   await c.until(() => c.leaders().some((m) => m.id !== 1), 20_000, 'no successor');
@@ -100,7 +104,7 @@ test('`established` comes after everything that was committed before', async () 
   const values = Array.from({ length: 1500 }, (_, i) => `${i}`);
   await c.wait(Promise.all(values.map((value) => c.replica(1).propose(bytes(value)))));
   await c.same(values);
-  // All begin again from their logs: whoever leads has everything still to apply.
+  // All members restart from their logs, so the new leader still has to apply every entry.
   const dead = [1, 2, 3].map((id) => c.kill(id));
   const leading: { readonly established: boolean; readonly applied: number }[] = [];
   for (const member of dead) {
@@ -181,7 +185,7 @@ test('links that flap cost no election, as long as a majority hears the leader',
   await c.clock.run(election_ms);
   const before = view(c);
   for (let i = 0; i < 200; i++) {
-    // One after the other, one at a time: each is back before the next goes.
+    // Only one link is down at a time. Each recovers before the next one closes.
     c.network.reset(1, 2 + (i % 4), 150);
     await c.clock.run(200);
   }
@@ -201,7 +205,8 @@ test('all links of the leader close at once: another leads within ticks, nothing
     assert.ok(c.clock.now_ms() - from <= 2 * timing.tick_ms, `${c.clock.now_ms() - from} ms`);
     const next = c.leaders().find((m) => m.id !== 1)!;
     await c.propose(next.id, 'b');
-    // The old leader has heard of nothing yet: it leads on, and can do nothing.
+    // The old leader does not know about its successor yet. It still acts as leader, but can complete neither
+    // reads nor writes.
     assert.equal(c.replica(1).status().role, 'leader');
     const read = c.replica(1).readIndex();
     const write = c.replica(1).propose(bytes('lost'));

@@ -1,16 +1,17 @@
 /**
- * Interaction behaviours of the widely used Go implementation, theme disk: the core goes on while writes are
- * under way. Script -> test here (or where it is).
+ * Tests that the Raft core keeps working while disk writes are in progress. They correspond to the
+ * interaction tests of etcd's Raft library. Each item names etcd's script and says what is checked here.
  *
- * | script | here |
- * |---|---|
- * | async_storage_writes | writes under way hold up neither replication nor each other; … nothing is promised before its write |
- * | async_storage_writes_append_aba_race | entries replaced and put back: only the last write makes them durable |
- * | async_storage_writes_apply_nonlocally_committed (newer) | does not apply: nothing is handed out for applying before it is durable here (third test) |
- * | commit_index_regression (newer) | a disk that lost acknowledged entries ends the member: we never go on with it |
+ * - async_storage_writes: writes in progress delay neither replication nor other writes, and nothing is
+ *   acknowledged before it is on disk.
+ * - async_storage_writes_append_aba_race: if entries are replaced and then restored, only the last write
+ *   makes them durable.
+ * - async_storage_writes_apply_nonlocally_committed (newer): does not apply, because a member applies an
+ *   entry only when it is on its own disk. The third test checks that.
+ * - commit_index_regression (newer): a member whose disk has lost acknowledged entries stops with an error.
  *
- * Unit cases: ../replication.test.ts ("the core goes on …", "the leader counts its own log …"),
- * ../entry-log.test.ts.
+ * The unit tests are in ../core/replication.test.ts ("the core goes on …", "the leader counts its own log …")
+ * and ../core/entry-log.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -31,7 +32,10 @@ function follower(): Core {
   });
 }
 
-/** From `from`, in `term`, entries of `terms` after `prev_index`. */
+/**
+ * Returns an append from the leader `from` in `term`. It has one entry for each of `terms`, following the
+ * entry `prev`.
+ */
 function append(from: number, term: number, prev: [index: number, term: number], terms: number[]): Message {
   const [prev_index, prev_term] = prev;
   const entries = terms.map(
@@ -64,7 +68,7 @@ test('writes under way hold up neither replication nor each other', () => {
     'each entry is written once',
   );
   assert.deepEqual([promises(first), promises(second)], [['1>2 t1 has 1'], ['1>2 t1 has 3']]);
-  // Said in a term that no disk knows yet: it waits too, and with it the round.
+  // The term is not on disk yet, so the reply to the heartbeat also waits for the sync.
   assert.deepEqual([third.messages, promises(third)], [[], ['1>2 t1 heard 4']]);
   core.synced(second.seq);
   core.step({ type: 'heartbeat', from: 2, to: 1, term: 1, commit: 3, round: 5 });
@@ -80,7 +84,8 @@ test('entries replaced and put back: only the last write makes them durable', ()
   const core = follower();
   core.step(append(2, 1, [0, 0], [1]));
   core.synced(take(core).seq);
-  // A: entry 2 of term 1. B: of term 2, by another leader. A again, by a leader of term 3 that has it.
+  // Entry 2 is written three times: with term 1 (A), with term 2 by another leader (B), and as A again by the
+  // leader of term 3.
   core.step(append(2, 1, [1, 1], [1]));
   const a = take(core);
   core.step(append(3, 2, [1, 1], [2]));
@@ -112,7 +117,7 @@ test('a leader with a slow disk commits through a majority of the others, and ap
   const cluster = new TestCluster([1, 2, 3]);
   cluster.elect(1);
   cluster.settle();
-  // From here the leader's disk takes its time, the others' do not.
+  // From here on, the leader's disk is slow and those of the followers are fast.
   const waiting: Ready[] = [];
   const pump = (): void => {
     for (let ready = cluster.core(1).ready(); ready !== null; ready = cluster.core(1).ready()) {

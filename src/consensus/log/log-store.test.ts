@@ -172,7 +172,7 @@ test('either copy of the newest hard state is enough', async () => {
   const disk = await fresh();
   const store = await openLogStore(disk, small);
   for (let term = 1; term <= 5; term++) await store.append(hs(term, 1), []);
-  // The power goes right after the sync, before anything else is noted.
+  // The power fails right after the sync, before any further write.
   let synced = false;
   disk.faults = {
     before: (operation) => {
@@ -266,7 +266,7 @@ test('on a disk that stays full the store fails and loses nothing', async () => 
   assert.equal((await reopen(disk)).initial.entries.length, acknowledged);
 });
 
-/** What the script below was promised, and what it asked for last. */
+/** The contents that the log must have after a step of the scripts below. */
 interface Promised {
   readonly hard_state: HardState;
   readonly snapshot: number;
@@ -326,8 +326,8 @@ async function perform(store: LogStore, state: Promised, step: Step, next: Promi
 }
 
 /**
- * Crashes at the n-th disk call of the script, reopens, and checks against what had been promised. False: no
- * crash.
+ * Cuts the power at the n-th disk call of the script, reopens the log, and checks that nothing acknowledged
+ * is lost. Returns false if the script ended before that call.
  */
 async function crashAt(steps: readonly Step[], n: number, keep: () => number): Promise<boolean> {
   const disk = await fresh();

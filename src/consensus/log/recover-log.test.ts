@@ -15,7 +15,9 @@ const empty = (index: number, term: number): Entry => ({
   data: new Uint8Array(0),
 });
 
-/** Three voters and a learner; the last entry was never committed. */
+/**
+ * Returns a disk with the log of a cluster of three voters and one learner. The last entry is not committed.
+ */
 async function oldLog(): Promise<MemoryDisk> {
   const disk = new MemoryDisk();
   await bootstrapLog(disk, configurationOf([1]));

@@ -1,6 +1,6 @@
 /**
- * Which part of a batch reached the disk: a torn write, which nobody was promised, is told from damage to
- * what was, whatever the batch holds and wherever in a sector it begins.
+ * Tests that a torn write of an unacknowledged batch is distinguished from damage to an acknowledged batch.
+ * This must work for any contents of the batch, and for any start position within a sector.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -15,7 +15,10 @@ function entry(index: number, size = 20): Entry {
 
 const sector_bytes = 512;
 
-/** Last batches of up to three sectors, with and without sectors that are blank by themselves. */
+/**
+ * Test cases for a segment's last batch. They span up to three sectors, and some contain sectors that are all
+ * zeros even when written.
+ */
 const last_batches: Readonly<Record<string, readonly Entry[]>> = {
   'hard state only': [],
   'one small entry': [entry(2)],
@@ -29,7 +32,8 @@ const last_batches: Readonly<Record<string, readonly Entry[]>> = {
 };
 
 /**
- * A segment whose last batch begins `at` bytes into a sector and was not noted as durable; and where that is.
+ * Returns a segment whose last batch begins `at` bytes into a sector and is not marked as durable, and the
+ * offset of that batch.
  */
 function segmentWith(
   at: number,
@@ -50,7 +54,7 @@ function segmentWith(
   return { file, start };
 }
 
-/** The parts of the last batch that reach the disk or not, each as a whole. */
+/** Splits a byte range at the sector boundaries. Each piece reaches the disk completely or not at all. */
 function pieces(start: number, end: number): readonly (readonly [number, number])[] {
   const found: [number, number][] = [];
   for (let from = start; from < end; ) {
@@ -75,12 +79,12 @@ for (const [what, entries] of Object.entries(last_batches)) {
           if ((missing & (1 << i)) !== 0) zeroed.fill(0, from, to);
           else reached = to;
         }
-        // The file may end where the last sector that was written does.
+        // The file may also end after the last sector that was written.
         for (const found of [zeroed, zeroed.subarray(0, reached)]) {
           const { tail, batches } = scanSegment(found);
           const where = `begins at ${at}, missing ${missing.toString(2)}, ends at ${found.length}`;
           const nothing_lost = found.equals(file);
-          // Zeros alone are room for a batch.
+          // A tail of only zeros looks like preallocated space, not like a torn batch.
           const nothing_there = found.subarray(start).every((byte) => byte === 0);
           assert.equal(tail.type, nothing_lost || nothing_there ? 'clean' : 'torn', where);
           assert.equal(batches.length, nothing_lost ? 2 : 1, where);
@@ -93,7 +97,7 @@ for (const [what, entries] of Object.entries(last_batches)) {
   });
 
   test(`a changed byte of an acknowledged last batch is damage, wherever it begins: ${what}`, (t) => {
-    // Larger batches: near both ends of a sector, and samples between.
+    // For larger batches, test only the start positions near both ends of a sector, and some in between.
     const small = entries.reduce((sum, { data }) => sum + data.length, 0) <= 20;
     let damaged = 0;
     let ambiguous = 0;
@@ -106,7 +110,8 @@ for (const [what, entries] of Object.entries(last_batches)) {
           for (const is of [was ^ (1 << (offset % 8)), 0, 0xff]) {
             if (is === was) continue;
             file[offset] = is;
-            // Nothing on disk tells this from a sector that was not written: see docs/internals/consensus.md.
+            // A piece that has become all zeros cannot be distinguished from a sector that was never written.
+            // See docs/internals/consensus.md.
             const looks_missing = file.subarray(from, to).every((byte) => byte === 0);
             const { tail } = scanSegment(file);
             assert.equal(
@@ -123,7 +128,8 @@ for (const [what, entries] of Object.entries(last_batches)) {
     }
     t.diagnostic(`${damaged} found damaged, ${ambiguous} look like a missing sector`);
     assert.ok(damaged > 1000 && ambiguous < damaged / 200);
-    // Data with one bit in a sector is the only way to it but a first or last sector of a byte or so.
+    // One changed byte can zero a piece only if the piece had a single nonzero byte. That is so in this
+    // batch, and in very short first or last pieces.
     if (what === 'one bit among zeros') assert.ok(ambiguous > 0);
   });
 }

@@ -1,6 +1,6 @@
 /**
- * The room that is made behind the last batch of a segment: where it is, that it goes, and that nothing rests
- * on it.
+ * Tests the space that is preallocated after a segment's last batch: where it is, that it is released, and
+ * that durability does not depend on it.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -89,7 +89,8 @@ test('power goes at any call: what was acknowledged is there, and there is no fa
       const disk = await fresh();
       disk.faults = { before: (_operation, _name, count) => (count === at ? disk.powerOff() : undefined) };
       const acknowledged: number[] = [];
-      // The very last call only notes what was acknowledged before.
+      // The run may succeed despite the power cut, because its last disk call only marks acknowledged batches
+      // as durable.
       await run(disk, acknowledged).catch((error: unknown) => assert.match(String(error), /power is off/));
       const { initial } = await openLogStore(
         disk.afterCrash(() => keep),

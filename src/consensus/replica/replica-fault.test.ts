@@ -1,6 +1,6 @@
 /**
- * Replicas over real logs that are damaged: the group goes on, the one concerned follows, says so, and counts
- * for nothing.
+ * Tests replicas whose Raft logs are damaged. The cluster keeps working. The damaged member follows the
+ * leader and reports its fault, but does not count towards a quorum.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -58,7 +58,7 @@ test('a log damaged in the middle: the group goes on, the member follows and app
     assert.deepEqual(c.replica(1).status().faulty, own.faulty, 'the leader knows the reason');
     await c.until(() => c.replica(1).status().established, 10_000, 'the leader stays');
     assert.ok((await follower.disk.list()).some((name) => name.startsWith('damaged-1-segment')));
-    // The mark outlives a restart.
+    // The member stays marked as faulty after a restart.
     await c.restart(c.kill(3));
     await c.propose(1, 'again');
     await c.same([...twenty, 'after', 'again']);
@@ -92,7 +92,7 @@ test('the leader’s own log is the damaged one, and the most advanced: no ackno
   const c = await threeWith(twenty);
   c.network.cut(1, 2);
   c.network.cut(2, 1);
-  // With 3 alone; 2 lacks it.
+  // This entry is committed by members 1 and 3. Member 2 does not have it.
   await c.propose(1, 'late');
   await damageMiddle(c, 1);
   c.network.heal();
@@ -170,7 +170,7 @@ test('a disk that is full: the leader compacts, then ends; the others go on with
       () => acknowledged.push(value),
       (error: { outcome?: string }) => assert.equal(error.outcome, 'unknown'),
     );
-    // Somebody else's files take the rest, once the reserve was given up.
+    // Once the reserve file has been deleted, other files fill the freed space.
     if (leader.disk.size('reserve') < 0)
       leader.disk.faults.capacity_bytes = Math.min(leader.disk.faults.capacity_bytes, used() + 600);
   }

@@ -1,6 +1,7 @@
 /**
- * Damage to what is on disk (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST
- * 2018): which place leads to which verdict, byte by byte, and what becomes of the damaged files.
+ * Damages the Raft log on disk byte by byte, and tests how each kind of damage is classified and what happens
+ * to the damaged files. See Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST
+ * 2018.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,7 +14,10 @@ import { snapshot_files } from '../snapshot/snapshot-file.ts';
 import { diskError, MemoryDisk } from '../testing/memory-disk.ts';
 import type { Entry, HardState, LogStore } from '../types.ts';
 
-/** With room behind the last batch: the store makes such files, and finds them. */
+/**
+ * `room_bytes` preallocates space after the last batch, so the store both writes and reads files with such
+ * space.
+ */
 const options = { segment_bytes: 1 << 20, reserve_bytes: 0, room_bytes: 100 };
 const segment = 'segment-0000000001';
 const header_bytes = 56;
@@ -33,13 +37,16 @@ async function fresh(): Promise<MemoryDisk> {
   return disk;
 }
 
-/** One acknowledged batch after the other, each with a vote of its own. */
+/** Appends `count` batches in sequence, each with a new term and a vote. */
 async function acknowledged(store: LogStore, size = 20): Promise<void> {
   for (let i = 1; i <= count; i++)
     await store.append({ term: i, vote: 3, commit: Math.min(2, i - 1) }, [entry(i, size)]);
 }
 
-/** The ways in which the writer's life may have ended, every append acknowledged. */
+/**
+ * The ways in which the writing process may end after all its appends were acknowledged. Each returns the
+ * resulting disk.
+ */
 const endings = {
   'closed in order': async () => {
     const disk = await fresh();
@@ -51,7 +58,8 @@ const endings = {
   'killed: the kernel still writes what it was given': async () => {
     const disk = await fresh();
     await acknowledged(await openLogStore(disk, options));
-    // The note that all is durable goes out right after the answer.
+    // Let the store write its marker that all batches are durable, which it does right after the
+    // acknowledgement.
     for (let turn = 0; turn < 10; turn++) await null;
     return disk.afterKill();
   },
@@ -65,7 +73,10 @@ const endings = {
 
 type Verdict = 'whole' | 'faulty' | 'lost';
 
-/** `lost`: an acknowledged entry or vote is missing and nothing says so. It must never be. */
+/**
+ * Opens the log and classifies it. `lost` means that an acknowledged entry or vote is missing and no fault is
+ * reported, which must never happen.
+ */
 async function verdict(disk: MemoryDisk): Promise<Verdict> {
   const before = await contents(disk);
   const store = await openLogStore(disk, options);
@@ -89,7 +100,7 @@ async function contents(disk: MemoryDisk): Promise<ReadonlyMap<string, Uint8Arra
   return found;
 }
 
-/** Where in a segment an offset is. */
+/** Returns the name of the region of the segment that contains `offset`. */
 function place(offset: number): string {
   if (offset < 128) return 'slot A';
   if (offset >= 4096 && offset < 4096 + 128) return 'slot B';
@@ -106,7 +117,7 @@ for (const [ending, make] of Object.entries(endings)) {
     for (const name of await disk.list()) {
       for (let offset = 0; offset < disk.size(name); offset++) {
         const where = name === segment ? place(offset) : 'one boundary file';
-        // Nothing is written there: a sample is enough.
+        // The unused region holds no data, so a sample of its bytes is enough.
         if (where === 'unused' && offset % 97 !== 0) continue;
         for (const bit of [offset % 8]) {
           const damaged = disk.clone();
@@ -137,7 +148,7 @@ for (const [ending, make] of Object.entries(endings)) {
   test(`every place to cut a file, ${ending}`, async (t) => {
     const disk = await make();
     const last_batch = end - 2 * seal_record_bytes;
-    // Here alone the end that is missing looks as if the power had gone before the sync: see
+    // Only in this case does a truncated last batch look like a write that was torn before its sync. See
     // docs/internals/consensus.md.
     const ambiguous = ending === 'power lost right after the last sync';
     let torn = 0;
@@ -166,7 +177,7 @@ for (const [ending, make] of Object.entries(endings)) {
 }
 
 test('a torn write loses nothing that was promised and is no fault, sector by sector', async () => {
-  // The last batch is four sectors long; power goes before its sync.
+  // The last batch is four sectors long, and the power fails before it is synced.
   const disk = await fresh();
   const store = await openLogStore(disk, options);
   await store.append({ term: 1, vote: 1, commit: 0 }, [entry(1, 300)]);
@@ -198,7 +209,7 @@ test('a torn write loses nothing that was promised and is no fault, sector by se
 
 test('a torn batch takes its commit index along, which was for its entries; its term and vote may stay', async () => {
   const of = (index: number, term: number) => ({ ...entry(index), term });
-  // With the batch before it in the same segment, and in the one before.
+  // The previous batch is first in the same segment, and then in the previous segment.
   for (const segment_bytes of [1 << 20, records_offset + 1]) {
     const disk = await fresh();
     const store = await openLogStore(disk, { segment_bytes, reserve_bytes: 0 });
@@ -206,8 +217,8 @@ test('a torn batch takes its commit index along, which was for its entries; its 
     for (let turn = 0; turn < 10; turn++) await null;
     const name = segment_bytes === 1 << 20 ? segment : 'segment-0000000002';
     const start = Math.max(records_offset, disk.size(name));
-    // The batch replaces entry 3. Its slot reaches the disk, its records do in part: the power goes at its
-    // sync.
+    // The batch replaces entry 3, and the power fails at its sync. Its header slot reaches the disk, but its
+    // records do so only in part.
     let slots = 0;
     disk.faults = {
       before: (operation, file) => {
@@ -271,7 +282,7 @@ test('a sector that cannot be read is damage, not a reason to start over and ove
   const disk = await endings['closed in order']();
   disk.faults = {
     before: (operation, name) => {
-      // The bad sector goes with the file when that gets another name.
+      // The unreadable sector belongs to the old file, so the error ends when that file is renamed.
       const moved = disk.size(`damaged-1-${segment}`) >= 0;
       if (operation === 'read' && name === segment && !moved) throw diskError('EIO', name);
     },
@@ -287,7 +298,7 @@ test('the mark outlives restarts, writes and a second damage; no log is begun as
   disk.flipBit(segment, records_offset + 20, 1);
   const first = await openLogStore(disk, options);
   assert.equal(first.initial.fault?.index, 1);
-  // The new log goes on from the term that was read, and vote and term never fall.
+  // The new log keeps the term and the vote that were recovered, because neither may go back.
   assert.deepEqual(first.initial.hard_state, { ...last, commit: 0 });
   await first.append({ ...last, commit: 0 }, [entry(1), entry(2)]);
   await first.close();

@@ -6,7 +6,10 @@ import { Compactor } from './compactor.ts';
 
 const nobody = configurationOf([]);
 
-/** A state machine that knows nothing of configurations, and a log that remembers what it was told. */
+/**
+ * Returns a fake state machine that ignores configurations, and a fake log that records its compactions in
+ * `told`.
+ */
 function parts(index: () => number): {
   machine: StateMachine;
   log: LogStore;

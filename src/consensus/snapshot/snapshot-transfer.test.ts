@@ -1,6 +1,6 @@
 /**
- * Snapshots between replicas whose links and disks fail: what is sent twice, what is kept, and what a crash
- * at any call of the disk leaves.
+ * Tests snapshot transfers between replicas while links and disks fail: which data is sent again, which is
+ * kept, and what remains after a crash at any disk call.
  */
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
@@ -21,8 +21,8 @@ type Offer = Extract<TransferFrame, { type: 'snapshot-offer' }>;
 type Chunk = Extract<TransferFrame, { type: 'snapshot-chunk' }>;
 
 /**
- * A leader with a state of some 4 KiB that its log no longer reaches back to, and what goes to member 2 of
- * snapshots.
+ * Returns a cluster whose leader has a state of about 4 KiB and a compacted log. `offers` and `chunks`
+ * collect the snapshot frames that are sent to member 2.
  */
 async function grown(limits = {}): Promise<{ c: Cluster; offers: Offer[]; chunks: Chunk[] }> {
   const c = new Cluster(11, { transfer: { ...transfer, ...limits }, compaction });
@@ -58,7 +58,7 @@ const says = (member: Member, what: string) => member.node.lines.some((line) => 
 const transfers = (offers: readonly Offer[]) => new Set(offers.map((offer) => offer.transfer)).size;
 const isSpool = (name: string) => name.startsWith('incoming-');
 const spoolOf = async (member: Member) => (await member.disk.list()).filter(isSpool);
-/** What nobody goes on with takes no room. */
+/** Waits until the member has deleted the files of abandoned transfers. */
 const emptied = (c: Cluster, member: Member) =>
   c.until(
     () => [1, 2, 3, 4, 5].every((n) => member.disk.size(`incoming-${n}`) < 0),
@@ -258,7 +258,7 @@ test('a snapshot is kept for the next attempt, until it is of no use or too old'
     },
   });
   let over = 0;
-  /** An attempt that nobody answers, until the pause after it is over. */
+  /** Runs one transfer attempt that gets no answer, and waits until the back-off after it has ended. */
   const attempt = async () => {
     const before = over;
     sender.request(2, 1);

@@ -1,4 +1,7 @@
-/** Raft's safety under loss, repetition, reordering, slow syncs, crashes and changes of members, by seed. */
+/**
+ * Tests Raft's safety with seeded random message loss, duplication and reordering, slow syncs, crashes and
+ * membership changes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isJoint, isVoter } from '../core/configuration.ts';
@@ -34,7 +37,7 @@ test(`safety: ${seeds} seeds of ${steps} steps with every fault`, () => {
       throw new Error(`seed ${seed}`, { cause });
     }
   }
-  // A run that never reaches the state proves nothing.
+  // The runs prove nothing about a situation unless they reach it often enough.
   for (const [what, times] of Object.entries(reached)) {
     assert.ok(times >= seeds / 4, `${what}: reached only ${times} times in ${seeds} seeds`);
   }
@@ -61,7 +64,7 @@ function run(seed: number, reached: Reached): void {
   });
   for (const id of all) if (!cluster.members.has(id)) cluster.add(id);
   const terms = new Set<number>();
-  /** Reads in flight: no answer may be older than what was committed when they were asked. */
+  /** For each pending read, the commit index at the time of the request. The answer must not be older. */
   const asked = new Map<number, number>();
   let context = 0;
   let highest = 0;
@@ -128,7 +131,7 @@ function run(seed: number, reached: Reached): void {
   heals(cluster);
 }
 
-/** Liveness: once the faults end, everybody who matters agrees on a new entry. */
+/** Checks liveness: once the faults end, all members of the current configuration apply a new entry. */
 function heals(cluster: TestCluster): void {
   cluster.faults = { drop: 0, duplicate: 0, reorder: 0, sync_steps: 0 };
   cluster.cut = () => false;

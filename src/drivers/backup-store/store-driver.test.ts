@@ -25,7 +25,7 @@ function diskWith(name: string, bytes: Buffer) {
   return { access: { kind: 'file', path: join(dir, name) }, size_bytes: bytes.length } as const;
 }
 
-/** Its zeros are allocated, as on a block device. */
+/** The zeros in this data are written to the file and take up space, as on a block device. */
 const data = Buffer.concat([randomBytes(5 * mib), Buffer.alloc(8 * mib), randomBytes(4096)], 16 * mib);
 const source = diskWith('source', data);
 
@@ -75,7 +75,8 @@ test('a thin volume is zeroed only where it has data', async () => {
   const thin = diskWith('thin', before);
   await driver.load(series, [layer], data.length, { ...thin, is_new: false, is_thin: true }, task);
   assert.ok(readFileSync(thin.access.path).equals(Buffer.concat([data], before.length)));
-  // In a file, zeroing makes a hole. So what is still allocated was left alone.
+  // Zeroing would punch holes into the file. So the allocated size shows that the unused ranges were not
+  // written.
   assert.ok(statSync(thin.access.path).blocks * 512 > 19 * mib);
 });
 
@@ -108,7 +109,8 @@ test('damaged and forged files are refused', async () => {
   await assert.rejects(check(flipped), /web\/bad.qcow2: its SHA-256 checksum is wrong/);
   await assert.rejects(check(bytes.subarray(0, 3 * mib)), /too short/);
 
-  // It names a file of the host as its backing file, and the manifest has the matching checksum.
+  // The forged layer names a file of the host as its backing file, and the manifest has the matching
+  // checksum.
   const forged = Buffer.from(bytes);
   forged.writeBigUInt64BE(128n, 8);
   forged.writeUInt32BE(forged.write(source.access.path, 128), 16);

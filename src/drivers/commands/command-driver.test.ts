@@ -1,6 +1,6 @@
 /**
- * Commands and files from other hosts: what is run, what is refused, and a file that is there whole or not at
- * all.
+ * Tests the commands and files that other hosts send: which commands are run or refused, and that a copied
+ * file appears atomically.
  */
 import assert from 'node:assert/strict';
 import {
@@ -61,7 +61,7 @@ test('a file goes in parts, and is there when the last one is', async () => {
   writeFileSync(from, Buffer.alloc(2_500_000, 'skein '));
   chmodSync(from, 0o640);
   writeFileSync(to, 'before');
-  // What an earlier copy that was cut off has left.
+  // This file is left over from an interrupted copy.
   writeFileSync(`${to}.skein-copy`, Buffer.alloc(3_000_000));
   let parts = 0;
   for (let offset = 0; ; parts++) {

@@ -42,7 +42,7 @@ test('a backup is there once it is complete, and the former one until then, whoe
   await driver.giveUp('web1');
   assert.deepEqual(await readdir(dir), ['web1']);
 
-  // Died with the former one aside.
+  // Simulate a crash after the previous export was moved aside.
   await rename(join(dir, 'web1'), join(dir, '.web1.old'));
   assert.deepEqual(await driver.list(), ['web1']);
   await write('two');
@@ -52,7 +52,7 @@ test('a backup is there once it is complete, and the former one until then, whoe
     ['{"n":2}', 'two', ['web1']],
   );
 
-  // Long ago: it is not looked through again, until one comes or goes.
+  // With an old modification time, the directory's listing is cached until an export is added or removed.
   await utimes(dir, 1, 1);
   assert.deepEqual(await driver.list(), ['web1']);
   await rm(join(dir, 'web1', 'instance.json'));

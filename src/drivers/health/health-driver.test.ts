@@ -1,4 +1,6 @@
-/** What a host says to be wrong with itself, and what is no answer. */
+/**
+ * Tests which hardware faults a host reports about itself, and how missing or unusable answers are treated.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -119,7 +121,7 @@ test('a file system that refuses writes counts although the mount table calls it
   if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'ro', 'none', at]).status !== 0)
     return t.skip('needs the right to mount a file system');
   t.after(() => spawnSync('umount', [at]));
-  // What an ext4 shows after it has given up.
+  // This is the mountinfo of an ext4 file system that has become read-only after an error.
   const mountinfo = join(dir, 'mountinfo');
   writeFileSync(mountinfo, `1 1 8:1 / / rw - ext4 a rw\n2 1 8:2 / ${at} rw - ext4 b rw,errors=remount-ro\n`);
   const directories = [at, dir, join(dir, 'missing')];

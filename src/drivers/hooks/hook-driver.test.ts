@@ -1,4 +1,7 @@
-/** Hook scripts of a host: which count, what they are given, and what becomes of those that fail or hang. */
+/**
+ * Tests a host's hook scripts: which files are run, what they receive, and how failing or hanging scripts are
+ * handled.
+ */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -48,7 +48,7 @@ test('a KVM device is good only if a guest runs under it', async (t) => {
   }
 });
 
-/** One finding on a host where these shell commands stand in for programs. */
+/** Returns the result of one check on a host where the given shell commands replace the real programs. */
 async function findingWith(t: TestContext, check: string, programs: Record<string, string>): Promise<string> {
   const root = mkdtempSync(join(tmpdir(), 'skein-host-'));
   t.after(() => rmSync(root, { recursive: true }));

@@ -9,7 +9,10 @@ import { readSource } from './source.ts';
 import { disk, serve, setUp, skip, task } from './testing/fixtures.ts';
 import { unprivileged } from './unprivileged.ts';
 
-/** `written` is what a volume that was full of ones holds afterwards. */
+/**
+ * Sets up the driver. `written` writes an image to a volume whose bytes are all 1, and returns the volume's
+ * contents.
+ */
 async function withVolume(t: TestContext) {
   const rig = await setUp(t);
   const path = join(rig.dir, 'volume');

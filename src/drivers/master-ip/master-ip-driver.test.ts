@@ -49,7 +49,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
   const warnings: string[] = [];
   const driver = createMasterIpDriver({ timeout_ms: 2_000, onWarning: (text) => warnings.push(text) });
   let ready: Promise<void> | null = null;
-  /** eth0 and a neighbour at its other end. */
+  /** Creates eth0 once, as one end of a veth pair. The other end, peer0, plays a neighbour. */
   const network = (): Promise<void> => {
     ready ??= (async () => {
       await ip('link', 'set', 'lo', 'up');
@@ -84,7 +84,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     await network();
     await ip('addr', 'flush', 'dev', 'eth0', 'scope', 'global');
     await driver.start({ ...v4, netmask: 24 });
-    // Now the master IP is the primary one of the subnet.
+    // The master IP was added first, so it is the subnet's primary address and this one is secondary.
     await ip('addr', 'add', '192.0.2.1/24', 'dev', 'eth0');
     await driver.stop({ ...v4, netmask: 24 });
     assert.match(await ip('-4', '-o', 'addr', 'show', 'dev', 'eth0'), /192\.0\.2\.1\//);
@@ -95,7 +95,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
 
   test('the neighbours are told, in the background', async () => {
     await network();
-    // The neighbour's end counts what arrives; announcing goes on after start has returned.
+    // Count the packets that arrive at peer0. The announcements continue after `start` has returned.
     const received = async (): Promise<number> =>
       (
         JSON.parse(await ip('-j', '-s', 'link', 'show', 'peer0')) as {

@@ -10,7 +10,7 @@ import { runCommand } from '../process/run-command.ts';
 
 const skip = process.getuid?.() === 0 ? false : 'needs root, to mount a small file system';
 
-/** In a mount namespace of its own: nothing is left, however it ends. */
+/** This program runs in its own mount namespace, so no mount remains, however it ends. */
 const program = `
   import { execFileSync } from 'node:child_process';
   import { truncateSync, writeFileSync } from 'node:fs';

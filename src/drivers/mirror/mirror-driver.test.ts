@@ -1,6 +1,7 @@
 /**
- * Two hosts' drivers with a real gate and a real export each; an NBD client stands in for QEMU. A write that
- * was acknowledged is in the replica's file, or was let go on without it under an epoch that allows that.
+ * Tests the mirror drivers of two hosts, each with a real disk gate and a real NBD export. An NBD client
+ * plays the role of QEMU. Every acknowledged write must be in the secondary replica's file, unless the
+ * current epoch allows writing without that replica.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
@@ -33,7 +34,7 @@ interface TestHost {
   readonly keeper: LocalProcessKeeper;
   readonly image: string;
   driver: MirrorDriver;
-  /** Its agent begins anew. */
+  /** Creates a new driver, as after a restart of the agent. */
   again(): void;
 }
 
@@ -196,7 +197,8 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
     two.again();
     await assert.rejects(pair.follow(1), /fenced up to epoch 1/);
     assert.equal(pair.replicated(), 5);
-    // The log goes on without it, and later with it again.
+    // In a new epoch, the primary first continues without the secondary replica, and then replicates to it
+    // again.
     await one.driver.lead(pair.spec(2, one), null);
     await one.driver.release(disk, 2);
     assert.equal(await asked, 5);

@@ -1,4 +1,7 @@
-/** What was promised stays promised: over a new life, never lowered, and not if it cannot be read. */
+/**
+ * Tests the stored fencing promises of mirrored disks: they survive a restart and are never lowered, and an
+ * unreadable file is an error.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

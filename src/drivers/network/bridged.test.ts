@@ -82,7 +82,7 @@ await inNamespaces(import.meta.url, [], () => {
     assert.equal(link?.ifalias, 'skein web1 nic 0');
     assert.equal(link?.inet6_addr_gen_mode, 'none');
     await driver.down('web1', nic);
-    await driver.down('web1', nic); // Gone already: fine.
+    await driver.down('web1', nic); // Removing a missing tap is no error.
     assert.ok(!(await links()).some((one) => one.ifname === tap));
   });
 

@@ -9,6 +9,6 @@ test('an address that refuses a connection is in use, if that is asked', async (
 });
 
 test('what is no name has no address', async () => {
-  // No server is asked for one with an empty label.
+  // A name with an empty label is rejected without asking a DNS server.
   assert.equal(await lookUpName('no..such', true), null);
 });

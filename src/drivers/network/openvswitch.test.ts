@@ -9,7 +9,8 @@ import { answers, guest_programs, reached, said, startGuest } from './testing/gu
 
 await inNamespaces(import.meta.url, [...guest_programs, 'ovs-vswitchd'], () => {
   test('a guest on a switch is reached in its VLAN and in no other; its port goes with it', async (t) => {
-    // Its daemons end with the namespaces, and need no module of the kernel.
+    // Open vSwitch's daemons end with the test's namespaces, and its userspace datapath needs no kernel
+    // module.
     await said('mount -t tmpfs none /run');
     await said('mkdir /run/openvswitch');
     await said('ovsdb-tool create /run/conf.db');

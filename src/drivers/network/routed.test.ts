@@ -21,7 +21,7 @@ await inNamespaces(import.meta.url, guest_programs, () => {
   test('a guest is reached through its host, by the table of its link; nothing is left of it', async (t) => {
     await said('mount -t tmpfs none /run');
     const driver = await startGuest(t, network, nic);
-    // The main table knows no way in either direction.
+    // The main routing table has no route in either direction, so traffic must use table 100.
     await said('ip addr add 192.0.2.2/32 dev wire');
     await said('ip route add 192.0.2.1 dev wire table 100');
     await said('ip rule add iif wire table 100');
@@ -31,7 +31,7 @@ await inNamespaces(import.meta.url, guest_programs, () => {
     assert.match(await said('ip -6 route show table 100'), /^2001:db8::9 dev sk/);
     await network.up('web1', nic, []);
     assert.equal((await said('ip rule')).match(/iif sk/g)?.length, 1);
-    // On the link of instance communication it reaches its host, and nobody behind that.
+    // On the link for instance communication, the guest reaches its host but nothing beyond it.
     await network.up('web1', { ...nic, link: 'communication_rt', more_ips: [] }, []);
     await said('ip route add 192.0.2.1 dev wire');
     await said('ping -c1 -w30 -I 192.0.2.2 192.0.2.9');
@@ -47,7 +47,7 @@ await inNamespaces(import.meta.url, guest_programs, () => {
     await said('ip link set lo up');
     const second = { ...nic, index: 1, uuid: 'second', mac: 'aa:00:00:00:07:07' };
     const { source, target, guest, copy } = await setUp(t, 'tick', true, [nic, second]);
-    // Both hosts are this one: the copy needs a tap and an address of its own.
+    // Source and target are the same machine, so the migrated guest needs its own tap devices and address.
     const nics = copy.nics.map((there, at) => ({
       ...there,
       uuid: `copy${at}`,

@@ -1,9 +1,9 @@
 /**
- * Debian's ganeti-instance-debootstrap, unchanged. The kernel's device-mapper may be missing, so it is told
- * not to partition, in its own way: a line PARTITION_STYLE=none in a variant's file (or in
- * /etc/default/ganeti-instance-debootstrap, for all). To need neither network nor a minute, it finds in its
- * cache a small system that we made, as it would find the one of its last run. Its configuration and cache
- * are replaced inside a mount namespace only.
+ * Tests Debian's unmodified OS definition ganeti-instance-debootstrap. The kernel may lack device-mapper, so
+ * partitioning is switched off with the definition's own setting PARTITION_STYLE=none (in a variant's file,
+ * or for all variants in /etc/default/ganeti-instance-debootstrap). The test puts a tiny system into the
+ * definition's cache, so that it is fast and needs no network. The configuration and the cache are replaced
+ * only inside a mount namespace.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Guests are namespaces behind devices that are wired as the taps of instance communication are. */
+/**
+ * Adds a fake guest: a network namespace behind a veth device that is configured like a tap for instance
+ * communication.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -34,7 +37,7 @@ await inNamespaces(import.meta.url, ['busybox', 'timeout'], () => {
   test('a guest gets what is its own, while it is being installed, whichever address it takes', async (t) => {
     await said('mount -t tmpfs none /run');
     const serve = createMetadataService();
-    // Before the host has the address.
+    // The service is started before the host has the metadata address.
     const ann = serve(metadataOf('ann', '169.254.0.1'));
     t.after(ann.close);
     await addGuest('ann', '169.254.0.1');
@@ -49,7 +52,7 @@ await inNamespaces(import.meta.url, ['busybox', 'timeout'], () => {
     await said('ip -n eve address flush dev eth0');
     await said('ip -n eve address add 169.254.0.1/16 dev eth0');
     await assert.rejects(fetchIn('eve'));
-    // Even where the host is made to route that address to it.
+    // The request is refused even if the host routes the stolen address to the impostor.
     await said('ip route replace 169.254.0.1 dev eve');
     await waitFor('a refusal', 20_000, async () => /403/.test(await fetchIn('eve').catch(String)));
 

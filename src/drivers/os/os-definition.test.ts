@@ -14,7 +14,10 @@ const valid: Readonly<Record<string, string>> = {
   'parameters.list': 'Disk-Kind  What kind\nplain\n',
 };
 
-/** Makes a definition of the given files (undefined: left out) and reads it. */
+/**
+ * Creates an OS definition with these changes to the valid files, and reads it. A file whose value is
+ * undefined is left out.
+ */
 async function read(
   changes: Readonly<Record<string, string | Buffer | undefined>>,
   modes: Readonly<Record<string, number>> = {},

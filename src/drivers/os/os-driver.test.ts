@@ -204,7 +204,7 @@ test('wrong names, variants and parameters are refused, telling what is right', 
 });
 
 const contained = process.getuid?.() === 0 ? false : 'needs root (a PID namespace)';
-/** A script with a writer that even leaves its session, and writes on until it is killed. */
+/** A script that starts a process in a separate session, which writes to the disk until it is killed. */
 const stubborn =
   "setsid sh -c 'while :; do date +%N >@TOP@/disk.img; sleep 0.02; done' & echo started; sleep 300";
 

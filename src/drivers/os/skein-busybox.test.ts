@@ -104,7 +104,7 @@ async function setUp(t: TestContext): Promise<Rig> {
   return { dir, keeper, disk, guest, install };
 }
 
-/** One host: a driver with a run directory of its own. */
+/** Simulates one host, as a KVM driver with its own run directory. */
 function host(rig: Rig, name: string) {
   const run_dir = join(rig.dir, name);
   const driver = createKvmDriver({
@@ -149,7 +149,7 @@ test('boots, counts on, has a network and a shell, goes on after a crash elsewhe
   await waitFor('it counts on', 20_000, async () => (await one.counts()).length > before);
   socket.destroy();
 
-  await one.driver.stop('web1', 0); // A crash: nothing is flushed.
+  await one.driver.stop('web1', 0); // This acts like a crash, because the guest flushes nothing.
   const told = (await one.counts()).at(-1) as number;
   const two = host(rig, 'two');
   await two.driver.start({ ...rig.guest, epoch: 2 }, { paused: false });

@@ -1,4 +1,6 @@
-/** Asking an out-of-band program for a host's power: what is an answer, and what is none. */
+/**
+ * Tests how an out-of-band program is asked for a host's power state, and which of its answers are accepted.
+ */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -20,7 +20,7 @@ Node 1 Shmem:          1048576 kB
 Node 1 SReclaimable:     10240 kB
 `,
   };
-  // CPU 6 is off, and its sibling 2 is alone then.
+  // CPU 6 is offline, so CPU 2 has no sibling.
   const siblings = ['0,4', '1,5', '2', '3,7', '0,4', '1,5', '', '3,7'];
   for (const [cpu, list] of siblings.entries()) files[`cpu/cpu${cpu}/topology/thread_siblings_list`] = list;
   for (const cpu of [0, 1, 2]) files[`cpu/cpu${cpu}/topology/physical_package_id`] = String(cpu >> 1);

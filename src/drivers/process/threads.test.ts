@@ -1,4 +1,4 @@
-/** The proof that a killed process runs no code. */
+/** Tests `isStuck`, which proves that a killed process can no longer run any code. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isStuck } from './threads.ts';

@@ -1,4 +1,4 @@
-/** The habits of real providers, played by a small server. */
+/** Tests the OpenID Connect client against a small server that imitates the quirks of real providers. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';

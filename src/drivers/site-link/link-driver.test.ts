@@ -9,7 +9,7 @@ import { listen } from './listen.ts';
 import { CallRefused, key_refused, type LinkService } from './types.ts';
 
 const key = { secret: 'secret', server: 'dr' };
-/** So that no connection ends because it is silent. */
+/** The tick is so long that no connection is closed for being idle. */
 const slow_tick_ms = 600_000;
 const limit = { timeout: 30_000 };
 

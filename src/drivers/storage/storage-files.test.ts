@@ -1,4 +1,7 @@
-/** Reading a named pipe that nobody writes to blocks a thread, as a call on a hard NFS mount does. */
+/**
+ * Creates a directory with a named pipe. Reading a pipe without a writer blocks a thread, like a call on a
+ * hung NFS mount.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';

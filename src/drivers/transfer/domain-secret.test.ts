@@ -55,6 +55,6 @@ test('it is read and written as the protocol has it', () => {
   const salt = '5a17';
   checkHandshake(secret, [0, 'e46a6a1650b81a831b9cc5499aa409c99d797800', salt]);
   const digest = '8e3a4ff55b83365cf7ec317d5eb8e192440d8c29';
-  // Some clients make a text of the port.
+  // Some clients send the port as a string.
   assert.deepEqual(readTarget(secret, 0, [target.host, '40000', target.magic, digest, salt]), target);
 });

@@ -10,7 +10,7 @@ import type { TransferDisk, TransferOptions } from './types.ts';
 const mib = 1 << 20;
 const host = '127.0.0.1';
 
-/** A disk in memory; `syncs`: how often it was made durable. */
+/** Returns a disk in memory. `seen.syncs` counts how often it was synced. */
 function memoryDisk(index: number, size: number, content: Buffer = Buffer.alloc(size * mib)) {
   const seen = { syncs: 0, written_bytes: 0, fails: false };
   const disk: TransferDisk = {
@@ -117,7 +117,7 @@ for (const { what, size = 3, magic, breaks = false, receiver } of failures)
     await Promise.all([assert.rejects(received, receiver), assert.rejects(sent)]);
   });
 
-/** As Ganeti makes them. */
+/** Creates an RSA key and a certificate in the way that Ganeti does. */
 async function ganetiKey(dir: string): Promise<{ readonly name: string; readonly cert: string }> {
   const argv = ['req', '-x509', '-config', '/dev/null', '-newkey', 'rsa:2048', '-nodes', '-days', '1'];
   const pem = execFileSync('openssl', [...argv, '-subj', '/CN=node1', '-keyout', '-', '-out', '-'], {
@@ -153,7 +153,7 @@ test("a volume of Ganeti's that is larger than it says is taken whole, within bo
   const { received, to } = await transfer(17, content);
   assert.deepEqual(received, { status: 'fulfilled', value: [20] });
   assert.ok(to.content.equals(content));
-  // Once before the end is on its way, and once at the end.
+  // The disk is synced once shortly before its declared end, and once at the end of the stream.
   assert.equal(to.seen.syncs, 2);
   const { received: too_much } = await transfer(1, Buffer.alloc(130 * mib));
   assert.match(
@@ -181,7 +181,7 @@ test('only who was told of is let in, and only by who was told of', async (t) =>
     driver.send('x509-1-0000000000000000', cert, [from], options()),
     /this host has no transfer key/,
   );
-  // Nobody of these has taken the place of the one who may.
+  // The rejected connections have not used up the port, so the real sender still succeeds.
   const to = memoryDisk(0, 1);
   await Promise.all([driver.receive('web', [to], options()), driver.send(key.name, cert, [from], options())]);
   assert.ok(to.content.equals(from.content));

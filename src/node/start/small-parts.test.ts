@@ -1,4 +1,4 @@
-// The agent's small parts: each is one idea, and a few cases.
+// Tests several small helpers of the agent, with a few cases each.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, rm, truncate, writeFile } from 'node:fs/promises';
@@ -39,7 +39,7 @@ test('an event loop that lags three times running is noticed, one long pause is 
     await env.advance(500 + ms);
   };
   await late(0);
-  // The delay of a look is set when the one before it is over.
+  // Each lag takes effect one check later, because a check's timer is set when the previous check ends.
   for (const ms of [60_000, 0, 1_001, 1_001, 900, 1_001, 1_001]) await late(ms);
   assert.deepEqual(stalled, []);
   for (const ms of [1_500, 1_500, 1_500, 1_500]) await late(ms);

@@ -19,7 +19,7 @@ function setFilter(world: FakeWorld, uuid: string, rule: Partial<JobFilter>): vo
   world.apply({ type: 'filter-set', time: 1, filter });
 }
 
-/** Jobs of a reason. */
+/** Submits `count` jobs with `text` as their reason, and returns their IDs. */
 function submit(world: FakeWorld, count: number, text: string): readonly number[] {
   return Array.from({ length: count }, () => {
     const reason = [['gnt:user', text, 1] as const];
@@ -29,7 +29,7 @@ function submit(world: FakeWorld, count: number, text: string): readonly number[
   });
 }
 
-/** Every call waits until it is let go. */
+/** Returns hooks that make every call to a node wait until the test calls `letGo` for its job. */
 function gate(): { readonly hooks: Hooks; readonly inside: Set<number>; letGo(job: number): void } {
   const waiting = new Map<number, () => void>();
   const inside = new Set<number>();

@@ -55,7 +55,7 @@ function setUp(scenario: Scenario): FakeWorld {
   return world;
 }
 
-/** With what it has left to others. */
+/** Returns whether all jobs have ended, including those that the scenario's job has submitted. */
 const allEnded = (world: FakeWorld): boolean =>
   world.state.list('jobs').every(({ end_timestamp }) => end_timestamp !== null);
 
@@ -70,7 +70,9 @@ function assertOutcome(world: FakeWorld, scenario: Scenario, id: number, context
   assert.deepEqual(leftovers(world), [], context);
 }
 
-/** Runs once without a fault and counts the points at which one can be put. */
+/**
+ * Runs the scenario without faults, and counts the proposals and node calls at which a fault can be injected.
+ */
 async function countPoints(scenario: Scenario): Promise<{ proposals: number; calls: number }> {
   const world = setUp(scenario);
   const engine = lead(world, 1);
@@ -156,7 +158,7 @@ for (const scenario of scenarios) {
   });
 }
 
-/** Whatever their parameters. */
+/** These opcodes are refused with any parameters. */
 const always_refused = new Set(['OP_NODE_ADD']);
 
 test('every opcode that can run has a scenario', () => {
@@ -236,7 +238,7 @@ test("a new leader does not act on an earlier one's evidence: the node came back
   await settle(world, () => dead);
   first.stop();
   assert.equal(world.barred.get(node_uuid(1)), 1, 'the bar outlives a proposal of unknown outcome');
-  // It lives, and its guest runs on.
+  // The node turns out to be alive, and its guest is still running.
   world.evidence.delete(node_uuid(1));
   world.nodes.get(node_uuid(1))!.guests.set('web', 1);
   const second = lead(world, 2);

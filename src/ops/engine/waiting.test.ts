@@ -1,4 +1,4 @@
-/** A job that waits for more than a few seconds says for what, and for how long at most. */
+/** Tests that a job which waits for more than a few seconds reports what it waits for, and its timeout. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld } from '../testing/fake-world.ts';

@@ -1,4 +1,7 @@
-/** A day's operations: whose scripts are run for each, and what they are told of it. */
+/**
+ * Runs a sequence of operations, and checks on which nodes the hook scripts of each run and which variables
+ * they get.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findGroup } from '../opcodes/common/lookup.ts';
@@ -18,7 +21,8 @@ const made = {
 };
 
 /**
- * Hook, opcode, its parameters, numbers of the nodes before/afterwards (1 leads), some variables afterwards.
+ * Each row has a hook, an opcode, its parameters, the numbers of the nodes that run the pre/post hooks (node
+ * 1 is the leader), and some expected variables of the last run.
  */
 const day = [
   ['cluster-rename', 'CLUSTER_RENAME', { name: 'geese' }, '1/1', 'NEW_NAME=geese'],
@@ -153,7 +157,7 @@ test('each operation has its nodes and its variables', async (t) => {
       if (hook === 'instance-recreate-disks') world.nodes.get(node_uuid(3))!.disks.clear();
       const [job] = world.submit([{ OP_ID: `OP_${id}`, ...params }]);
       await settle(world, () => ended(world, job!));
-      // A cluster that is destroyed takes the job with it.
+      // The job no longer exists if it has destroyed the cluster.
       const result = world.job(job!)?.ops[0]?.result;
       const runs = world.calls.slice(earlier).filter(({ args }) => args.hook === hook);
       const on = (phase: string) =>

@@ -1,6 +1,6 @@
 /**
- * Hooks around operations: where they run, what they are told, what a failure does, and what they cost
- * without scripts.
+ * Tests the hooks around operations: where they run, which variables they get, the effect of a failure, and
+ * their cost when there are no scripts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -26,7 +26,7 @@ function withHooks(hooks: readonly string[], nodes = all): FakeWorld {
   return world;
 }
 
-/** `pre n1`, and what the scripts were told. */
+/** Returns each run of hooks with its phase and node, such as `pre n1`, and its environment. */
 const runs = (world: FakeWorld) =>
   world.calls
     .filter(({ verb }) => verb === 'node.hooks')

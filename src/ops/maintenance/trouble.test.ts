@@ -1,4 +1,6 @@
-/** A host is not taken away while a running instance has its only good copy there. */
+/**
+ * Tests that maintenance does not take down a host that has the only in-sync replica of a running instance.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';

@@ -1,6 +1,6 @@
 /**
- * Opcodes with anything for parameters, as a body of the remote API or a client of the local one may have it:
- * each is read or refused in words, from the same seed every time.
+ * Fuzzes the parameters of every opcode, as a client of the remote or the local API could send them. Each
+ * input must be parsed or refused with a clear message. The seed is fixed.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -85,7 +85,10 @@ const create = {
   hypervisor: 'fake',
   beparams: { memory: 16 },
 };
-/** Where chance alone would not get past the first complaints: half of the rounds begin here. */
+/**
+ * Valid parameters for opcodes whose first checks random values would never pass. Half of the rounds start
+ * from these.
+ */
 const good: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   OP_INSTANCE_CREATE: create,
   OP_INSTANCE_MULTI_ALLOC: { instances: [{ ...create, OP_ID: 'OP_INSTANCE_CREATE' }] },
@@ -124,7 +127,7 @@ test('whatever an opcode is given, it is read or refused in words, and nothing e
   const counts = { refused: 0, read: 0 };
   const reads = new Set<string>();
   for (const opcode of opcodes.values()) {
-    /** Parameters that it has asked for so far. */
+    /** The parameter names that the opcode's parser has read so far. */
     const names = new Set<string>(['depends', 'reason']);
     for (let round = 0; round < rounds; round++) {
       let given: Record<string, unknown> = round % 2 === 0 ? {} : { ...good[opcode.id] };
@@ -151,8 +154,7 @@ test('whatever an opcode is given, it is read or refused in words, and nothing e
           assert.ok(error instanceof OpError, `${shown}: ${(error as Error).stack}`);
           assert.ok(error.message.length < 6_000, `${shown}: ${error.message.length} characters`);
           counts.refused += 1;
-          // What it complains about is tried with another value, so that the next complaint is about
-          // something else.
+          // Give the rejected parameter another value, so that the next attempt gets further.
           const [, invalid, missing] =
             /(?:^invalid|parameter) (\w+)|^(\w+) is required/.exec(error.message) ?? [];
           const name = invalid ?? missing ?? pick([...names]);
@@ -163,7 +165,7 @@ test('whatever an opcode is given, it is read or refused in words, and nothing e
     }
   }
   t.diagnostic(`${counts.refused} refused, ${counts.read} read, of ${reads.size} of ${opcodes.size} opcodes`);
-  // Past its complaints, that is.
+  // Nearly every opcode must have accepted at least one input.
   assert.ok(reads.size > 0.9 * opcodes.size);
   assert.deepEqual(state.hash(), before);
 });

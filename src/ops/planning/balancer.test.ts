@@ -1,4 +1,4 @@
-/** The cluster's own balancing: when it acts, and above all when it does not. */
+/** Tests automatic balancing: when it moves instances, and above all when it does not. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { default_balancing } from '../../config/defaults.ts';
@@ -11,12 +11,12 @@ import { createBalancer, request_prefix } from './balancer.ts';
 
 const hour_ms = 3_600_000;
 const slot_ms = hour_ms / 6;
-/** From where the world's clock begins to where a slot does. */
+/** The time from the start of the fake clock to the start of the next balancing slot. */
 const to_slot_ms = 200_000;
 
 const settings: Balancing = { ...default_balancing, moves_per_hour: 6 };
 
-/** All on the first node. */
+/** Returns a cluster of three nodes with all instances on the first. */
 function lopsided(instances: number, balancing: Balancing | null): FakeWorld {
   const world = createFakeWorld(3);
   for (let nth = 0; nth < instances; nth += 1) world.addInstance(`i${nth}`);
@@ -28,7 +28,10 @@ function set(world: FakeWorld, balancing: Balancing | null): void {
   world.apply({ type: 'cluster-set', time: 1, changes: { balancing } });
 }
 
-/** With what is asked for put in place of what there is to gain, if given. */
+/**
+ * Starts the balancer. If `gain` is given, it replaces the improvement of the score that placement would
+ * report.
+ */
 function balancing(world: FakeWorld, gain: (() => number) | null = null) {
   const ports = world.ports();
   const placement: OpsPorts['placement'] = {
@@ -115,7 +118,7 @@ describe('the cluster balances itself', () => {
     it(`not beside ${op.OP_ID}`, async () => {
       const world = lopsided(12, settings);
       world.addInstance('elsewhere', { node: node_uuid(2) });
-      // It waits for ever: nobody leads.
+      // The job stays queued, because no job engine is running.
       world.submit([op]);
       balancing(world);
       await pass(world, 2 * slot_ms);

@@ -1,4 +1,7 @@
-/** What the probes of nodes find changes failovers, plans and the redundancy alike. */
+/**
+ * Tests that the results of the nodes' health checks (probes) affect failovers, plans and the N+1 check in
+ * the same way.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { answerAsk } from '../../placement/answer-ask.ts';

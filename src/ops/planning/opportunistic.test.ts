@@ -4,7 +4,7 @@ import { createLockTable } from '../engine/locks.ts';
 import { createFakeWorld, node_uuid } from '../testing/fake-world.ts';
 import { ended, lead, runOp, settle } from '../testing/harness.ts';
 
-/** A node has room for one. */
+/** By default, each node has enough memory for only one such instance. */
 const create = (instance_name: string, memory = 3_000) => ({
   OP_ID: 'OP_INSTANCE_CREATE',
   mode: 'create',

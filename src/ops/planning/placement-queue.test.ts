@@ -1,4 +1,4 @@
-/** Jobs that choose nodes at the same time, on one leader and on the next. */
+/** Tests jobs that choose nodes concurrently, also across a change of leader. */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import type { OpInput } from '../../config/model.ts';
@@ -15,7 +15,7 @@ import {
 } from './placement-queue.ts';
 import { wantedInstance } from './placement-view.ts';
 
-/** Of each node of the fake world. */
+/** The free memory of each fake node. */
 const free_memory_mib = 4_096;
 
 const create = (name: string, maxmem: number, more: Record<string, unknown> = {}): OpInput => ({
@@ -29,7 +29,7 @@ const create = (name: string, maxmem: number, more: Record<string, unknown> = {}
   ...more,
 });
 
-/** A search that takes a while. */
+/** A placement engine that takes several turns of the event loop to answer. */
 const slow: PlacementEngine = {
   ...direct_placement,
   async answer(view, ask) {
@@ -48,7 +48,7 @@ function memoryByNode({ state }: FakeWorld): ReadonlyMap<string, number> {
   return sums;
 }
 
-/** The same numbers each time, from 0 to below `limit`. */
+/** Returns a seeded generator of integers from 0 to `limit` - 1. */
 function numbers(seed: number): (limit: number) => number {
   let state = seed;
   return (limit) => {
@@ -133,7 +133,7 @@ test('admission: the log says what can no longer be lost, or the job is refused,
     const world = createFakeWorld(2);
     world.apply({ type: 'cluster-set', time: 1, changes: { admission } });
     const engine = lead(world, 1);
-    // Either may be lost with the first; with the second neither.
+    // With only the first instance, either node may fail. With both, neither may.
     const ids = [create('a', 2_500), create('b', 2_500)].map((op) => world.submitWith({}, op));
     await settle(world, () => ids.every((id) => ended(world, id)));
     engine.stop();

@@ -1,4 +1,7 @@
-/** In drawn clusters, placement's short ways answer what the long ones do. */
+/**
+ * Tests on random clusters that the optimized paths of placement give the same answers as the full
+ * computation.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { openPlacing } from '../../placement/allocate/allocate.ts';
@@ -42,8 +45,8 @@ const rules = [
 ];
 
 /**
- * Tight, with all kinds of disks, with rules, and with instances on their way; seldom from one group to
- * another.
+ * Returns a random, nearly full cluster with all kinds of disks, with placement rules, and with moves in
+ * progress. A few of the moves go to another group.
  */
 function drawn(seed: number, members = one_group) {
   const names = members.flat();
@@ -122,7 +125,8 @@ test('the queue admits to a node what a view of the whole cluster does', async (
   for (let seed = 0; seed < rounds; seed++) {
     const { state, live, pick, otherThan, view } = drawn(seed);
     const queue = createPlacementQueue({ state, live, engine: direct_placement });
-    // Not those that move: the queue leaves out the move of the one that is asked about.
+    // Skip the instances that are moving, because the queue ignores the move of the instance that it is asked
+    // about.
     for (const row of view.cluster.instances.slice(2)) {
       const own = view.cluster.nodes[row.primary]!.uuid;
       const node = pick(own, otherThan(own));
@@ -174,7 +178,8 @@ test('a question about one group is answered without the instances of others as 
     ];
     for (const ask of asks) {
       const answer = await queue.choose(ask, () => null);
-      // What rules are broken elsewhere adds the same to the score of every node.
+      // The scores are not compared, because rules that are broken in other groups add a constant to every
+      // node's score.
       assert.deepEqual(
         { ...answer, score: 0 },
         { ...answerAsk(view, ask), score: 0 },

@@ -1,4 +1,7 @@
-/** The cluster as placement sees it: who may take instances, what is free, what was promised. */
+/**
+ * Tests the view of the cluster that placement gets: which nodes accept instances, their free resources, and
+ * what running jobs have reserved.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { StateView } from '../../config/api.ts';
@@ -214,7 +217,8 @@ describe('choices not yet owned', () => {
     });
     assert.equal(before.homeOf('web'), 'b');
     assert.deepEqual([before.node('a').free_memory_mib, before.node('b').free_memory_mib], [4_096, 3_072]);
-    // Its host has begun anew meanwhile, and may yet be asked to start it.
+    // The source host no longer reports the guest, as after a reboot. Its memory stays reserved, because it
+    // may still be asked to start the guest.
     const still = look(sceneState({ nodes, instances: [web], jobs: [job], steps: [step] }), reports);
     assert.deepEqual([still.node('a').free_memory_mib, still.node('b').free_memory_mib], [3_072, 3_072]);
     const moved = { ...web, owner: { node: 'u-a', boot: 1, epoch: 2 } };
@@ -233,6 +237,6 @@ it('what has not changed is the same object in the next view', () => {
   reports['b'] = aReport({ free_memory_mib: 4_000 });
   const second = viewer.view((uuid) => reports[uuid.slice(2)], []).cluster;
   const kept = (list: 'groups' | 'nodes') => second[list].map((row, at) => row === first[list][at]);
-  // Nodes come the last by name first.
+  // The nodes are in descending order of their names.
   assert.deepEqual([kept('groups'), kept('nodes')], [[true], [false, true]]);
 });

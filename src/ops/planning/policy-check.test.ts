@@ -81,7 +81,7 @@ test('whatever lies within a pair keeps to it; what is moved out of it by some i
   );
 });
 
-// ---- in opcodes
+// ---- The policy check in opcodes
 
 const create: OpInput = {
   OP_ID: 'OP_INSTANCE_CREATE',

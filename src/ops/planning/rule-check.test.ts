@@ -1,6 +1,6 @@
 /**
- * Placement rules in tags: what cannot be read or kept is refused when it is set, and holds up nobody when it
- * is there.
+ * Tests placement rules in tags. A rule that is malformed or cannot be satisfied is refused when it is set.
+ * If such a rule already exists, it blocks no operation.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** Starting what was down: whether its node has room for it, beside what is on its way there. */
+/**
+ * Tests that a stopped instance starts only if its node has enough memory, counting the instances that are
+ * moving there.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';

@@ -27,7 +27,7 @@ const requests: readonly ClusterRequest[] = [
   { nodes: 5, instances: 0 },
 ];
 
-/** The score with the instance there, the long way. */
+/** Computes the score with the instance on these nodes by really placing it, without any shortcut. */
 function placedScore(table: Table, nodes: readonly number[], at: number, primary: number, secondary: number) {
   const start = mark(table);
   const demand = table.demands[at]!;
@@ -72,7 +72,7 @@ describe('scores of allocations', () => {
             Math.abs(single[index]! - expected) < 1e-9,
             `${primary}: ${single[index]}, not ${expected}`,
           );
-          // To the last bit: this is what decides between nodes that are alike.
+          // The scores must be exactly equal, because they decide between otherwise identical nodes.
           assert.equal(exact(primary), expected);
         }
       });

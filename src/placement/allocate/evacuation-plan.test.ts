@@ -1,4 +1,7 @@
-/** Where everything on one node goes: together, within its group, never back. */
+/**
+ * Tests the plan for evacuating a node. Instances that must stay together move together, all stay in their
+ * group, and none returns to the node.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
@@ -10,7 +13,7 @@ import { evacuationPlan } from './evacuation-plan.ts';
 const on = (name: string, at: number, changes: Partial<PlacementInstance> = {}): PlacementInstance =>
   instance(name, { uuid: name, template: 'sharedfile', primary: at, ...changes });
 
-/** With so much of its 16 GiB free. */
+/** Returns a node with 16 GiB of memory, of which `free_memory_mib` is free. */
 const free = (name: string, free_memory_mib: number) =>
   node(name, { free_memory_mib, node_memory_mib: 16_384 - free_memory_mib });
 
@@ -120,7 +123,7 @@ describe('the plan of an evacuation', () => {
     assert.deepEqual(stuck, {});
     assert.equal(moves['p1'], moves['p2']);
     assert.notEqual(moves['w1'], 'c');
-    // The first would go to d, where the second may not be.
+    // Alone, p1 would go to d. But p2 must stay with p1 and may not run on d.
     const others = [
       on('w2', 2, { tags: apart, memory_mib: 128 }),
       ...['x', 'y', 'z'].map((name) => on(name, 1)),

@@ -1,4 +1,4 @@
-/** What was moved on trial is back, to the last bit, once it is undone. */
+/** Tests that undoing trial moves restores the placement table exactly. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -16,7 +16,7 @@ import {
 
 const moves = fc.array(fc.tuple(fc.nat(2), fc.nat(7), fc.boolean()), { maxLength: 30 });
 
-/** All that a trial is, without the journal's scratch. */
+/** Returns a copy of a trial's state, without the table's undo journal. */
 function stateOf({ table, rules, primaries, secondaries, steps }: Trial): object {
   const { journal: _journal, ...rest } = table;
   return structuredClone({ rest, rules, primaries, secondaries, steps });

@@ -1,4 +1,7 @@
-/** Balancing a cluster that lives: what is worth a move, and that the plan does what it says. */
+/**
+ * Tests the balancing plan for a live cluster: which moves are worthwhile, and that the plan gives the
+ * predicted scores.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';

@@ -1,4 +1,7 @@
-/** Balancing: that the quick search finds what trying everything finds, and that plans keep the rules. */
+/**
+ * Tests that the fast search for balancing moves finds the same move as trying all of them, and that plans
+ * obey the rules.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -43,7 +46,7 @@ import { type FoundMove, findMove, openSearch } from './move-search.ts';
 import { leastScoreOf } from './search-bounds.ts';
 import type { MoveRules } from './search-state.ts';
 
-/** All moves of an instance that the rules know, in the order in which they are tried. */
+/** Returns all moves of an instance that `rules` allow, in the order in which they are tried. */
 function kindsOf(
   table: Table,
   instance: number,
@@ -109,7 +112,7 @@ const limits: fc.Arbitrary<TableOptions> = fc.record({
   offline: fc.constantFrom(new Set<number>(), new Set([1])),
 });
 
-/** Storage is exclusive on some nodes, and nobody knows the spindles of some instances. */
+/** Gives most nodes exclusive storage, and leaves the spindle count of some instances unknown. */
 function withExclusiveStorage(cluster: PlacementCluster): PlacementCluster {
   return {
     ...cluster,
@@ -123,7 +126,7 @@ function withExclusiveStorage(cluster: PlacementCluster): PlacementCluster {
   };
 }
 
-/** Everyone uses something else. */
+/** Gives the instances different utilisation figures. */
 function withLoads(cluster: PlacementCluster): PlacementCluster {
   return {
     ...cluster,

@@ -1,4 +1,4 @@
-/** Steps from one placement to another, and plans without detours. */
+/** Tests planning the moves from one placement to another, and removing detours from a plan. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { tryMove } from '../model/moves.ts';
@@ -14,7 +14,10 @@ interface Trip {
   readonly steps: readonly Step[];
 }
 
-/** @param to where each instance is to be, in their order: `a` or `a b` */
+/**
+ * Plans the steps to a target placement.
+ * @param to The target of each instance, in order: `a` for a primary, or `a b` for a primary and a secondary.
+ */
 function trip(small: SmallCluster, ...to: readonly string[]): Trip {
   const cluster = smallCluster(small);
   const table = buildTable(cluster);
@@ -67,7 +70,7 @@ describe('planSteps', () => {
 });
 
 describe('shortenPlan', () => {
-  /** The nodes that each step leads to, for instances whose disks every node reaches. */
+  /** Shortens a plan for instances on shared storage, and returns its steps as `instance:target`. */
   function shortened(small: SmallCluster, moves: readonly (readonly [number, number])[]): string {
     const cluster = smallCluster(small);
     const table = buildTable(cluster);

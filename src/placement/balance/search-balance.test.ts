@@ -1,4 +1,7 @@
-/** Balancing with a search: plans that can be carried out, no worse than greedy's, and mostly better. */
+/**
+ * Tests balancing with a random search. Its plans must be executable, never worse than the greedy plan, and
+ * usually better.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -28,7 +31,10 @@ import { type BalanceOptions, balance, default_balance, nodesOfGroup, type Step 
 import { kindAllowed } from './move-kinds.ts';
 import { type SearchedPlan, type SearchTime, searchBalance } from './search-balance.ts';
 
-/** A clock that is one further whenever it is looked at: the same number of moves is drawn everywhere. */
+/**
+ * Returns a clock that advances by 1 ms at each reading, so that the search tries the same number of moves on
+ * every machine.
+ */
 function looks(budget: number, seed = 1): SearchTime {
   let now = 0;
   return { now_ms: () => ++now, budget_ms: budget, seed };
@@ -42,7 +48,7 @@ function search(
   return searchBalance(table, nodesOfGroup(table, 0), { ...default_balance, ...changes }, time);
 }
 
-/** A cluster as it would be reported after a plan. */
+/** Returns the cluster as its nodes would report it after the plan has run. */
 function carriedOut(cluster: PlacementCluster, before: Table, after: Table): PlacementCluster {
   const taken = (node: number): number =>
     after.state[node * STRIDE + INSTANCE_MEMORY]! - before.state[node * STRIDE + INSTANCE_MEMORY]!;
@@ -62,9 +68,9 @@ function carriedOut(cluster: PlacementCluster, before: Table, after: Table): Pla
 }
 
 /**
- * A node with exactly as much free as is reserved on it, or with more promised than it has, fails N+1 once it
- * is changed, and not always as it is reported: the htools count so. Scores are compared without that
- * difference.
+ * Copies the N+1 flag of borderline nodes from `changed` to `reported`, so that the scores can be compared.
+ * As in Ganeti's htools, a node whose free memory does not exceed its reserve fails N+1 once it is changed,
+ * but not always when it is first loaded.
  */
 function sameAtTheBorder(reported: Table, changed: Table, nodes: readonly number[]): void {
   for (const node of nodes) {
@@ -173,7 +179,7 @@ describe('searchBalance', () => {
   });
 
   it('changes two that are of use only together', () => {
-    // No single move helps: each takes away from one count what it gives to the other.
+    // No single move helps, because each improves one metric only as much as it worsens another.
     const cluster = smallCluster({
       nodes: [['a'], ['b'], ['c']],
       instances: [

@@ -60,7 +60,7 @@ describe('filling a cluster', () => {
   it('stops when no further instance of the size fits', () => {
     const placing = openPlacing(buildTable(three));
     const run = fillStandard(placing, size, options(three, 'ext', { capacity_checks: false }));
-    // Something of the memory has to be left on each: 3 of 4 GiB on 16.
+    // A node's memory is never used up completely, so only three instances of 4 GiB fit into 16 GiB.
     assert.equal(run.placed.length, 9);
     assert.deepEqual([...run.failures], [['memory', 3]]);
   });
@@ -151,7 +151,7 @@ describe('capacity of a cluster', () => {
   const groups = [group('one', { policy }), group('two', { policy })];
   const nodes = ['a', 'b', 'c', 'd'].map((name, at) => node(name, { group: at < 2 ? 0 : 1 }));
   const of = cluster(nodes, [], { groups, policy });
-  // Each holds for the other what it could not start.
+  // Each of the two nodes is the secondary of an instance that it has too little memory to start.
   const failing = [
     instance('x', { primary: 0, secondary: 1, memory_mib: 9_000 }),
     instance('y', { primary: 1, secondary: 0, memory_mib: 9_000 }),
@@ -161,7 +161,7 @@ describe('capacity of a cluster', () => {
   it('is measured in the standard size, and in the largest that fit', () => {
     const capacity = measured(of, {});
     assert.equal(capacity.template, 'ext');
-    // Of the two nodes of a group one has to hold what both run.
+    // For N+1, one node of each group must be able to run the instances of both.
     assert.equal(capacity.standard.placed.length, 14);
     assert.deepEqual(counts(capacity.tiered), ['6144,2048,2=4']);
     const before = clusterStats(capacity.table);

@@ -1,4 +1,6 @@
-/** What still fits in each group, and what each loss would do. */
+/**
+ * Tests the capacity report: how many instances still fit in each group, and the effect of each node failure.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PlacementView } from '../placement-ask.ts';
@@ -34,13 +36,13 @@ test('what fits is counted group by group, so that any one node of it may still 
     losses: [one_node],
     losses_only: false,
   });
-  // Each of the two nodes keeps room for the other's: of 16 GiB three of 4 fit, since all of it is never
-  // given away.
+  // For N+1, one of the two nodes must be able to run all instances. Only three of 4 GiB fit into 16 GiB,
+  // because memory is never used up completely.
   assert.deepEqual(
     groups.map(({ name, usable, standard, stopped }) => [name, usable, standard.count, stopped]),
     [
       ['one', 2, 3, null],
-      // Nobody can make up for one node alone.
+      // A group of one node cannot be redundant, so no reserve is kept.
       ['two', 1, 3, null],
       ['three', 0, 0, 'no node in the group accepts instances'],
     ],
@@ -134,7 +136,7 @@ test('of several at once, and of a failure domain, with what has both of its cop
   ]);
   const pairs = reportCluster(given, { ...ask, losses: [{ nodes: 1 }, { nodes: 2 }] });
   assert.equal(pairs.losses.length, 4 + 6);
-  // Two nodes with the copies of `near` say nothing of room.
+  // Losing both nodes with the replicas of `near` is not a lack of capacity, so it does not count here.
   assert.deepEqual(pairs.borne, ['any one node', 'any 2 nodes of a group']);
 });
 

@@ -22,7 +22,7 @@ const clusters: readonly ClusterRequest[] = [
   { nodes: 4, instances: 10, mixed_nodes: true, down: 0.3, forthcoming: 0.3, odd_sizes: true },
 ];
 
-/** What a message does not tell. */
+/** Resets the fields that an IAllocator message does not contain. */
 function told(cluster: PlacementCluster): PlacementCluster {
   return {
     ...cluster,

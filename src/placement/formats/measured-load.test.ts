@@ -1,4 +1,4 @@
-/** What monitoring daemons reported of CPU load, in a cluster and its table. */
+/** Tests applying the CPU load that monitoring daemons report to a cluster and its placement table. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { PlacementCluster } from '../model/cluster.ts';
@@ -7,7 +7,7 @@ import { InputError } from './input-error.ts';
 import { type Collector, parseReport, parseReports, withMeasuredLoad } from './measured-load.ts';
 import { parseTextCluster } from './text-format.ts';
 
-/** On a: 3 virtual CPUs that count; on b: 1, and an instance that is switched off for good. */
+/** Node a has 3 running vCPUs. Node b has 1, and an offline instance that does not count. */
 const cluster = parseTextCluster(
   [
     'g|u|preferred||',
@@ -30,7 +30,7 @@ function file(data: Readonly<Record<string, unknown>>, name: string): string {
   );
 }
 
-/** A whole report of a node's load. */
+/** Returns a complete CPU load report of a node. */
 function load(cpu_total: unknown): object {
   return { cpu_number: 1, cpus: [0.5], cpu_total };
 }

@@ -1,4 +1,4 @@
-/** A cluster from the answers of a remote API. */
+/** Tests building a cluster from the answers of Ganeti's remote API. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { PlacementCluster } from '../model/cluster.ts';

@@ -1,4 +1,4 @@
-/** Ganeti's text format: what is read, what is refused and how, and that what is written is read again. */
+/** Tests Ganeti's text format for clusters: parsing, error messages, and reading back what was written. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';

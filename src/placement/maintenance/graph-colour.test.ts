@@ -1,5 +1,6 @@
 /**
- * Proper colourings, with the ties that hroller's groups depend on, and never more colours after a reduction.
+ * Tests graph colouring: colourings are valid, ties are broken as in hroller (whose reboot groups depend on
+ * that), and a reduction never adds colours.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -51,7 +52,7 @@ const complete = (size: number): Graph =>
     Array.from({ length: size }, (_, a) => Array.from({ length: a }, (_, b) => [a, b] as const)).flat(),
   );
 
-/** About half of all pairs are joined, always the same ones. */
+/** Returns a pseudo-random but fixed graph in which about half of all pairs have an edge. */
 function halfDense(size: number): Graph {
   const pairs: [number, number][] = [];
   let state = 1;
@@ -85,8 +86,8 @@ describe('graph colouring', () => {
   }
 
   it('ties go to the last vertex', () => {
-    // A path of four: greedy orders differ only by ties. As hroller has it: 1 and 2 have degree 2, 2 is the
-    // last.
+    // On a path of four vertices, the greedy orders differ only in how they break ties. Vertices 1 and 2 have
+    // the highest degree, and hroller starts with the last of them.
     const path = undirected(4, [
       [0, 1],
       [1, 2],

@@ -1,4 +1,7 @@
-/** What each instance does while its node is rebooted, in what time, and that all is as before in the end. */
+/**
+ * Tests the maintenance plan: what happens to each instance while its node reboots, the estimated times, and
+ * that the original placement is restored.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -27,7 +30,10 @@ const today: MaintenanceOptions = {
 };
 const all_live: ReadonlySet<DiskTemplate> = new Set(['drbd', 'rbd']);
 
-/** Only the nodes tagged x are rebooted, all in one group unless they cannot be. */
+/**
+ * Plans the reboot of the nodes tagged x, or of all nodes if `whole` is set. They form one reboot group if
+ * possible.
+ */
 function planOf(
   cluster: PlacementCluster,
   changes: Partial<MaintenanceOptions> = {},
@@ -314,7 +320,8 @@ describe('a maintenance plan', () => {
       const { groups, mib, seconds, down_s } = planOf(smallCluster(shape), changes);
       return { groups: groups.length, mib, seconds, down_s };
     };
-    // There and back 40 s each for a and for b at the same time, then the reboot, and the check.
+    // The moves take 40 s each way, on a and b in parallel. In between are the reboot (300 s) and the check
+    // (20 s).
     assert.deepEqual(figures({}), { groups: 1, mib: 0, seconds: 40 + 300 + 20 + 40, down_s: 4 * 40 });
     assert.deepEqual(figures({ live_migration: all_live }), {
       groups: 1,
@@ -411,7 +418,7 @@ describe('a maintenance plan', () => {
   });
 
   it('takes the moves that made the group where its own choice strands somebody', () => {
-    // small and large fit into c and b only if the small one does not take the room of the large one.
+    // The instances fit only if `small` goes to c, and leaves b for `large`.
     const cluster = smallCluster({
       nodes: [
         ['a', x],
@@ -428,7 +435,8 @@ describe('a maintenance plan', () => {
     const moves = [
       { instance: 0, primary: 2, secondary: -1 },
       { instance: 1, primary: 1, secondary: -1 },
-      // Where there is no room, as there may not be once instances have gone to their secondaries.
+      // This move goes to a node without enough memory, as can happen after instances have failed over to
+      // their secondaries.
       { instance: 2, primary: 1, secondary: -1 },
     ];
     const firstSteps = (given: typeof moves): readonly string[] =>
@@ -527,8 +535,8 @@ describe('for any cluster', () => {
             assert.equal(runs[i], one.status === 'running' && !one.forthcoming);
           });
           const last = steps.at(-1)!.load.score;
-          // As in Ganeti, a node that has no more free than it reserves may be called sound until anything on
-          // it changes.
+          // As in Ganeti, a node whose free memory does not exceed its reserve may pass N+1 until it is first
+          // changed. The scores then differ, so skip such clusters.
           const on_the_edge = cluster.nodes.some(
             (_, node) =>
               table.state[node * STRIDE + FAILS_N1] === 0 &&

@@ -1,4 +1,6 @@
-/** Which nodes go down together, in which order, and where their instances are meanwhile. */
+/**
+ * Tests which nodes are rebooted together, the order of the groups, and where their instances run meanwhile.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -27,7 +29,7 @@ function planOf(cluster: PlacementCluster, changes: Partial<RebootOptions> = {})
   return found;
 }
 
-/** `a,b c`: a and b, then c. */
+/** Returns the reboot groups as text. `a,b c` means that a and b reboot together, and then c. */
 function groupsOf(shape: SmallCluster, changes: Partial<RebootOptions> = {}): string {
   const cluster = smallCluster(shape);
   return planOf(cluster, changes)
@@ -35,7 +37,7 @@ function groupsOf(shape: SmallCluster, changes: Partial<RebootOptions> = {}): st
     .join(' ');
 }
 
-/** `i>n` for each move, with its secondary after a slash. */
+/** Returns the moves of each group as `instance>primary`, or `instance>primary/secondary`. */
 function movesOf(shape: SmallCluster, changes: Partial<RebootOptions> = {}): readonly string[] {
   const cluster = smallCluster(shape);
   const named = (node: number): string => cluster.nodes[node]!.name;
@@ -193,7 +195,8 @@ describe('reboot groups', () => {
       ],
     };
     assert.deepEqual(movesOf(shape, { node_tags: ['x'] }), ['i>c j>b k>b']);
-    // With b and c to be rebooted as well, b can go at the same time: what it took goes on to c.
+    // If b and c must be rebooted too, b joins the group of a, and the instances that it would have taken go
+    // to c.
     assert.deepEqual(movesOf(shape), ['i>c j>c k>c', '']);
   });
 
@@ -322,7 +325,7 @@ const shapes = fc.record({
   down: fc.constantFrom(0, 0.3),
   forthcoming: fc.constantFrom(0, 0.1),
   fill: fc.constantFrom(0.2, 0.5, 0.8),
-  /** What is left of each node's disk; null: plenty. */
+  /** The free disk space of each node, or null for plenty. */
   free_disk_mib: fc.constantFrom(null, null, 60_000, 200_000),
 });
 type Shape = Parameters<Parameters<typeof shapes.map>[0]>[0];

@@ -1,4 +1,7 @@
-/** Reboots in a cluster that lives: who goes together, what is refused, what is stopped and what is moved. */
+/**
+ * Tests the reboot plan for a live cluster: which nodes reboot together, what is refused, and which instances
+ * are stopped or moved.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -57,14 +60,14 @@ describe('reboot plan', () => {
           many.map((_, at) => on(`x${at}`, at, { memory_mib })),
         ),
       );
-    // Two instances fit on a node, three of 6 GiB do not.
+    // A node can run two instances of 6,000 MiB, but not three.
     const sizes = (answer: ReturnType<typeof plan>) =>
       'problem' in answer ? answer.problem : answer.groups.map(({ nodes }) => nodes.length);
     assert.deepEqual(sizes(plan(filled(6_000))), Array(10).fill(2));
     const half = many.map((one, at) =>
       at < 18 ? one : { ...one, total_memory_mib: 32_768, free_memory_mib: 32_768 },
     );
-    // Nothing but the two large ones has room for another, and either holds two more.
+    // Only the two large nodes have free capacity, each for two more instances.
     const tight = viewOf(
       cluster(
         half,
@@ -79,7 +82,8 @@ describe('reboot plan', () => {
         at < 19 ? one : { ...one, free_memory_mib: 14_000, node_memory_mib: 18_768 },
       ),
     });
-    // With one place less, two at a time would leave no place for what one more node loses.
+    // With capacity for one instance less, rebooting two nodes at a time would leave no reserve for a further
+    // node failure.
     const careful = plan(tighter, some);
     assert.ok(!('problem' in careful) && careful.groups.every(({ risk }) => risk === null));
     const asked_for = plan(tighter, { ...some, at_once: 2 });

@@ -1,4 +1,4 @@
-/** Moves: where an instance is afterwards, and what forbids one. */
+/** Tests the kinds of moves: the instance's nodes afterwards, and the conditions that forbid a move. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type SmallCluster, smallCluster } from '../testing/small-cluster.ts';

@@ -1,4 +1,7 @@
-/** The score: each metric by hand on a small cluster, and that both ways to it agree. */
+/**
+ * Tests the cluster score. Each metric is checked against a hand calculation, and the incremental score
+ * against the full computation.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -37,7 +40,8 @@ describe('metricValues', () => {
       nodes,
       instances: [['i', 'a b', { memory_mib: 4096, disk_mib: 524_288, vcpus: 4 }]],
     });
-    // One node has a quarter of its memory in use, the other none: half of the difference.
+    // One node uses a quarter of its memory and the other none. The standard deviation is half of the
+    // difference.
     assert.equal(values.get('free_mem_cv'), 0.125);
     assert.equal(values.get('free_disk_cv'), 0);
     assert.equal(values.get('reserved_mem_cv'), 0.125);
@@ -154,7 +158,7 @@ describe('leastScore', () => {
   });
 });
 
-/** A move that may be made, drawn by chance. */
+/** A randomly chosen move. */
 interface Draw {
   readonly instance: number;
   readonly kind: MoveKind;

@@ -1,4 +1,7 @@
-/** A table of nodes: what counts where, each limit, and that everything can be undone to the last bit. */
+/**
+ * Tests the placement table: how instances are counted on nodes, each limit, and that every change can be
+ * undone exactly.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -57,7 +60,7 @@ function figure(table: Table, node: number, which: number): number {
   return table.state[node * STRIDE + which]!;
 }
 
-/** Everything of a table that may change. */
+/** Returns a copy of all mutable parts of a table. */
 function snapshot(table: Table): readonly (readonly number[])[] {
   return [
     table.state,
@@ -205,7 +208,7 @@ describe('buildTable', () => {
   });
 });
 
-/** Moves drawn by chance; those that are not possible change nothing. */
+/** Tries random moves, and returns how many succeeded. A move that fails changes nothing. */
 function moveAbout(table: Table, seed: number, moves: number): number {
   const random = randomFrom(seed);
   const below = (count: number): number => Math.floor(random() * count);

@@ -1,4 +1,7 @@
-/** What sums say of a loss is what playing it through says, with rules and without. */
+/**
+ * Tests that the quick check of a failure by sums of capacity agrees with simulating the failure, with and
+ * without placement rules.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -24,7 +27,8 @@ describe('sums over a loss', () => {
     const told = { fits: 0, plays: 0, ruled: 0 };
     fc.assert(
       fc.property(cluster_requests, tag_requests, losses, (request, tags, loss) => {
-        // Full enough for both verdicts, and little that only playing can tell.
+        // The cluster is full enough for both verdicts, and has few of the features that only the simulation
+        // can judge.
         const sparse = { ...tags, exclusive: false, memory_ratio: 1, tagged: tags.tagged / 2 };
         const of = withRuleTags(generateCluster({ ...request, migration: false }), sparse);
         const redundancy = open(of, loss);
@@ -48,7 +52,7 @@ describe('sums over a loss', () => {
       [0, 1, 2].map((primary) => instance(`db${primary}`, { ...apart, primary })),
     );
     assert.equal(certainlyFits(open(of, { nodes: 1 }), [0]), true);
-    // Two of them would have one node left between them.
+    // After losing two nodes, the instances that must stay apart would have to share the last node.
     assert.equal(certainlyFits(open(of, { nodes: 2 }), [0, 1]), false);
   });
 });
@@ -70,7 +74,7 @@ describe('several nodes at once', () => {
 
   it('are looked for among those whose loss weighs most, however many nodes there are', () => {
     const many = Array.from({ length: 60 }, (_, at) => node(`n${at}`, { total_memory_mib: 16_384 }));
-    // Two large ones, and in all others room for one of them only.
+    // There are two large instances, and the other nodes have capacity for only one of them.
     const large = [on('x', 17, 15_000), on('y', 43, 15_000)];
     const small = many.flatMap((_, at) =>
       at === 17 || at === 43 ? [] : [on(`s${at}`, at, at === 5 ? 100 : 3_000)],

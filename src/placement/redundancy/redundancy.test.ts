@@ -34,7 +34,7 @@ describe('global N+1', () => {
     const copies = [on('drbd', 0, 1, 6_000), on('drbd', 0, 1, 6_001), on('drbd', 1, 2, 4_000)];
     assert.equal(redundant(cluster(three, copies)), true);
     assert.equal(redundant(cluster(three, [...copies, on('plain', 1, -1, 384)])), false);
-    // Copies of different nodes are not needed at once.
+    // The two replicas have different primaries, so their secondary never has to start both.
     assert.equal(redundant(cluster(three, [on('drbd', 0, 1, 9_000), on('drbd', 2, 1, 9_000)])), true);
   });
 
@@ -98,7 +98,7 @@ describe('global N+1', () => {
 describe('global N+1 with one more instance', () => {
   const templates: readonly DiskTemplate[] = ['drbd', 'ext', 'plain'];
 
-  /** The long way: put it there and play every node's death through. */
+  /** The reference implementation: places the instance and simulates the failure of every node. */
   function expected(of: PlacementCluster, wanted: PlacementInstance, primary: number, secondary: number) {
     const redundancy = opened({ ...of, instances: of.instances });
     const { table, residents } = redundancy;
@@ -109,7 +109,7 @@ describe('global N+1 with one more instance', () => {
     return redundancy.judged.every((at) => survives(redundancy, at));
   }
 
-  // So full that some places are safe and others are not.
+  // These clusters are so full that some placements keep N+1 and others do not.
   const requests: readonly Omit<ClusterRequest, 'nodes' | 'instances'>[] = [
     { templates: ['ext'], fill: 0.7, seed: 2 },
     { templates: ['plain'], fill: 0.55, groups: 2, seed: 2 },

@@ -5,7 +5,9 @@ import { createPlacementViewer } from '../../ops/planning/placement-view.ts';
 import { aDisk, aGroup, aNode, anInstance, aReport, sceneState } from '../../ops/testing/placement-state.ts';
 import { strandedBy } from './stranded.ts';
 
-/** web is on n1; n2 has room for its minmem only, n3 for all of it. */
+/**
+ * Returns why `web` could not fail over from n1. n2 has memory only for its minmem, and n3 for its maxmem.
+ */
 function said(web: Partial<Instance>, n3: Partial<Node>, second = 'u-n2'): string {
   const nodes = ['u-n1', second];
   const state = sceneState({

@@ -1,4 +1,4 @@
-/** Failure domains of any depth, by more than one way, and what cannot be. */
+/** Tests failure domains: any depth of nesting, several independent hierarchies, and invalid definitions. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { smallCluster } from '../testing/small-cluster.ts';
@@ -17,7 +17,7 @@ function domainsOf(
   return { domains: failureDomains(cluster, errors), errors };
 }
 
-/** `level=domain` of each level that a node is known to be in. */
+/** Returns `level=domain` for each level at which the node has a known domain. */
 function where({ levels, of, names }: FailureDomains, node: number): string {
   const count = names[0]!.length;
   return levels

@@ -1,6 +1,7 @@
 /**
- * Rules by tags in all that moves and places instances: no step breaks a hard one that was not broken before,
- * the score that follows is the one worked out from nothing, and the cluster is never written to.
+ * Tests the placement rules in tags with every algorithm that places or moves instances. No step may newly
+ * break a hard rule, the incremental score must equal a full recomputation, and the input cluster is never
+ * modified.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -21,17 +22,17 @@ import { newBreaches, rulesNow, rulesOrNull, tag_requests, withRuleTags } from '
 import { allBreaches } from './rule-breaches.ts';
 import { boundTo, totalPenalty } from './rules.ts';
 
-/** A generated cluster with rules that do not contradict each other, and its table. */
+/** Generates a cluster whose rules do not contradict each other. */
 const ruledBy = (tag_request: typeof tag_requests) =>
   fc
     .tuple(cluster_requests, tag_request)
     .map(([request, tags]) => frozen(withRuleTags(generateCluster(request), tags)))
     .filter((cluster) => rulesOrNull(cluster) !== null);
 const ruled = ruledBy(tag_requests);
-/** Many that cannot leave alone, and little else to keep them. */
+/** Generates clusters in which many instances must move together, and few other rules restrict them. */
 const bound_together = ruledBy(tag_requests.map((tags) => ({ ...tags, tagged: 0.1, bound: 0.4 })));
 
-/** Instance, kind and target: indexes, modulo what there is. */
+/** Each move is three indexes (instance, kind, target), which are taken modulo the number of choices. */
 const random_moves = fc.array(fc.tuple(fc.nat(), fc.nat({ max: 5 }), fc.nat()), {
   minLength: 20,
   maxLength: 60,
@@ -129,7 +130,8 @@ describe('rules by tags', () => {
             const bound = boundTo(rules, at).filter((other) => table.primary[other]! >= 0);
             if (bound.length > 1 && before.get(at) === undefined) {
               together += 1;
-              // By way of one that was not with them before, it may be bound to others that are elsewhere.
+              // Only the partners on this node must have moved too. Through a partner elsewhere, the instance
+              // may be bound to instances on other nodes.
               const with_it = bound.filter((other) => here.includes(other));
               assert.ok(with_it.every((other) => gone.has(other) || before.has(other)));
             }

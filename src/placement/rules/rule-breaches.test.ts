@@ -1,4 +1,4 @@
-/** What was broken before may stay so elsewhere; nothing else may be broken. */
+/** Tests that a move may keep a rule broken that was already broken, but may not break another. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type SmallCluster, smallCluster } from '../testing/small-cluster.ts';
@@ -13,7 +13,10 @@ const racks: SmallCluster['nodes'] = [
 ];
 const tagged = (...tags: readonly string[]): { readonly tags: readonly string[] } => ({ tags });
 
-/** The nodes that the first instance may go to. @param secondary -1: none */
+/**
+ * Returns the nodes to which the first instance may move.
+ * @param secondary The index of its secondary node, or -1 if it has none.
+ */
 function mayGo(instances: SmallCluster['instances'] & {}, secondary = -1): string {
   const cluster = smallCluster({ nodes: racks, instances });
   const compiled = compileRules(cluster);

@@ -1,4 +1,4 @@
-/** The grammar of the rules' tags. */
+/** Tests the syntax of the tags that define placement rules. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { readRuleTag, type TaggedObject } from './rule-tags.ts';

@@ -1,4 +1,7 @@
-/** What each rule allows and costs; that answers stay right while instances move; contradictions. */
+/**
+ * Tests what each placement rule allows and costs, that the answers stay correct while instances move, and
+ * the detection of contradictions.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -33,7 +36,7 @@ function errorsOf(shape: SmallCluster): readonly RuleError[] {
   return 'errors' in compiled ? compiled.errors : [];
 }
 
-/** Two racks of two nodes, and one node that nobody knows the rack of. */
+/** Two racks of two nodes each, and one node whose rack is unknown. */
 const racks: SmallCluster['nodes'] = [
   ['n1', { tags: ['skein:domain:rack:r1'] }],
   ['n2', { tags: ['skein:domain:rack:r1'] }],
@@ -458,9 +461,9 @@ describe('what rules cost', () => {
   const { should, must } = rule_weights;
 
   it('soft ones', () => {
-    // a keeps off b and c; c asks for a.
+    // Instance a should avoid b and c, but c wants to be with a.
     assert.deepEqual(costs(0), [2 * should, 1 * should, 1 * should, 1 * should, 1 * should]);
-    // c is with none, one or both of a and b; a and b keep off it.
+    // Wherever c runs, a and b each cost one penalty: c wants to be with them, but they want to avoid c.
     assert.deepEqual(costs(2), [2 * should, 2 * should, 2 * should, 2 * should, 2 * should]);
     assert.deepEqual(costs(3), [2 * should, 1 * should, 0, 1 * should, 2 * should]);
     assert.deepEqual(costs(4, 1), [should, should, 0, 0, should]);
@@ -710,7 +713,10 @@ describe('contradictions', () => {
   });
 });
 
-/** Random clusters of pair rules, node rules and spread, without contradictions. */
+/**
+ * The generators below create random clusters with affinity, node and spread rules that do not contradict
+ * each other.
+ */
 const labels = ['x', 'y', 'z'];
 const any_tag = fc.oneof(
   fc
@@ -744,7 +750,7 @@ const clusters = fc
   .filter((cluster) => 'rules' in compileRules(cluster));
 const moves = fc.array(fc.tuple(fc.nat(6), fc.option(spot)), { maxLength: 20 });
 
-/** The same cluster with its instances where the rules have them. */
+/** Returns the cluster with its instances on the nodes that `rules` currently records. */
 function asPlaced(cluster: PlacementCluster, rules: PlacementRules): PlacementCluster {
   return {
     ...cluster,
@@ -756,7 +762,7 @@ function asPlaced(cluster: PlacementCluster, rules: PlacementRules): PlacementCl
   };
 }
 
-/** Pairs that are broken with `instance` on `node`, counted one by one from the tags. */
+/** Counts the affinity pairs that would be broken with `instance` on `node`, directly from the tags. */
 function brokenPairsOf(
   cluster: PlacementCluster,
   rules: PlacementRules,

@@ -40,7 +40,8 @@ async function followAdvice(lab: Lab, text: string): Promise<readonly string[]> 
   const failures = lines.size === 0 ? [`no command is recommended: ${text}`] : [];
   for (const line of lines) {
     const { code, stdout, stderr } = await type(lab, line.split(' '));
-    // These two report a problem of the cluster with their status.
+    // These commands exit with status 1 if they find a problem in the cluster, which is no failure of the
+    // advice.
     if (
       code !== 0 &&
       !(code === 1 && /^(cluster (verify|capacity)|instance why)/.test(line) && stdout !== '')
@@ -65,7 +66,7 @@ const nouns = [
   'backup schedule',
 ];
 
-/** Their advice only has to run. */
+/** For these mistakes, the recommended commands only have to run without an error. */
 const mistakes: readonly string[] = [
   ...nouns.flatMap((noun) => [`${noun} info nothing`, `${noun} list -F nothing==1`]),
   ...['user', 'token', 'realm', 'site', 'alert target', 'backup target'].map(
@@ -89,7 +90,7 @@ const mistakes: readonly string[] = [
   'snapshot rollback -f web1 nothing',
 ];
 
-/** After their advice, the command itself must succeed. */
+/** For these obstacles, the original command must succeed after the advice has been followed. */
 const obstacles: readonly (readonly [before: readonly string[], command: string])[] = [
   [[], 'instance rename web1 www1'],
   [['instance start www1', 'snapshot create www1 before'], 'snapshot rollback -f www1 before'],

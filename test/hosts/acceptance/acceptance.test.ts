@@ -15,7 +15,7 @@ const skip =
   ((await findProgram('psql')) === null && 'needs the Debian package postgresql-client');
 
 let cleanup = new AsyncDisposableStack();
-/** The first event that runs creates it, and the following ones share it. */
+/** The cluster under test. The first event that runs creates it, and later events share it. */
 let shared: Promise<Site> | null = null;
 const rows: (readonly string[])[] = [];
 

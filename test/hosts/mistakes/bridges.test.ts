@@ -1,4 +1,4 @@
-/** Mistakes with the bridge of the guests. */
+/** Tests how the cluster detects and handles a misconfigured bridge for guests on one host. */
 import { add_bridge, on_second_bridge } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

@@ -1,4 +1,7 @@
-/** A host has mounted a copy of a share, which has all the expected files. */
+/**
+ * Tests how the cluster detects a host that has mounted a copy of a share, with all the expected files,
+ * instead of the share itself.
+ */
 import { testMistakes } from './support/run.ts';
 
 testMistakes([

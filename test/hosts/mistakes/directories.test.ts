@@ -1,4 +1,4 @@
-/** One of Skein's own directories is full. */
+/** Tests how the cluster detects and handles a host on which one of Skein's own directories is full. */
 import { testMistakes } from './support/run.ts';
 
 const mountSmall = (dir: string) => `mount --mkdir -t tmpfs -o size=16m small "$LAB/n2/${dir}"`;

@@ -1,4 +1,7 @@
-/** A host lacks a file or an account that the configuration names. */
+/**
+ * Tests how the cluster detects and handles a host that lacks a file or an account that the configuration
+ * names.
+ */
 import { emptyDirectory } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

@@ -1,4 +1,7 @@
-/** A host lacks what the guests boot with. */
+/**
+ * Tests how the cluster detects and handles a host that lacks the firmware or the kernel that guests boot
+ * with.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { emptyDirectory, removeProgram } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';

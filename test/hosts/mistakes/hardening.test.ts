@@ -1,4 +1,4 @@
-/** A host was hardened or cleaned up too much. */
+/** Tests how the cluster detects and handles a host that was hardened or cleaned up too much. */
 import { emptyDirectory } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

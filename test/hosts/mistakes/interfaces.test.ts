@@ -1,4 +1,4 @@
-/** Mistakes in a host's network settings. */
+/** Tests how the cluster detects and handles mistakes in a host's network settings. */
 import { on_second_bridge } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

@@ -1,4 +1,4 @@
-/** A host's firewall blocks a port of the cluster. */
+/** Tests how the cluster detects and handles a host whose firewall blocks one of the cluster's ports. */
 import { blockPort } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

@@ -1,4 +1,4 @@
-/** Mistakes that cut off the guests of a private network. */
+/** Tests how the cluster detects and handles host mistakes that cut off the guests of a private network. */
 import { dropPackets, in_private_network, removeProgram } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

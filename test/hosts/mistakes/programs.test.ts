@@ -1,4 +1,4 @@
-/** A program that the start of a guest needs was removed. */
+/** Tests how the cluster detects and handles a host that lacks a program needed to start a guest. */
 import { removeProgram } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

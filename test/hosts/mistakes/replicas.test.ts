@@ -1,4 +1,4 @@
-/** Mistakes on the host that has a guest's secondary replica. */
+/** Tests how the cluster detects and handles mistakes on the host of a guest's secondary replica. */
 import { blockPort, emptyDirectory } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

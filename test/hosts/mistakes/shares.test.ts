@@ -1,4 +1,4 @@
-/** The shared directory is mounted wrongly on one host. */
+/** Tests how the cluster detects and handles a shared directory that is mounted wrongly on one host. */
 import { emptyDirectory } from './support/mistake.ts';
 import { testMistakes } from './support/run.ts';
 

@@ -98,7 +98,10 @@ describe('the admin of a project', () => {
     return all.filter((object) => /bravo|loose/.test(JSON.stringify(object)));
   }
 
-  /** An answer may repeat what the request has said. */
+  /**
+   * Asserts that `text` reveals no foreign object. Names and UUIDs that the request itself contains may be
+   * repeated.
+   */
   function assertClean(text: string, request: string): void {
     const said = request.match(/bravo|loose|[\da-f-]{36}/g) ?? [];
     const rest = said.reduce((left, word) => left.replaceAll(word, ''), text);
@@ -109,7 +112,8 @@ describe('the admin of a project', () => {
   }
 
   /**
-   * Returns the status and the text. The stream of events is read up to the event that `before` causes last.
+   * Returns the status and the body of a request. The event stream is read up to the last event that the
+   * test's `before` hook causes.
    */
   async function ask(line: string, body?: unknown, browser = world.member): Promise<string> {
     const response = await browser.open(line, body);

@@ -17,10 +17,12 @@ import { restored, sumsOf } from './rounds/kinds.ts';
 import { addTwoDiskGuest, assertOneInstant, diskPaths, disksOf, writeAt } from './rounds/two-disk-guest.ts';
 import { replicasAt } from './rounds/world.ts';
 
-/** Longer than the link's own attempts. */
+/** The outage lasts longer than the site link's own retries. */
 const outage_ms = 6_000;
 
-/** Of all files in the instance's directory, which include its state disks. */
+/**
+ * Returns the checksums of all images in the instance's directory, including its state disks (UEFI and TPM).
+ */
 async function sumsOfDisks(lab: Lab, name: string): Promise<readonly string[]> {
   const dir = dirname((await diskPaths(lab, name))[0]!);
   return imageNames(dir)
@@ -28,7 +30,7 @@ async function sumsOfDisks(lab: Lab, name: string): Promise<readonly string[]> {
     .sort();
 }
 
-/** Returns the job's log. */
+/** Sends the instance to the other site, and returns the job's log. */
 async function send(lab: Lab, instance_name: string): Promise<string> {
   const { status, ops } = await submitAndWait(lab, 'n1', {
     OP_ID: 'OP_REPLICA_SEND',

@@ -21,7 +21,7 @@ const spoil = (path: string, offset = 1 << 20): Promise<void> => writeAt(path, r
 const diskAt = async (lab: Lab): Promise<string> => (await diskPaths(lab, 'web'))[0]!;
 const assertIntact = (path: string): void => assert.ok(readFileSync(path).equals(data), `${path} differs`);
 
-/** Without `succeeds`, its status does not matter. */
+/** Asserts that a command prints `text`. Its exit status is checked only if `succeeds` is given. */
 async function says(lab: Lab, line: string, text: RegExp, succeeds?: boolean): Promise<void> {
   const { code, stdout, stderr } = await cli(lab, 'n1', line.split(' '), { timeout_ms: 180_000 });
   assert.match(stdout + stderr, text);

@@ -1,4 +1,7 @@
-/** Interrupted transfers on real files: what is sent again, what the receiver believes, and what it keeps. */
+/**
+ * Tests interrupted transfers between sites with real files: which blocks are sent again, and which the
+ * receiver trusts and keeps.
+ */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -82,7 +85,7 @@ test('a block that is damaged after it was sent makes no point, and only it is s
   await expireHeldBlocks(sites.receiver);
   const { id } = await sites.send();
   assert.ok(sites.link_bytes < 2 * block, `${sites.link_bytes} bytes`);
-  // The step is repeated, as after a crash, when the held blocks are gone.
+  // Repeat the step, as after a crash, once the blocks saved from the interrupted transfer have been deleted.
   await acceptPoint(sites.receiver, { instance, id }, ctx);
   await sites.receive();
   assert.ok(sites.data('receiver').equals(sites.data('sender')));

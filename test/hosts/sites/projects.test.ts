@@ -1,6 +1,6 @@
 /**
- * A project's instance gets what it needs at the second site, and its member sees how far that is. The tests
- * are the steps of one session.
+ * Tests that the objects a project's instance needs are created at the second site, and that the project's
+ * member sees the progress. The tests are the steps of one session.
  */
 
 import assert from 'node:assert/strict';

@@ -1,4 +1,6 @@
-/** The two sites use different namespaces of one Ceph cluster. */
+/**
+ * Tests replication between two sites with RBD disks. The sites use different namespaces of one Ceph cluster.
+ */
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

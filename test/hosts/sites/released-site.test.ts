@@ -29,7 +29,7 @@ interface MixedSites extends TwoSites {
 
 const bulk = randomBytes(8 << 20);
 
-/** `prod` runs the release. */
+/** Starts two sites, of which `prod` runs the old release. */
 async function withMixedSites(t: CleanUp): Promise<MixedSites> {
   const release = mkdtempSync(join(tmpdir(), 'skt-'));
   try {
@@ -55,7 +55,7 @@ async function lastRecordAt(sites: TwoSites, site: SiteName, name: string): Prom
   return assertOneInstant(disks.slice(0, 2));
 }
 
-/** Returns the job's log. */
+/** Sends the guest's latest changes to the other site and checks them there. Returns the job's log. */
 async function sendChanges(sites: TwoSites, from: SiteName, name: string): Promise<string> {
   const acknowledged = await moreRecords(sites[from], name);
   const op = { OP_ID: 'OP_REPLICA_SEND', instance_name: name, wait: true };
@@ -104,7 +104,10 @@ async function rehearse(sites: MixedSites, from: SiteName, name: string): Promis
     assert.match(await sites.run(site, 'site status'), new RegExp(`^${name} .* passed`, 'm'));
 }
 
-/** The release cannot accept a difference, so it must be able to switch despite one. */
+/**
+ * Makes the settings of the two sites differ. The old release has no way to accept a difference, so its
+ * switch must succeed anyway.
+ */
 async function differ(sites: MixedSites, from: SiteName, name: string): Promise<void> {
   await sites.run(from, `instance modify -H usb_devices=tablet ${name}`);
   if (from === 'prod') return;
@@ -118,7 +121,8 @@ async function switchAndReturn(sites: MixedSites, home: SiteName, name: string):
     await sites.run(from, `site switch -f --shutdown-timeout 0 ${other(from)} ${name}`);
     assert.deepEqual(guestProcesses(sites[from], name), []);
     await sendChanges(sites, other(from), name);
-    // The old site has saved its own disks, which must be what the new one has started from.
+    // The old site has saved its own disks as a recovery point, which must equal the point that the new site
+    // started from.
     const pointsAt = async (site: SiteName) =>
       (await replicasAt(sites[site])).find((each) => each.name === name)!.points;
     const left = await restored(sites[from], name, (await pointsAt(from)).findLast(({ local }) => local)!.id);

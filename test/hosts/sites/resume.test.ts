@@ -1,6 +1,6 @@
 /**
- * Transfers of a guest that keeps writing are interrupted in every way. They continue, and still give one
- * instant.
+ * Interrupts the transfers of a guest that keeps writing in every possible way. They must resume, and still
+ * deliver the disks of a single instant.
  */
 
 import assert from 'node:assert/strict';
@@ -21,7 +21,7 @@ import { awaitIdle, replicasAt } from './rounds/world.ts';
 
 const mib = 1 << 20;
 const bulk_mib = 96;
-/** What the link carries between two faults. */
+/** The amount of data that the link carries between two faults. */
 const stretch_mib = 6;
 
 /** Writes to the third disk as the guest would, so that its bitmaps notice. */
@@ -41,7 +41,7 @@ test('an interrupted transfer continues where it was', { timeout: 580_000 }, asy
     lease: 'default',
   });
   await addTwoDiskGuest(prod, 'web', '-t sharedfile -n n1', randomBytes(bulk_mib * mib));
-  // The calls arrive at another node than the one that has the target.
+  // Send the calls to a different node than the one that has the backup target.
   await skein(prod, `site modify dr --address ${addresses.dr[1]}`);
   // Only this test starts transfers.
   await skein(prod, 'replication add --to dr --tags sent --every 1h');
@@ -79,7 +79,8 @@ test('an interrupted transfer continues where it was', { timeout: 580_000 }, asy
         `data before ${name}`,
         120_000,
       );
-      // The transfer must not end meanwhile. With less, the queue of the relay would outlast a handshake.
+      // Slow the link down, so that the transfer does not end during the fault. At a lower rate, the relay's
+      // queue would make a handshake time out.
       relay.mbit = 8;
       await strike();
       await Promise.all([allMembers(prod, 'n1'), allMembers(dr, 'n1')]);
@@ -91,7 +92,7 @@ test('an interrupted transfer continues where it was', { timeout: 580_000 }, asy
     assert.equal(status, 'success', JSON.stringify(ops[0]!.result));
     const [link_mib, log] = [(relay.bytes.dr - before_bytes) / mib, JSON.stringify(ops[0]!.log)];
     t.diagnostic(`${link_mib.toFixed(1)} MiB on the link for ${size_mib} MiB: ${log}`);
-    // A fault may cost the calls that were under way, and the guest keeps changing 2 MiB.
+    // Each fault may repeat the data of the calls in flight, and the guest keeps changing 2 MiB.
     assert.ok(link_mib < size_mib + 4 + 3 * Object.keys(faults).length, `${link_mib} MiB on the link`);
     const disks = await disksOf(dr, 'web');
     assert.ok(assertOneInstant(disks.slice(0, 2)) >= acknowledged);

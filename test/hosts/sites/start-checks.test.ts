@@ -1,5 +1,6 @@
 /**
- * The status, the dry runs and the jobs all name what a standby lacks. The guests are real, and only halt.
+ * Tests that the status, the dry runs and the jobs all report what a standby lacks in order to start. The
+ * guests are real, but only halt.
  */
 import assert from 'node:assert/strict';
 import { renameSync, writeFileSync } from 'node:fs';

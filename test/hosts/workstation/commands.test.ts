@@ -17,7 +17,7 @@ import { fixtures, member_work, paragraphs, type Step, stepsOf } from './command
 import { all_commands } from './command-tree.ts';
 import { onHost, onWorkstation, type Run, succeed, writeAppliance } from './support.ts';
 
-/** What differs between any two runs of a command. */
+/** Patterns for the output that differs between any two runs of a command, with their replacements. */
 const accidents: readonly (readonly [RegExp, string])[] = [
   [/(?<=reading )\S+(disk\.img|uploads\/\S+)/g, 'FILE'],
   [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'UUID'],
@@ -49,7 +49,10 @@ describe('commands from a workstation', { skip: process.getuid?.() !== 0 && 'nee
   const local: Way = { name: 'waya', clusters: {} };
   const remote: Way = { name: 'wayb', clusters: {} };
 
-  /** It continues after a surprise, so that the paragraph still undoes its changes. */
+  /**
+   * Runs the steps of one paragraph of cases. It continues after an unexpected result, so that the later
+   * steps still undo the changes.
+   */
   async function play(
     way: Way,
     steps: readonly Step[],

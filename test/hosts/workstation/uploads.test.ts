@@ -1,4 +1,4 @@
-/** `image add` sends a file of the workstation. */
+/** Tests that `image add` uploads a file from the workstation. */
 import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
 import { appendFileSync, writeFileSync } from 'node:fs';

@@ -31,7 +31,7 @@ class Pair {
     this.net = new DrbdNet(world, new Proxy({} as DrbdObserver, { get: () => () => undefined }));
   }
 
-  /** Also after a crash. */
+  /** Boots a host, either for the first time or after a crash. */
   boot(name: Name): void {
     Object.assign(this.net.hosts.get(name)?.kernel ?? {}, { on: false });
     const kernel = { host: name, on: true, frozen: false, whenOn: (act: () => void) => act() };
@@ -69,7 +69,7 @@ class Pair {
   }
 }
 
-/** `a` is primary, and record 1 is on both. */
+/** Returns a connected pair in which `a` is primary and both hosts have record 1. */
 async function connected(): Promise<Pair> {
   const pair = new Pair();
   for (const name of ['a', 'b'] as const) {

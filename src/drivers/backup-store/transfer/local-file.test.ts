@@ -10,8 +10,8 @@ import { openFileSink, openFileSource } from './local-file.ts';
 const block_bytes = 1 << 16;
 
 /**
- * Only the second and the last are fit for direct I/O. The others are private, or have an odd address, length
- * or position.
+ * Only the second and the last buffer are suitable for direct I/O. The others are not in shared memory, or
+ * have an unaligned address, length or file position.
  */
 const mixedBuffers = (): Buffer[] => [
   Buffer.alloc(block_bytes),

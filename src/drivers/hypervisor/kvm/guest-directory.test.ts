@@ -42,7 +42,7 @@ test('the record is read back; a missing or foreign one is none; the console log
   await writeFile(files.record, '{"version":');
   assert.equal(await readGuestRecord(files), null);
 
-  await boundConsoleLog(files); // None yet: fine.
+  await boundConsoleLog(files); // A missing console log is no error.
   await writeFile(files.console_log, 'short');
   await boundConsoleLog(files);
   assert.equal(await readFile(files.console_log, 'utf8'), 'short');

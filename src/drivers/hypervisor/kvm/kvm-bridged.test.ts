@@ -60,8 +60,7 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'busybox', 'cpio', 'p
     }
     await assert.rejects(driver.balloon.resize('web1', 129), /a maximum of 128/);
 
-    // A crash: the process is gone without our doing, the tap is still there, and cleanup finds it by the
-    // record.
+    // Simulate a crash of QEMU. The tap device remains, and `cleanup` finds it in the guest's record.
     process.kill((await keeper.list())[0]?.pid as number, 'SIGKILL');
     await waitFor('process gone', 5_000, async () => (await keeper.list()).length === 0);
     assert.equal((await run('ip', 'link', 'show', tapName(nic.uuid))).code, 0);

@@ -86,7 +86,7 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
     { name, uuid: guest.uuid, epoch: 1, state: 'running', memory_mib: 4, vcpus: 1, pid: 0, accel: 'tcg' },
   );
 
-  await driver.start(guest, { paused: false }); // Twice is once.
+  await driver.start(guest, { paused: false }); // Repeating the call changes nothing.
   assert.equal((await driver.list())[0]?.pid, row?.pid);
   for (const other of [
     { ...guest, epoch: 2 },
@@ -111,7 +111,7 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
   assert.equal(await state(rig), 'paused');
   const still = (await stat(consoleLog(rig))).size;
   await driver.pause(name, 5_000);
-  await driver.start(guest, { paused: false }); // Must not make a paused guest run again.
+  await driver.start(guest, { paused: false }); // This must not resume the paused guest.
   assert.equal(await state(rig), 'paused');
   assert.equal((await stat(consoleLog(rig))).size, still);
   await driver.resume(name);
@@ -125,7 +125,8 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
     async () => (await readFile(consoleLog(rig), 'utf8')).split('BOOTED').length === 3,
   );
 
-  // An agent that dies with the command on its way, and one that dies before it has noted the answer.
+  // A reset must happen only once, whether the agent dies while its command is in flight or before it has
+  // recorded the answer.
   const files = guestFiles(join(rig.dir, 'run'), name);
   const dying = await connectQmp(files.reset_qmp, { timeout_ms: 5_000 });
   const unanswered = assert.rejects(dying.executeAs('second', 'system_reset', 5_000), /closed by the agent/);
@@ -138,7 +139,7 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
   await driver.stop(name, 0);
   assert.deepEqual(await driver.list(), []);
   assert.ok(!existsSync(`/proc/${row?.pid}`));
-  await driver.stop(name, 0); // Gone already: fine.
+  await driver.stop(name, 0); // Stopping a stopped guest is no error.
   await driver.cleanup(name);
   assert.ok(!existsSync(join(rig.dir, 'run', name)));
 });
@@ -221,7 +222,7 @@ test('a guest that does not heed the power button is killed in time, one that st
 
 test('a second QEMU on the same image is refused by the image lock', { skip }, async (t) => {
   const rig = await setUp(t);
-  // Protected guests have the lease rules instead.
+  // Only unprotected guests use the image lock. Protected guests rely on the lease instead.
   await rig.driver.start({ ...rig.guest, protected: false }, { paused: false });
   const other = {
     ...rig.guest,
@@ -377,7 +378,7 @@ test('usage comes from a monitor of its own, and a hung one delays neither a sam
     return disk?.disk === '0' && disk.read_bytes >= 512 && (disk.requests?.read_s ?? 0) > 0;
   });
 
-  // A guest of an older release has no such monitor.
+  // A guest that an older release has started has no separate monitor for statistics.
   await rm(files.stats_qmp);
   const later = createKvmDriver({ run_dir: join(rig.dir, 'run'), keeper: rig.keeper, network: new Map() });
   assert.deepEqual(

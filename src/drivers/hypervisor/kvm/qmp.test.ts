@@ -13,7 +13,10 @@ const greeting = '{"QMP":{"version":{"qemu":{"major":7}},"capabilities":[]}}\r\n
 const reply = (socket: Socket, value: unknown): void => void socket.write(`${JSON.stringify(value)}\r\n`);
 const ok: Behaviour = ({ id }, socket) => reply(socket, { return: {}, id });
 
-/** A QMP server that greets and then does as it is told. */
+/**
+ * Starts a fake QMP server that sends a greeting and then answers with `behaviour`. Returns the path of its
+ * socket.
+ */
 async function fakeQemu(t: TestContext, behaviour: Behaviour, first = greeting): Promise<string> {
   const dir = await mkdtemp(join(tmpdir(), 'qmp-'));
   const path = join(dir, 'qmp.sock');

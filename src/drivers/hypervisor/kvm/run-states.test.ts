@@ -1,4 +1,4 @@
-/** Drives a real QEMU into its run states, and checks what the driver makes of them. */
+/** Puts a real QEMU into each of its run states, and checks which state the driver reports. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -99,7 +99,7 @@ test('a panic through a device in kvm_extra is no power-off either', options, as
   assert.equal(await seen(), 'shutdown panic');
 });
 
-/** The keeper of these tests takes a stopped process for a frozen one. */
+/** Stops the process with SIGSTOP, which the keeper of these tests reports as frozen. */
 async function freeze(pid: number): Promise<void> {
   process.kill(pid, 'SIGSTOP');
   await waitFor('the freeze', 30_000, () => readThreads(pid).every(({ state }) => state === 'T'));

@@ -1,4 +1,7 @@
-/** The pure parts. test/hosts/xen.test.ts checks the configurations with the real xl. */
+/**
+ * Tests the parts of the Xen driver that need no Xen. test/hosts/xen.test.ts checks the configurations with
+ * the real xl.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_hvparams } from '../../../config/hypervisors/index.ts';

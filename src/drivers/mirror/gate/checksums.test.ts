@@ -1,4 +1,4 @@
-/** Both ends and a disk in memory between them, with bytes that arrive in pieces of any size. */
+/** Returns a fake NBD export that serves `disk` from memory. It accepts requests in pieces of any size. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import fc from 'fast-check';

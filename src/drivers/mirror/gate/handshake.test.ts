@@ -17,7 +17,10 @@ function ask(code: number, data: Buffer = Buffer.alloc(0)): Buffer {
   return Buffer.concat([header, data]);
 }
 
-/** Data of INFO and GO, as QEMU sends it: it asks for the block sizes. */
+/**
+ * Returns the payload of the NBD options INFO and GO as QEMU sends it, which includes a request for the block
+ * sizes.
+ */
 function infoRequest(name: string): Buffer {
   const data = Buffer.alloc(4 + name.length + 4);
   data.writeUInt32BE(name.length, 0);
@@ -27,7 +30,10 @@ function infoRequest(name: string): Buffer {
   return data;
 }
 
-/** All that the server sends, and how it ended. */
+/**
+ * Feeds the chunks to the server's side of the NBD handshake. Returns the bytes that it sends and how the
+ * handshake ended.
+ */
 function serve(list: readonly Buffer[]): { readonly sent: Buffer; readonly end: string | null } {
   const handshake = new ServerHandshake(served);
   const steps = list.map((chunk) => handshake.push(chunk));
@@ -110,7 +116,10 @@ test('a request in one piece with GO came too early', () => {
   assert.throws(() => serve([early]), /1 bytes before the handshake was answered/);
 });
 
-/** Our client against our server, with the server's words cut at `step`. */
+/**
+ * Runs our client against our server, with the server's output split into chunks of `step` bytes. Returns the
+ * export's size.
+ */
 function meet(asked_name: string, step: number): number | null {
   const client = new ClientHandshake(asked_name);
   const server = new ServerHandshake(served);

@@ -15,7 +15,7 @@ const asked: readonly TestRequest[] = [
   { type: 'write_zeroes', handle: 0xffff_ffff_ffff_ffffn, length: 4096 },
 ];
 const requests = Buffer.concat(asked.map(request));
-/** In another order than asked, as servers may. */
+/** The replies are in a different order than the requests, which NBD allows. */
 const replies = Buffer.concat([
   reply(3n),
   reply(2n, 0, Buffer.from('7 bytes')),
@@ -28,7 +28,7 @@ const replies = Buffer.concat([
 const guardFor = (errors: 'refuse' | 'pass' = 'refuse', max_in_flight = 16) =>
   new TransmissionGuard({ max_in_flight, errors });
 
-/** The bytes that passed, whatever the chunks. */
+/** Feeds the chunks to `push` and returns all bytes that it lets through. */
 const passed = (push: (chunk: Buffer) => readonly Buffer[], list: readonly Buffer[]): Buffer =>
   Buffer.concat(list.flatMap((chunk) => push(chunk)));
 
@@ -65,7 +65,7 @@ test('a header passes with the first of its data and not before, wherever it is 
   const lengths = asked.map((one) => request(one).length);
   const ends = lengths.map((_, index) => lengths.slice(0, index + 1).reduce((sum, length) => sum + length));
   for (let count = 0; count <= requests.length; count += 1) {
-    // What came of the request that is not complete: nothing passes until it is more than a header.
+    // The guard holds back an incomplete request until it has received more than the request's header.
     const begun_at = ends.findLast((end) => end <= count) ?? 0;
     const expected = count - begun_at > request_header_bytes ? count : begun_at;
     for (const list of [[requests.subarray(0, count)], ...everySplit(requests.subarray(0, count))]) {
@@ -211,10 +211,7 @@ test('whatever comes, in whatever pieces: no throw, and only good replies to wha
   }
 });
 
-/**
- * What ought to pass of a stream, told in another way than the guard does: up to the first header that is not
- * good.
- */
+/** An independent model of the guard: returns the part of a reply stream before the first invalid header. */
 function asReplies(stream: Buffer, handles: readonly bigint[]): Buffer {
   const open = new Set(handles);
   let at = 0;

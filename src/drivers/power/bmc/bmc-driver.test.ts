@@ -1,4 +1,6 @@
-/** The real fence agents against OpenIPMI's simulator and a stand-in for Redfish. */
+/**
+ * Tests the BMC driver with the real fence agents, against OpenIPMI's simulator and a fake Redfish server.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
@@ -28,7 +30,7 @@ function watchArguments(t: TestContext): ReadonlySet<string> {
         for (const child of readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8').match(/\d+/g) ?? [])
           look(child);
     } catch {
-      // It has ended.
+      // The process has ended.
     }
   }
   const timer = setInterval(look, 20, String(process.pid));

@@ -45,7 +45,7 @@ test('starts once per name and tag, lists, and kills until proven gone', async (
   await keeper.kill('guest/a', 5_000);
   assert.deepEqual(await keeper.list(), []);
   assert.ok(!existsSync(`/proc/${first.pid}`));
-  await keeper.kill('guest/a', 5_000); // Gone already: fine.
+  await keeper.kill('guest/a', 5_000); // Killing a process that has already ended is no error.
 });
 
 test('tells of an exit with status and the end of the log, once nothing of the group is left', async (t) => {

@@ -27,7 +27,8 @@ function setUp(t: TestContext) {
   return { data, device, disk, id, driver: createAdoptedDeviceDriver(directory) };
 }
 
-// The storage contract begins each test by creating a volume, which this driver must refuse.
+// The shared storage contract tests do not apply here: each begins by creating a volume, which this driver
+// must refuse.
 test('a device is used as it is, and is never created, grown or removed', { skip }, async (t) => {
   const { driver, disk, device, data } = setUp(t);
   assert.deepEqual(await driver.info(disk), { exists: true, size: 4, path: disk.logical_id[1] });

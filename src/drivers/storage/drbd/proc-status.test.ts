@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseStatus } from './proc-status.ts';
 
-/** Recorded on Linux 6.1. */
+/** The contents of /proc/drbd, recorded on Linux 6.1. */
 const recorded = `version: 8.4.11 (api:1/proto:86-101)
 srcversion: 059B1B470318F053F5077D5 
 

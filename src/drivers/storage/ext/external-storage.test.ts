@@ -39,7 +39,8 @@ describe('the provider loopfile', { skip }, () => {
   storageContract('ext', async (t) => {
     const directory = loopDirectory(t);
     process.env.LOOPFILE_DIR = directory;
-    // Providers cannot list their volumes.
+    // External storage providers cannot list their volumes, so the test adds a `list` that reads the
+    // directory.
     const driver = driverIn(directory);
     const pathOf = async (name: string) =>
       (await driver.info({ ...newDisk(), logical_id: ['loopfile', name] })).path;
@@ -122,7 +123,8 @@ test('new space is zeroed, and another node completes an interrupted grow', { sk
   await driver.activate(disk, 'exclusive');
   await driver.write(disk, 0, data);
   await driver.sync(disk);
-  // The first program writes the mark, and the second one would zero.
+  // The first program of the grow marks the volume as unfinished. The lease is lost before the second one can
+  // zero the new space.
   let programs = 0;
   const admit = async () => assert.ok(++programs < 2, 'the lease is lost');
   await assert.rejects(driver.grow({ ...disk, size: 8 }, { admit, signal: t.signal }), /lease is lost/);

@@ -56,7 +56,7 @@ test('creates a sparse image under a name that Ganeti would give it, once, and r
   assert.deepEqual(await driver.info(disk), { exists: false, size: 0, path });
   await driver.create(disk);
   await writeFile(path, 'precious', { flag: 'r+' });
-  await driver.create(disk); // Twice is once, and keeps what is there.
+  await driver.create(disk); // Repeating the call keeps the existing contents.
   assert.equal((await readFile(path, 'latin1')).slice(0, 8), 'precious');
   assert.deepEqual(await driver.info(disk), { exists: true, size: 8, path });
   const { blocks, mode } = await stat(path);
@@ -71,7 +71,7 @@ test('creates a sparse image under a name that Ganeti would give it, once, and r
   const second_disk = { ...second, logical_id: idIn(base, second) };
   await driver.create(second_disk);
   await driver.remove(disk);
-  await driver.remove(disk); // Gone already: fine.
+  await driver.remove(disk); // Removing a missing disk is no error.
   assert.deepEqual(await readdir(join(base, 'web1')), [`${second.uuid}.sharedfile.disk1`]);
   await driver.remove(second_disk);
   assert.deepEqual(await readdir(base), []);
@@ -110,7 +110,8 @@ test('a copy has the same bytes, is as large as it is to be, and takes not enoug
     const { blocks, nlink } = await stat(path);
     assert.ok(blocks * 512 < 16 << 20, 'it is sparse');
     assert.equal(nlink, may_share ? 2 : 1);
-    await driver.copy(own, fileAt('/nowhere'), { ...options, may_share }); // There already: it is complete.
+    // An existing target counts as a complete copy, so the source is not read.
+    await driver.copy(own, fileAt('/nowhere'), { ...options, may_share });
     await driver.remove(own);
   }
   assert.deepEqual(told, [4 << 20, 6 << 20]);
@@ -258,7 +259,7 @@ await inNamespaces(import.meta.url, ['mount'], () => {
       await runCommand(['umount', base], { timeout_ms: 5_000 });
       await rm(base, { recursive: true });
     });
-    // Two inodes: the root's and the instance's directory. The file itself finds no room.
+    // The only two inodes go to the root and the instance's directory, so creating the image file fails.
     await runCommand(['mount', '-t', 'tmpfs', '-o', 'size=64m,nr_inodes=2', 'tmpfs', base], {
       timeout_ms: 5_000,
     });

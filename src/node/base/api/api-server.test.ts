@@ -13,7 +13,7 @@ const env = createTestEnv();
 interface Client {
   readonly socket: Socket;
   readonly lines: Record<string, unknown>[];
-  /** Bytes after the lines were no JSON any more. */
+  /** Returns everything received, including raw bytes that follow the JSON lines. */
   readonly text: () => string;
   send(value: unknown): void;
   closed: boolean;
@@ -167,7 +167,7 @@ test('a client that goes away aborts its calls; one that does not read is droppe
   });
 });
 
-/** A stream in memory that says what it was told. */
+/** Returns a fake stream, and a `rig` that records what is done to the stream and triggers its events. */
 function memoryStream() {
   const rig = {
     written: '',

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { FairQueue } from './fair-queue.ts';
 
 /**
- * Submits a task for each word, whose first letter is its caller. Returns the words in the order of their
- * ends.
+ * Submits a task for each word, whose first letter names its caller. Returns the words in the order of
+ * completion, with `!` before those that were refused.
  */
 async function endsOf(words: string, total: number, of_caller: number): Promise<string> {
   const queue = new FairQueue({ total, of_caller, refusal: () => new Error('full') });

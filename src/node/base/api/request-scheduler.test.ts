@@ -28,7 +28,7 @@ function setUp(limits: Partial<typeof request_limits> = {}) {
       await pace();
     }
   }
-  /** Resolves with the time from its start to its end. */
+  /** Runs a request that needs `length_ms` of work, and resolves with its total duration. */
   async function timed(caller: RequestCaller, length_ms: number, signal = new AbortController().signal) {
     const start_ms = clock.now_ms;
     await scheduler.run(caller, signal, (pace) => work(pace, length_ms));

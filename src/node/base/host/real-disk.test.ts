@@ -21,7 +21,7 @@ function descriptors(directory: string): readonly boolean[] {
     try {
       if (!readlinkSync(`/proc/self/fd/${fd}`).startsWith(`${directory}/`)) return [];
     } catch {
-      // The descriptor that listed the folder is closed again.
+      // This was the descriptor that listed the folder, and it has been closed since.
       return [];
     }
     const flags = /flags:\s*(\d+)/.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8'))?.[1] ?? '';

@@ -65,7 +65,7 @@ test('every node reads what was sealed, and the log never has it in the clear; a
   assert.equal(await one.sealJobs(plain), plain);
   assert.equal(proposed.length, 0, 'no key before there is a secret');
 
-  // Two at once: one key.
+  // Two concurrent calls must create only one key.
   const [[job], [again]] = await Promise.all([one.sealJobs([{ ops: [op] }]), one.sealJobs([{ ops: [op] }])]);
   assert.equal(proposed.length, 1);
   const sealed = job!.ops[0]! as unknown as typeof op;

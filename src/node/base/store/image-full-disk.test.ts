@@ -1,4 +1,4 @@
-/** The stores on real file systems, which another program fills again before each write. */
+/** Tests the stores on a full real file system, which another program fills up again before each write. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** The archive of jobs on a real disk: what is found again, and its bounds. */
+/** Tests the job archive on a real disk: finding archived jobs, and the archive's limits. */
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -34,7 +34,7 @@ function setUp(t: TestContext, limits: Parameters<typeof openJobArchive>[2] = {}
   };
 }
 
-/** Three hosts, of which only the last has seen jobs 1 and 3 leave the state; the first does not answer. */
+/** Sets up three hosts. Only the third has archived jobs 1 and 3, and the first does not answer. */
 function threeHosts(t: TestContext, limits: Parameters<typeof setUp>[1] = {}) {
   const { archive, env } = setUp(t, limits);
   const state = stateWith(...three_nodes);
@@ -103,7 +103,7 @@ test('the oldest go when there are too many, and after they were unchanged for l
   const { dir, env, archive, add, ids } = setUp(t, { total_bytes: 2_500, keep_s: 3 * 3_600 });
   add(1, 900, 1_000);
   assert.deepEqual(await ids(), [900, 1_000]);
-  // The wall clock does not decide: these files look as if it had jumped ahead by decades.
+  // Expiry must not depend on the wall clock. These files look as if it had jumped ahead by decades.
   for (const file of ['900.jsonl', '1000.jsonl']) utimesSync(join(dir, file), 0, 0);
   const pass = async (hours: number): Promise<readonly number[]> => {
     for (let hour = 0; hour < hours; hour += 1) {

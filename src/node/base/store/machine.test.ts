@@ -1,4 +1,7 @@
-/** The durable image and the machine over it: what survives, what is noticed, what is refused. */
+/**
+ * Tests the state machine and its durable image: what survives a restart, which damage is detected, and what
+ * is refused.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -78,7 +81,9 @@ async function* stream(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array
   yield* chunks;
 }
 
-/** The stream without its record `skip`; each record stands behind its length in four bytes. */
+/**
+ * Returns the stream without the record at index `skip`. Each record is preceded by its length in four bytes.
+ */
 function withoutRecord(bytes: Buffer, skip: number): Uint8Array {
   let at = 0;
   for (let record = 0; record < skip; record++) at += 4 + bytes.readUInt32BE(at);
@@ -400,7 +405,7 @@ describe('snapshots', () => {
   });
 });
 
-/** What a simulation would hand in: nothing but a map, which can refuse to be written. */
+/** An image in memory, as a simulation would use. Its writes fail while `failing` is set. */
 class MemoryImage implements Image {
   readonly initial: Image['initial'] = null;
   readonly #objects = new Map<string, Change>();

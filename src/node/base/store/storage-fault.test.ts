@@ -21,7 +21,10 @@ interface Host {
   readonly aside: string[];
 }
 
-/** A member whose image stands at index 2 and whose log, after boundary `compacted`, ends at 3. */
+/**
+ * Creates the stores of a member: a state image at index 2, and a Raft log that is compacted up to
+ * `compacted` and ends at index 3.
+ */
 async function member(t: TestContext, compacted: number): Promise<Host> {
   const dir = await mkdtemp(join(tmpdir(), 'skein-storage-'));
   t.after(() => rm(dir, { recursive: true, force: true }));
@@ -49,7 +52,7 @@ async function member(t: TestContext, compacted: number): Promise<Host> {
   return { deps, disk, image_dir, complaints: env.complaints, aside };
 }
 
-/** Opens both, closes both, and tells what was found. */
+/** Opens and closes the Raft log and the image, and returns what they contained. */
 async function found(deps: StoresDeps): Promise<{ initial: LogStore['initial']; image_index: number }> {
   const { machine, log } = await openStores(deps);
   await log.close();

@@ -1,4 +1,4 @@
-/** When a host that was shut down in order is taken to be back. */
+/** Tests when a host counts as back after a planned shutdown. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../../config/defaults.ts';
@@ -42,7 +42,10 @@ function worldAt(minutes: number, scene: Scene = {}): HaWorld {
   };
 }
 
-/** Looks again and again, as a leader does. */
+/**
+ * Returns a function that repeats the leader's check at a given minute, and returns the nodes that count as
+ * back.
+ */
 function watcher() {
   let since: ReadonlyMap<string, number> = new Map();
   return (minutes: number, scene: Scene = {}, jobs: readonly Job[] = []): readonly string[] => {

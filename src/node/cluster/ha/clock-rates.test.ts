@@ -1,4 +1,4 @@
-/** Hosts' clocks as a leader sees them, by renewals that come sooner or later. */
+/** Tests how the leader estimates the clock rates of hosts from the arrival times of their lease renewals. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createClockRates } from './clock-rates.ts';
@@ -7,16 +7,19 @@ const minute = 60_000;
 const enough = 12 * minute;
 
 interface Host {
-  /** Milliseconds of its clock in one of the leader's. */
+  /** The speed of the host's clock relative to the leader's. */
   readonly rate?: number;
-  /** For how long a renewal sent at this time is under way. */
+  /** Returns the network delay of a renewal that is sent at this time. */
   readonly takes_ms?: (at_ms: number) => number;
-  /** By how much its clock has stood still until then. */
+  /** Returns for how long the host's clock has been paused in total by this time. */
   readonly stood_ms?: (at_ms: number) => number;
   readonly boot?: (at_ms: number) => number;
 }
 
-/** In thousandths, rounded: a renewal a second of each host, of which some come late. */
+/**
+ * Simulates one renewal per second from each host, some of them delayed. Returns the estimated error of each
+ * clock's rate, in thousandths.
+ */
 function offAfter(hosts: Readonly<Record<string, Host>>, for_ms = enough): Readonly<Record<string, number>> {
   const rates = createClockRates();
   const came: { name: string; boot: number; sent_ms: number; at_ms: number }[] = [];
@@ -43,7 +46,7 @@ test("where the leader's own clock is wrong it alone is", () => {
     b: 0,
     c: 0,
   });
-  // By a clock three times too fast all others take a third of the time.
+  // If the leader's clock is three times too fast, the other clocks seem to run at a third of its speed.
   const third = { rate: 1 / 3, takes_ms: () => 1 };
   assert.deepEqual(offAfter({ leader: {}, b: third, c: third }), { leader: 2_000, b: 0, c: 0 });
 });

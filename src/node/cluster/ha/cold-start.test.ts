@@ -2,7 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createColdStartWatch } from './cold-start.ts';
 
-/** `db` is replicated to `dr`, and `web` waits for it. `dns` comes first. */
+/**
+ * Sets up a cold start with three guests in the order dns, db, web. `db` is replicated to the site `dr`, and
+ * `web` waits for `db`.
+ */
 function coldStart() {
   const guest = (uuid, ...tags) => ({ uuid, name: uuid, tags, admin_state: 'up', owner: { node: 'n1' } });
   const instances = [

@@ -1,4 +1,7 @@
-/** What is recorded of nodes that say that they are not well, and who leaves them when. */
+/**
+ * Tests how nodes that report a fault are recorded as degraded (`ailing`), and when their instances are moved
+ * away.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../../config/defaults.ts';
@@ -20,7 +23,7 @@ const ailing = { since: now - 120, text: 'a fan stands still' };
 interface Scene {
   readonly nodes?: Readonly<Record<string, Partial<Node>>>;
   readonly instances?: readonly Instance[];
-  /** What nodes say now. */
+  /** The fault that each node currently reports. */
   readonly says?: Readonly<Record<string, string>>;
   readonly silent?: readonly string[];
   readonly at_ms?: number;
@@ -28,11 +31,15 @@ interface Scene {
   readonly busy?: readonly string[];
   readonly ended?: readonly string[];
   readonly tags?: readonly string[];
-  /** In percent; of all, once one is given. */
+  /**
+   * The error of each node's clock rate in percent. If this is set, nodes that are not listed have no error.
+   */
   readonly clocks?: Readonly<Record<string, number>>;
 }
 
-/** Five nodes, n1 to n5; n1 is recorded as ailing unless said otherwise, and runs web. */
+/**
+ * Returns a cluster of the nodes n1 to n5. By default, n1 is recorded as degraded and runs the instance web.
+ */
 function worldOf(scene: Scene): HaWorld {
   const given: Scene['nodes'] = scene.nodes ?? { n1: { ailing } };
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => aNode(name, given[name]));

@@ -1,4 +1,7 @@
-/** An operator's word that a silent host is off: when it is taken, what it counts for, when it is dropped. */
+/**
+ * Tests the manual fence confirmation (`word`), by which an administrator states that an unreachable host is
+ * off: when it is accepted, what it allows, and when it is dropped.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../../config/commands.ts';
@@ -97,7 +100,7 @@ test('in the log: of the present boot, the last word counts, a higher boot or a 
   assert.equal(said(), undefined);
 });
 
-/** A leader over three nodes, of which the test says when node-1 was heard. */
+/** Runs the HA loop of a leader of three nodes. `heard` holds the time of each node's last heartbeat. */
 function leaderOf(state: ReturnType<typeof stateWith>, heard: Map<string, HeardNode>) {
   const env = createTestEnv();
   const dropped: number[] = [];

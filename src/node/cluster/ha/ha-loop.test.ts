@@ -171,7 +171,7 @@ test('a node that joins is not taken for lost before it had T to be heard, howev
 
 const web = 'instance-web';
 
-/** One node that should run `web`; the test says what it reports and ends the jobs. */
+/** Sets up one node that should run `web`. The test supplies the node's reports and ends the repair jobs. */
 function createRepairs(state = createState()) {
   const env = createTestEnv();
   assert.ok(state.apply(1, init).ok);
@@ -188,7 +188,10 @@ function createRepairs(state = createState()) {
     runs: false,
     report_index: undefined as number | undefined,
     boot: 1,
-    /** What the node last said; each job ends with this one if it is set. */
+    /**
+     * The time of the node's last report. If `end_at_once` is set, every job ends immediately with that
+     * status.
+     */
     reported_at_ms: env.now_ms(),
     end_at_once: null as null | 'success' | 'error',
     submitted_at_ms: [] as number[],
@@ -282,7 +285,10 @@ test('a job that begins and ends between two looks is waited for like any other'
   rig.stop();
 });
 
-/** Lets time pass in looks of the decider, with a report before each. */
+/**
+ * Advances the clock in steps of 250 ms, the interval of the HA loop, with a report from the node before each
+ * step.
+ */
 async function reporting(rig: ReturnType<typeof createRepairs>, ms: number, runs: boolean): Promise<void> {
   for (let left_ms = ms; left_ms > 0; left_ms -= 250) {
     rig.report(runs);

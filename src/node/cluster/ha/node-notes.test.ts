@@ -6,7 +6,10 @@ import { createTestEnv } from '../../../runtime/testing/env.ts';
 import { createEventLog } from '../../services/api/events.ts';
 import { createHaLoop } from './ha-loop.ts';
 
-/** A leader's loop. @param hangs notes are never applied */
+/**
+ * Runs the HA loop of a leader.
+ * @param hangs If true, proposals of `nodes-noted` never complete.
+ */
 function lead(hangs = false) {
   const env = createTestEnv();
   const state = stateWith(...three_nodes);

@@ -1,4 +1,7 @@
-/** The four reports about failures, on the real placement. They must say the same. */
+/**
+ * Tests that the four reports which predict the effect of a node failure agree with each other. They use the
+ * real placement code.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Disk, Instance, Node } from '../../../config/model.ts';
@@ -19,7 +22,7 @@ interface Scene {
   readonly disks?: readonly Disk[];
 }
 
-/** What the reports say about the failure of n1. The last voter leads. */
+/** Returns what each report predicts for a failure of n1. The last voter is the leader. */
 async function predict({ count = 3, nodes: changes = {}, reports = {}, instances = [], disks = [] }: Scene) {
   const names = Array.from({ length: count }, (_, at) => `n${at + 1}`);
   const nodes = names.map((name, at) => aNode(name, { member: at + 1, ...changes[name] }));

@@ -1,4 +1,4 @@
-/** Whose second copies are made anew, when, and how many at a time. */
+/** Tests which secondary replicas automatic repair replaces, when it does so, and how many at a time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../../config/defaults.ts';
@@ -24,20 +24,23 @@ interface Scene {
   readonly led_ms?: number;
   readonly storm?: boolean;
   readonly patience_ms?: number;
-  /** Mirrored instances of node-1 with their second copies on node-2. */
+  /** The names of mirrored instances on node-1 whose secondary replicas are on node-2. */
   readonly instances?: readonly string[];
   readonly mirror?: Partial<DiskMirror>;
   readonly instance?: Partial<Instance>;
   readonly second?: Partial<Node>;
   readonly others?: Partial<Node>;
-  /** The pair whose second copy its owner's node reports. */
+  /**
+   * Set if the primary node reports that the secondary replica keeps failing. The value is the `mirror.since`
+   * of that pair of replicas.
+   */
   readonly keeps_failing?: number;
   readonly runs?: boolean;
   readonly busy?: boolean;
   readonly attempts?: CopyAttempts;
 }
 
-/** Five nodes, of which node-2 is silent. */
+/** Returns the replacements that repair wants in a cluster of five nodes, in which node-2 is unreachable. */
 function wantedIn(scene: Scene): readonly string[] {
   const nodes = [1, 2, 3, 4, 5].map(
     (at): Node => ({

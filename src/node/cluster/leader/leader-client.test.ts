@@ -40,7 +40,7 @@ function createRig(answer: Answer) {
 const proposal = { command: { type: 'queue-drain', time: 0, drained: true } } as const;
 const once = { timeout_ms: 10_000, repeat: false };
 const often = { timeout_ms: 10_000, repeat: true };
-/** Never answers; ends as a mesh call does when its caller gives it up. */
+/** Never answers. Like a real mesh call, it rejects when the caller aborts it. */
 const frozen: Answer = (_member, signal) =>
   new Promise((_resolve, reject) => {
     signal?.addEventListener('abort', () => reject(new RpcError('canceled', 'given up')));

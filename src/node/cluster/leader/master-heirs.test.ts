@@ -2,7 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ableVoters } from './master-heirs.ts';
 
-/** Member 1 leads, and the answers are those of members 2 and 3. */
+/**
+ * Returns the voters that can hold the master IP. Member 1 is the leader, and `second` and `third` are the
+ * answers of members 2 and 3.
+ */
 function able(second, third, leader = {}) {
   const answer = (fields) => ({ problem: '', reached: null, has_failed: false, ...fields });
   const answers = new Map([second, third].map((fields, index) => [index + 2, answer(fields)]));

@@ -12,7 +12,7 @@ function createRig() {
   const rig = {
     env,
     acts,
-    /** Leads for so long from now on; null: not. */
+    /** For how long from now this node remains the leader, or null if it is not the leader. */
     leads_ms: null as number | null,
     params: ip as MasterIpParams | null,
     start: (_signal?: AbortSignal) => Promise.resolve(),

@@ -1,4 +1,7 @@
-/** Placement on a real thread: a large cluster, a thread that dies, one that hangs. */
+/**
+ * Tests placement in a real worker thread: with a large cluster, with a thread that dies, and with one that
+ * hangs.
+ */
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { answerAsk } from '../../../placement/answer-ask.ts';
@@ -80,7 +83,7 @@ describe('placement worker', () => {
       t.diagnostic(`question ${turn}: ${(performance.now() - began_ms).toFixed(1)} ms`);
       assert.deepEqual(answer, answerAsk(joinView(view), ask(`new${turn}`)));
       assert.equal(answer.nodes?.length, 1);
-      // One comes, one changes, one goes; the rest are the same objects.
+      // One instance is added, one changes and one is removed. All others keep their object identity.
       const chosen = now.nodes.findIndex(({ uuid }) => uuid === answer.nodes?.[0]?.node);
       const [, second, ...rest] = now.instances;
       const grown: PlacementInstance = { ...second!, memory_mib: second!.memory_mib + 512 };

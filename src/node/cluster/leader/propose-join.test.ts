@@ -1,4 +1,4 @@
-/** The leader's own conditions for a reinstalled host. */
+/** Tests the checks that the leader makes before it lets a reinstalled host join. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../../config/commands.ts';

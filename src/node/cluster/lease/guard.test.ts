@@ -20,33 +20,38 @@ interface Rig {
   readonly guests: Map<string, FakeGuest>;
   readonly owners: Map<string, { node: string; boot: number; epoch: number }>;
   readonly migrations: Map<string, Migration>;
-  /** Whose process has memory that is needed elsewhere. */
+  /** The instances whose old process still holds memory that a post-copy migration needs. */
   readonly needed: Map<string, NonNullable<Instance['memory_from']>>;
   readonly acts: string[];
-  /** When each act was done first. */
+  /** The time at which each action in `acts` first happened. */
   readonly at: Map<string, number>;
   /** How often the guests were listed. */
   looks: number;
   /** Guests with mirrored disks. */
   readonly mirrored: Set<string>;
-  /** Guests whose pause (or stop, or the listing of all: `list`) never answers. */
+  /**
+   * The guests whose pause never returns. `stop NAME` makes a guest's stop hang, and `list` the listing of
+   * all guests.
+   */
   readonly hung: Set<string>;
-  /** Guests that stand still for the end of a migration. */
+  /** The guests that are paused for the final phase of a migration. */
   readonly finishing: Set<string>;
   readonly unprotected: Set<string>;
   armed: boolean;
   /** Guests are still stopped when they are thawed. */
   stays_stopped?: boolean;
-  /** Of whichever job is asked for. */
+  /** The status that the fake state reports for any job. */
   job: OpStatus;
   stage: LeaseStage;
   left_ms: number;
-  /** When the stage for a pause or a kill begins; null: none is ahead. */
+  /**
+   * When the lease reaches its next stage for pausing or killing guests, or null if no such stage is ahead.
+   */
   next_at_ms: number | null;
   refusal: string | null;
-  /** For how long the host was suspended: its timers know nothing of it. */
+  /** For how long the host was suspended. Timers do not count this time. */
   suspended_ms: number;
-  /** Runs when the keeper is told. */
+  /** Is called when the guard tells the keeper whether a guest is proven to be paused. */
   told: (name: string, proven: boolean) => void;
   start(): Guard;
 }
@@ -97,7 +102,7 @@ function createRig(): Rig {
   };
   let listed: { readonly text: string; readonly owners: readonly unknown[] } = { text: '', owners: [] };
   const state = {
-    /** As the state does it: the same array until something changes. */
+    /** Like the real state, this returns the same array until something changes. */
     list() {
       const text = JSON.stringify([...rig.owners, ...rig.migrations, ...rig.needed]);
       if (text !== listed.text) listed = { text, owners: [...rig.owners] };
@@ -223,7 +228,7 @@ test('at the end of the lease it kills what is not proven paused, and only that'
   await rig.env.advance(400);
   assert.deepEqual([...rig.guests.keys()], ['paused']);
   assert.ok(rig.acts.includes('stop hangs'));
-  // Proof is what the hypervisor says now: something made it run again.
+  // A guest counts as paused only while the hypervisor says so. Here something else has resumed it.
   rig.guests.get('paused')!.state = 'running';
   await rig.env.advance(1_000);
   assert.deepEqual([...rig.guests.keys()], []);
@@ -387,7 +392,7 @@ test('a guest that is on its way to another host goes on only once that is over'
   const guard = rig.start();
   await rig.env.advance(2_000);
   assert.equal(rig.acts.length, 0);
-  // Its lease comes and goes meanwhile.
+  // Meanwhile the node's lease nearly expires and is then renewed.
   rig.stage = 'pause';
   guard.wake();
   await rig.env.advance(100);
@@ -428,7 +433,8 @@ test('a process whose memory is needed elsewhere stays as it is, whatever become
   }
   assert.deepEqual(rig.acts, ['keeper web true'], 'the keeper freezes it without a lease, and ends it not');
   assert.ok(rig.looks < 60, `${rig.looks} looks`);
-  // Whatever the log still says of it.
+  // Once the migration's job has failed, the process is ended, although the state still lists its memory as
+  // needed.
   rig.job = 'error';
   await rig.env.advance(2_000);
   assert.ok(!rig.guests.has('web'));
@@ -492,7 +498,7 @@ test('a wake that brings nothing new waits for the next look; one that does is a
   assert.deepEqual(rig.acts, ['stop web', 'cleanup web'], 'taken over');
 });
 
-/** A lease of 10 s as the agent holds it, granted for a renewal that is sent now. */
+/** Gives the rig a real lease of 10 s, granted for a renewal that is sent now. */
 function lease(rig: Rig) {
   const held = createNodeLease();
   const { env } = rig;
@@ -511,7 +517,10 @@ function lease(rig: Rig) {
   lead('refusal', () => held.mayStart(env.now_ms(), 0));
   return {
     grant,
-    /** How long after the first grant each act was, in whole milliseconds. */
+    /**
+     * Returns the time of an action in whole milliseconds after the first grant, or null if it did not
+     * happen.
+     */
     at: (act: string) => {
       const at_ms = rig.at.get(act);
       return at_ms === undefined ? null : Math.floor(at_ms - begin_ms);
@@ -520,8 +529,8 @@ function lease(rig: Rig) {
 }
 
 /**
- * After the first grant: what comes when, and when `web` is to be paused and `deaf`, whose pause hangs, to be
- * killed.
+ * Each case lists events, the time at which `web` must be paused, and the time at which `deaf` must be killed
+ * because its pause hangs. Times count from the first grant.
  */
 for (const { what, before, paused_ms, killed_ms, late_ms = 2 } of [
   { what: 'no renewal is granted any more', before: [], paused_ms: 6_500, killed_ms: 10_000 },
@@ -556,7 +565,7 @@ for (const { what, before, paused_ms, killed_ms, late_ms = 2 } of [
       [6_400, 'hang list'],
       [6_900, 'list'],
     ],
-    // The look that hangs is given up after five seconds.
+    // The hung listing times out after five seconds.
     paused_ms: null,
     killed_ms: 11_500,
   },
@@ -573,7 +582,7 @@ for (const { what, before, paused_ms, killed_ms, late_ms = 2 } of [
     add(rig, 'deaf');
     rig.hung.add('deaf');
     const { grant, at } = lease(rig);
-    // So that no look falls on a stage's beginning by chance.
+    // The odd offset keeps the periodic checks from coinciding with the start of a stage.
     let now_ms = 17;
     await rig.env.advance(now_ms);
     const guard = rig.start();
@@ -610,7 +619,7 @@ test('looks seldom whatever the stage, once all is proven', async () => {
   for (const [stage, ms, most] of [
     ['ok', 2_999, 4],
     ['suspect', 3_500, 6],
-    // One that pauses and one that proves it.
+    // This allows for one check that pauses the guest and one that confirms the pause.
     ['pause', 3_500, 6],
     ['kill', 10_000, 12],
   ] as const) {
@@ -625,7 +634,7 @@ test('looks seldom whatever the stage, once all is proven', async () => {
 test('what is not proven paused yet is looked at all the time, and what hangs every quarter of a second', async () => {
   const rig = createRig();
   add(rig, 'begins');
-  // Its CPUs do not run yet: a pause proves nothing.
+  // The guest's CPUs have not started yet, so a pause does not prove that it will stay stopped.
   rig.guests.get('begins')!.state = 'starting';
   Object.defineProperty(rig.guests.get('begins')!, 'state', { get: () => 'starting', set: () => undefined });
   set(rig, 'pause');

@@ -65,6 +65,6 @@ for (const [cause, first_lists] of [
     }
     const guess = { state: 'running', is_state_assumed: true };
     assert.equal(await resumesAfter(guess, guess, { state: 'paused' }), 1);
-    // Once the guest was seen running, a pause belongs to somebody else.
+    // Once the guest has been seen running, a later pause was not caused by the fencer, so it is not undone.
     assert.equal(await resumesAfter(guess, { state: 'running' }, { state: 'paused' }), 0);
   });

@@ -91,7 +91,7 @@ test('a renewal that is an entry ahead stops no start, as long as the lease befo
   assert.match(lease.mayStart(fresh_until_ms, index) ?? '', /still catching up/);
   assert.equal(lease.mayStart(fresh_until_ms, index + 2), null);
 
-  // A shorter lease ends when it ends, whatever the longer one before it said.
+  // A shorter lease replaces the longer one before it, so the deadline moves closer.
   lease.take({ ...next, sequence: sequence + 2, lease_ms: lease_ms / 100 });
   assert.match(lease.mayStart(next.sent_at_ms + lease_ms / 100, index + 2) ?? '', /not renewed in time/);
 });

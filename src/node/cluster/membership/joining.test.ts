@@ -19,7 +19,7 @@ const answer: JoinAnswer = {
   peers: [{ member: 1, peer_id: 'peer-1', addresses: ['/ip4/192.0.2.11/tcp/1820'] }],
 };
 
-/** A host that keeps what it is told in memory; each member asked answers in turn. */
+/** Sets up a joining host with storage in memory. Its join requests get `answers` in order. */
 function rig(answers: readonly (JoinAnswer | RpcError)[]) {
   const pauses_ms: number[] = [];
   const env = {

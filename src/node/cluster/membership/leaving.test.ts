@@ -1,5 +1,5 @@
-// How a host learns that it is in no cluster any more, and what is said of the job and the console that go
-// with it.
+// Tests how a host learns that it no longer belongs to a cluster, and what is then reported for its jobs and
+// consoles.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Job } from '../../../config/model.ts';

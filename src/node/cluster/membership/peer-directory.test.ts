@@ -15,7 +15,7 @@ const peer = (member: number, number = member): MeshPeer => ({
 const members = (peers: readonly MeshPeer[]) => peers.map((one) => [one.member, one.peer_id]);
 const no_client = { signal: new AbortController().signal, note: () => undefined };
 
-/** Host 3 of a cluster of three, with answers that a test sets. */
+/** Returns the fake dependencies of member 3 in a cluster of three. The test sets the peers' answers. */
 function fakes(state: StateView = stateWith(...three_nodes)) {
   const env = createTestEnv();
   const handlers = new Map<string, RpcHandler>();

@@ -29,7 +29,7 @@ const file: MemberFile = {
 
 class Crash extends Error {}
 
-/** A host that dies before act number `dies_at` of this life; what it did before is durable. */
+/** A fake host that crashes before its write operation number `dies_at`. All earlier writes are durable. */
 class FragileHost {
   readonly disk = new MemoryDisk();
   readonly peer_id = 'peer-3';
@@ -132,7 +132,7 @@ test('a crash at any step leaves the old, faulty replica or a new one with an em
       await log.close();
     } else assert.equal(left.begin_anew === true, died, `after ${dies_at} acts`);
     crashes += died ? 1 : 0;
-    // The next life.
+    // The host restarts.
     host.dies_at = Number.POSITIVE_INFINITY;
     const begun = await finishRejoin(host, left);
     assert.equal(begun.begin_anew, undefined);

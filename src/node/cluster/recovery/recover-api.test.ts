@@ -1,4 +1,7 @@
-/** Standing down: when a host hears of a later generation of its cluster (docs/internals/consensus.md). */
+/**
+ * Tests that a host stops when it learns that its cluster was recovered into a later generation
+ * (docs/internals/consensus.md).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createTestEnv, settled } from '../../../runtime/testing/env.ts';

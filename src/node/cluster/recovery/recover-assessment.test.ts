@@ -41,7 +41,7 @@ test('one survivor of three may be recovered; a majority that answers may not, h
   assert.equal(refusal(answer(9), two, five), null);
   const three_of_five = two.with(1, peer(3, answer(9)));
   assert.match(refusal(answer(9), three_of_five, five) ?? '', /majority/);
-  // Who is a learner is not counted, and a voter whose storage is damaged cannot vote.
+  // Learners do not count towards a majority, and a voter with damaged storage cannot vote.
   assert.equal(
     refusal(answer(9), [peer(2, null), peer(4, answer(9))], configurationOf([1, 2, 3], [4])),
     null,

@@ -7,7 +7,7 @@ import type { ClusterGeneration, MeshCluster, RawMesh } from '../../../mesh/mesh
 import { peerOf, testEnv, until } from '../../../mesh/testing/env.ts';
 import { createMemoryNetwork } from '../../../mesh/testing/memory-mesh.ts';
 
-/** A host's mesh in one of its lives. */
+/** Creates the mesh of a host. `life` counts the starts of its agent. */
 type MakeMesh = (member: number, life: number, cluster: MeshCluster) => RawMesh | Promise<RawMesh>;
 
 interface Side {
@@ -30,7 +30,7 @@ async function side(make: MakeMesh, member: number, generation: number, life = 1
   return { mesh, heard, ups, raft };
 }
 
-/** Two hosts, the one that dials first. */
+/** For each transport, returns the mesh factories of two hosts. The first host is the one that dials. */
 const carriers: Readonly<Record<string, () => Promise<readonly [MakeMesh, MakeMesh]>>> = {
   async memory() {
     const network = createMemoryNetwork(testEnv());
@@ -76,7 +76,7 @@ for (const [carrier, makeHosts] of Object.entries(carriers)) {
       const peers = [peerOf(1, next.mesh), peerOf(2, old.mesh)];
       next.mesh.setPeers(peers);
       old.mesh.setPeers(peers);
-      // Twice: it is tried again, and refused again.
+      // Waiting for two notices shows that the connection is retried and refused again.
       await until('both to hear of the other twice', () => next.heard.length >= 2 && old.heard.length >= 2);
       assert.deepEqual(old.heard[0], [1, { generation: 2, recovered_s: 1_700_000_000, recovered_by: 'n1' }]);
       assert.equal(next.heard[0]?.[1].generation, 1);
@@ -88,7 +88,7 @@ for (const [carrier, makeHosts] of Object.entries(carriers)) {
         await assert.rejects(from.mesh.call(to, 'ping', {}, { timeout_ms: 1_000 }), /not connected/);
         assert.deepEqual([from.ups, from.raft, from.mesh.isUp(to)], [[], [], false]);
       }
-      // Once it follows, it is let in like any other.
+      // Once the old host has joined the new generation, it is accepted like any other member.
       await old.mesh.close();
       const followed = await side(older, 2, 2, 2);
       t.after(() => followed.mesh.close());

@@ -31,8 +31,8 @@ const order = { generation: 1_700_000_000_000, time: 1_700_000_000.5, words: ['n
 const origin = { generation: 9, recovered_s: 1_700_000_000, recovered_by: 'n3' };
 
 /**
- * A host that can lose its power at the n-th act on its disks, counted over the log and `member.json`
- * together.
+ * A fake host that loses power at disk operation number `crash_at`. Operations on the Raft log and on
+ * `member.json` are counted together.
  */
 class CrashHost implements Stores {
   disk = new MemoryDisk();
@@ -41,7 +41,10 @@ class CrashHost implements Stores {
   crash_at = 0;
   crashed = false;
 
-  /** `after`: the act that is cut off took effect. */
+  /**
+   * Performs one disk operation. If `after` is set, the operation takes effect even if the power fails during
+   * it.
+   */
   async #act(change: () => void, after = false): Promise<void> {
     if (this.crashed) throw new Error('no power');
     this.acts += 1;
@@ -59,7 +62,7 @@ class CrashHost implements Stores {
       return text === undefined ? null : JSON.parse(text);
     },
     write: async (name, value) => {
-      // Before and after it counts: written whole or not at all.
+      // The write is atomic, so there are two crash points: one before it takes effect and one after.
       await this.#act(() => undefined);
       await this.#act(() => void this.files.set(name, JSON.stringify(value)), true);
     },
@@ -78,7 +81,7 @@ class CrashHost implements Stores {
     await this.disk.syncDirectory();
   }
 
-  /** Power is back. */
+  /** Restores the power. `keep` is the share of the unsynced data that survives. */
   again(keep: number): void {
     this.disk = this.disk.afterCrash(() => keep);
     this.crashed = false;
@@ -137,7 +140,7 @@ test('power lost at any act of a recovery leaves the old member, or the recovere
       const where = `act ${crash_at}, keeps ${keep}`;
       const found_file = await fileOf(host);
       const ordered = found_file.pending_recovery !== undefined || found_file.generation !== 1;
-      // The next start, itself cut off at each of its acts, and then a last one.
+      // The following starts are interrupted too, at various operations. The last one completes.
       for (let again_at = 1; cut && again_at < 40; again_at += 13) {
         host.crash_at = host.acts + again_at;
         await completePending(host, await fileOf(host)).catch((error: Error) =>

@@ -3,7 +3,9 @@ import { test } from 'node:test';
 import { poll_ms, type ShutdownDeps } from './deps.ts';
 import { stopGuests } from './stop-guests.ts';
 
-/** When a running guest is asked to shut down, if its migration is recorded until `migrates_ms`. */
+/**
+ * Returns the times at which a running guest is asked to shut down, if it is migrating until `migrates_ms`.
+ */
 async function askedAt(migrates_ms: number, deadline_ms: number, lease_ms = 1): Promise<readonly number[]> {
   let now_ms = 0;
   const asked: number[] = [];

@@ -1,4 +1,5 @@
-// What holds for any cluster: repeated steps end, and no step on the way costs more than it must.
+// Property tests of the choice of voters: for any cluster the adjustment ends, and no step changes more than
+// necessary.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { planChange } from '../../../consensus/core/membership.ts';
@@ -15,8 +16,8 @@ const gone: MemberProgress = { active: false, lag: 9_999, silent_for_ms: 1e9, st
 const suspect: MemberProgress = { ...gone, silent_for_ms: 1 };
 
 /**
- * A cluster in any state that a leader could find it in: a majority of its voters answers. Null if the draw
- * has none.
+ * Draws a random cluster as a leader could see it. Returns null if no majority of the drawn voters is
+ * reachable.
  */
 function draw(random: () => number, racks: number): VoterView | null {
   const below = (limit: number) => Math.floor(random() * limit);
@@ -90,13 +91,13 @@ function after(view: VoterView, step: Exclude<VoterStep, { type: 'none' }>): Vot
   };
 }
 
-/** A standby gives its vote to a candidate. */
+/** Returns whether the step moves the vote from a node that is no master candidate to one that is. */
 function yields(facts: VoterFacts, id: MemberId, added: readonly MemberId[]): boolean {
   const candidate = (of: MemberId) => facts.node(of)?.master_candidate === true;
   return !candidate(id) && added.length === 1 && added.every(candidate);
 }
 
-/** What every single step must keep. */
+/** Asserts the invariants of a single step. */
 function checkStep(view: VoterView, step: Exclude<VoterStep, { type: 'none' }>): void {
   const facts = new VoterFacts(view);
   const before = view.configuration.voters;
@@ -123,7 +124,7 @@ function checkStep(view: VoterView, step: Exclude<VoterStep, { type: 'none' }>):
   if (!forced) assert.ok(live(next) >= live(before), 'live voters became fewer');
   if (!forced) assert.ok(next.length >= before.length, 'voters became fewer');
 
-  // Nothing moves that need not: only giving, only taking, or one for one.
+  // A step only adds voters, only removes voters, or replaces exactly one.
   assert.ok(added.length === 0 || dropped.length === 0 || (added.length === 1 && dropped.length === 1));
   if (added.length > 0) assert.ok(next.length <= facts.target || beside_lone_leader, 'not more than wanted');
   const crowded = largestDomain(facts, before);

@@ -1,5 +1,5 @@
-// The rules of docs/internals/consensus.md as a table: a cluster, the one step that follows, and words that
-// its reason must have.
+// Tests the rules for choosing voters (docs/internals/consensus.md). Each row has a cluster in the notation
+// of testing/sketch.ts, the expected next step, and a text that its reason must contain.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { adjustVoters, leaveStep } from './adjust.ts';
@@ -215,7 +215,7 @@ test('a leader that cannot serve the master IP hands over, but only to a fit vot
   assert.equal(heirOf('n1* n2 n3', 'no carrier', []), 'none');
   assert.equal(heirOf('n1* n2 n3(drained)', 'no carrier', [3]), 'none');
   assert.equal(heirOf('n1* n2 n3(witness)', 'no carrier', [3]), 3);
-  // The witness does not give the lead back to a host that would return it.
+  // A witness does not transfer the leadership to a host that would hand it straight back.
   assert.equal(heirOf('n1 n2 n3*(witness)', '', []), 'none');
   assert.equal(heirOf('n1 n2 n3*(witness)', '', [2]), 2);
 });

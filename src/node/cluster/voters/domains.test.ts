@@ -1,4 +1,5 @@
-// Ganeti's location tags, and what stands in for them.
+// Tests how failure domains are derived from Ganeti's location tags, or from the node groups if there are no
+// such tags.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createState } from '../../../config/store/state.ts';

@@ -1,4 +1,4 @@
-// The choice of voters at work: real replicas, virtual time.
+// Tests the reconciler that chooses the voters, with real Raft replicas in virtual time.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ConsensusError } from '../../../consensus/api.ts';
@@ -20,7 +20,10 @@ async function groupOf(t: TestContext, hosts: number, pool: number, seed = 1): P
   return group;
 }
 
-/** The steps from one set of voters to the next, as `1,2,3>1,2,3+1,2,4>1,2,4`. */
+/**
+ * Formats a sequence of configurations, such as `1,2,3>1,2,3+1,2,4>1,2,4`, where `+` joins the halves of a
+ * joint configuration.
+ */
 function path(configurations: readonly Configuration[]): string {
   return configurations
     .map(({ voters, voters_outgoing }) =>
@@ -135,7 +138,8 @@ test('a voter is removed in one joint step with its replacement, and not taken i
   const now = group.voters();
   assert.equal(path(group.configurations), `${voters}>${voters}+${now}>${now}`);
   assert.deepEqual([now.length, now.includes(leaving)], [3, false]);
-  // Its node is still in the configuration, as while the host is told.
+  // The node is still in the cluster's configuration, as it is while its host is being notified. It must not
+  // return as a learner.
   await group.clock.run(lease_ms);
   assert.ok(!leader.replica.status().configuration.learners.includes(leaving));
   group.nodes = group.nodes.filter((node) => node.member !== leaving);
@@ -170,7 +174,7 @@ test('a leader that is removed hands over; the next one finishes', async (t) => 
   }
 });
 
-/** A group that refuses what it is told to, or is slow. */
+/** Returns a fake Raft replica. Through `answer`, a test can make its membership changes fail or hang. */
 function fakeReplica(voters: readonly MemberId[], learners: readonly MemberId[]) {
   const fake = {
     asked: [] as string[],
@@ -205,7 +209,7 @@ function fakeReplica(voters: readonly MemberId[], learners: readonly MemberId[])
   return fake;
 }
 
-/** Of the first member, which leads and reaches everybody. */
+/** Returns the reconciler of member 1, which is the leader and reaches all other members. */
 function reconcilerOf(
   env: ReturnType<typeof createTestEnv>,
   replica: ReturnType<typeof fakeReplica>,

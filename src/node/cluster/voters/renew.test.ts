@@ -1,4 +1,5 @@
-// Which faulty member is given a new number, written as clusters in a line (test-sketch.ts).
+// Tests which member with damaged storage gets a new Raft member number. The clusters use the notation of
+// testing/sketch.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberId } from '../../../consensus/types.ts';
@@ -67,7 +68,7 @@ for (const { what, group, renewed, silent = [], restless = [], options, change }
     const faulty = [...group.matchAll(/n(\d+)\([^)]*damaged[^)]*\)/g)]
       .map(([, id]) => Number(id))
       .map((id) => ({ id, answers: !silent.includes(id), rested: !restless.includes(id) }));
-    // A faulty member counts as silent to the leader, whatever it says.
+    // The leader treats a faulty member as inactive, even if it answers.
     const progress = new Map(
       [...view.progress].map(([id, of]) => [
         id,

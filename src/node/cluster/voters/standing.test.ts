@@ -1,4 +1,4 @@
-// What `skein raft status` says of each member, written as clusters in a line (test-sketch.ts).
+// Tests what `skein raft status` says about each member. The clusters use the notation of testing/sketch.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memberStandings } from './standing.ts';

@@ -1,4 +1,4 @@
-/** From what hosts have to what `cluster verify` says of it. */
+/** Tests the path from the files and settings of hosts to the findings of `cluster verify`. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -44,7 +44,7 @@ function manifest(first: number, last: number): Manifest {
 
 type Files = Readonly<Record<string, string | undefined>>;
 
-/** A full backup and the incremental ones after it. */
+/** Returns the files of a full backup `first` and of the incremental backups up to `last`. */
 function chain(first: number, last: number): Files {
   const numbers = Array.from({ length: last - first + 1 }, (_, at) => first + at);
   return Object.fromEntries(

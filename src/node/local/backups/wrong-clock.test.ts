@@ -11,7 +11,7 @@ const today_s = Date.parse('2027-03-10T02:00Z') / 1000;
 const timeOf = (day: number): number => today_s + day * 86_400;
 const idOf = (day: number): string => newBackupId(timeOf(day), 'abcdef');
 
-/** A backup is named by the day that its host's clock showed, counted from today. */
+/** A fake backup folder. The tests identify a backup by the day on its host's clock, relative to today. */
 class Folder {
   readonly manifests = new Map<string, Manifest>();
 
@@ -20,7 +20,7 @@ class Folder {
     return { folder: 'web', files, manifests: this.manifests, verifications: new Map(), hints };
   }
 
-  /** As a release without positions writes it. */
+  /** Adds a backup without a `position`, as older releases wrote it. */
   addOld(day: number, base?: number): this {
     const earlier = base === undefined ? [] : this.manifests.get(idOf(base))!.chains[0]!;
     const chains = [[...earlier, { name: diskFileName(idOf(day), 0), size_bytes: 4 }]];
@@ -92,7 +92,8 @@ test('a jump of the clock pushes no day or month out of the retention', () => {
   const history = [-100, -70, -40, -10, -2, -1, 0];
   const keep = { daily: 3, monthly: 4 };
   const usual = new Folder().add(...history).kept(keep);
-  // The second pair spans the end of a month, and the third lands in months that have backups.
+  // Each case lists the wrong days on which backups were made. The second spans the end of a month, and the
+  // third falls into a month that has backups.
   for (const wrong of [[365], [387, 388], [-69], [-3_650]]) {
     const folder = new Folder().add(...history, ...wrong);
     const lost = (kept: readonly number[]) => usual.filter((day) => !kept.includes(day));

@@ -1,6 +1,6 @@
 /**
- * Real images, both on this host: what is copied, what is not sent, and that it goes on after a while without
- * an answer.
+ * Tests copying a disk between two real images on this host: equal chunks are not sent, and the copy
+ * continues after the source was unreachable.
  */
 
 import assert from 'node:assert/strict';
@@ -39,7 +39,7 @@ async function writeAt(disk: DiskSpec, offset: number, text: string): Promise<vo
   await handle.close();
 }
 
-/** Answers as the other host does. */
+/** Returns options whose `ask` answers as the source host would. */
 function optionsFor(from: Side, asked: number[], fail: (count: number) => Error | null): CopyOptions {
   let count = 0;
   let now_ms = 0;

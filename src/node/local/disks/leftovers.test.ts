@@ -96,7 +96,7 @@ async function rig() {
 test('a step that was begun before the host was lost: its disk goes when the job has ended, and then its key', async () => {
   const { files, removed, start, endJob } = await rig();
   const first = await start();
-  // The host dies while it makes the disk.
+  // The host dies while it creates the disk.
   void first.journal.once(key, 'disk.create', () => new Promise(() => undefined), undoOf(specOf('aaaa')));
   await settled();
   const { leftovers } = await start();

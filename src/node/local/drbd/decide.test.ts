@@ -8,7 +8,10 @@ type Changes = Partial<ReplicaRecord & ReplicationStatus & Omit<ReplicaView, 're
 const plain_link = { two_primaries: false, discard_local: false, discard_peer: false };
 const two_primaries = { ...plain_link, two_primaries: true };
 
-/** The step for a healthy owner with these changes, followed by the options that a connection gets. */
+/**
+ * Returns the next step for a healthy primary with these changes. For `connect`, the connection's options
+ * follow.
+ */
 function stepFor(changes: Changes): string {
   const step = decide({
     record: {

@@ -1,4 +1,4 @@
-/** The order of Raft entries and calls to DRBD, which the pure decider cannot show. */
+/** Tests the order of Raft proposals and calls to DRBD, which the tests of the pure decider cannot cover. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';

@@ -5,7 +5,10 @@ import { serveBackupReads } from './backup-read.ts';
 const ask = { disk: 'd', name: 'shop', image: 'i', size_mib: 1, offset: 0, length: 1, hash: '' };
 const step = { verb: 'backup.restore', status: 'open', node: 'n3', args: { ...ask, from: 'n2' } };
 
-/** Asks a host that has applied no step yet. */
+/**
+ * Sends a read request from `member` to a host that has not applied any step yet. `committed` returns the
+ * steps that it finds when it catches up.
+ */
 function askBehind(member: number, committed: () => readonly object[]): Promise<unknown> {
   let steps: readonly object[] = [];
   return new Promise((resolve) =>

@@ -6,7 +6,10 @@ import { createTestEnv } from '../../../runtime/testing/env.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import { surveyLocalConsoles } from './console-survey.ts';
 
-/** The driver has no `describe`, which would thaw a guest that is frozen for a snapshot. */
+/**
+ * Surveys the consoles of a guest. The fake driver has no `describe` on purpose, because that call would thaw
+ * a guest that is frozen for a snapshot.
+ */
 function survey(hvparams: Params, kind: 'unix' | 'none', running = true) {
   const state = stateWith(init, instanceAdd('web1'));
   const instance = { ...state.list('instances')[0]!, hvparams };

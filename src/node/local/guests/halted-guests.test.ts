@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { aCluster, aNode, anInstance, sceneState } from '../../../ops/testing/placement-state.ts';
 import { watchHaltedGuests } from './halted-guests.ts';
 
-/** Whether a guest that has had this halt for so long is resumed. */
+/** Returns whether a guest is resumed after it has been halted for `for_s` seconds for the reason `halt`. */
 async function isResumed(halt: string, for_s: number, changes = {}, host = {}): Promise<boolean> {
   const instance = { ...anInstance('web', 'n1'), hypervisor: 'kvm', ...changes };
   const { node: node_uuid, boot, epoch } = instance.owner;

@@ -1,6 +1,6 @@
 /**
- * Stopping: what a guest that its keeper has ended has left goes, too; another instance of that name is let
- * be.
+ * Tests stopping an instance. The leftovers of a guest that the keeper has killed are cleaned up too, and
+ * another instance with the same name is not touched.
  */
 
 import assert from 'node:assert/strict';
@@ -21,7 +21,10 @@ const activation = {
 const context: ActionContext = { signal: new AbortController().signal, progress: () => undefined };
 const args = { instance: 'uuid-1', name: 'web', hypervisor: 'fake', timeout_ms: 5_000 };
 
-/** What was asked of a host that has these guests, by uuid. */
+/**
+ * Stops the instance on a host that runs guests with these UUIDs, and returns the calls that the driver
+ * received.
+ */
 async function stopOn(uuids: readonly string[], more: { cleanup?: boolean; stuck?: boolean } = {}) {
   const { stuck = false, ...asked } = more;
   const stops: (readonly [string, number])[] = [];

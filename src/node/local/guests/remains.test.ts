@@ -7,7 +7,7 @@ import { createRemainsLoop, type RemainsDeps } from './remains.ts';
 const web = { name: 'web', uuid: 'u-web' };
 const disk = { uuid: 'u-disk', dev_type: 'rbd', logical_id: ['rbd', 'image'], params: {} };
 
-/** The guest `web` of this node is gone, as an agent finds it when it starts. */
+/** Sets up a node whose agent finds at its start that the process of the guest `web` has ended. */
 function createRig() {
   const acts: string[] = [];
   const note = async (act: string) => void acts.push(act);
@@ -20,7 +20,7 @@ function createRig() {
     steps: [] as readonly object[],
     instance: { ...web, hypervisor: 'kvm', admin_state: 'up', owner: { node: 'n1' }, disks: [disk.uuid] },
     exited: () => loop.exited('guest/web'),
-    /** Resolves with what was done in that time. */
+    /** Advances the clock, and resolves with the actions that were taken meanwhile. */
     async after(seconds: number): Promise<readonly string[]> {
       for (let left = seconds; left > 0; left -= 1) {
         rig.now_ms += 1_000;

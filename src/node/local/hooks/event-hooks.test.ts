@@ -1,5 +1,6 @@
 /**
- * Hooks of what happens without an operation: in order, in nobody's way, and once for each node that joins.
+ * Tests the hooks for events that are not caused by an opcode. They run in order, block nothing, and run once
+ * for each node that joins.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

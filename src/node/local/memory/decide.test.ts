@@ -4,7 +4,7 @@ import { decide, type Guest, type Host, hold_ms, spareOf } from './decide.ts';
 
 const now_ms = 1_000_000;
 
-/** It has 4096 MiB and is comfortable with 1344. */
+/** Returns a guest that has 4096 MiB by default, and would be comfortable with 1344 MiB. */
 function guest(uuid: string, changes: Partial<Guest> = {}): Guest {
   const size_mib = changes.target_mib ?? 4096;
   return {

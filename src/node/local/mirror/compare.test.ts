@@ -1,4 +1,7 @@
-/** What differs is told with its place; what is only being written is not. */
+/**
+ * Tests the comparison of two replicas. It reports where they differ, but not the blocks that the guest is
+ * just writing.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
@@ -53,14 +56,14 @@ test('bytes that differ, with their blocks: neighbours as one, the last, too', a
 test('what the guest writes meanwhile is no difference', async () => {
   const [one, two] = [Buffer.alloc(size_bytes), Buffer.alloc(size_bytes)];
   let written = 0;
-  // Both get each write, one after the other; now and then a look comes between.
+  // Each write reaches the two replicas one after the other, and sometimes the comparison reads in between.
   const late = hasher(one, () => {
     if (written % 3 !== 2) two[block] = one[block]!;
     written += 1;
     if (written < 9) one[block] = written;
   });
   assert.deepEqual((await compare(late, hasher(two))).differing, []);
-  // One that is written before every look says nothing.
+  // A block that changes before every read cannot be compared, and is reported as `restless_bytes`.
   let times = 0;
   const busy = hasher(one, () => {
     times += 1;

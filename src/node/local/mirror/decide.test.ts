@@ -1,4 +1,4 @@
-/** What the primary of a mirrored disk does next, and what it never does. */
+/** Tests the decider that chooses the next action for the primary of a mirrored disk. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';

@@ -1,4 +1,7 @@
-/** What a host says of the disks of a guest that it has sent, by what its hypervisor says of them. */
+/**
+ * Tests how the source host of a migration proves, from the hypervisor's mirror jobs, that all writes have
+ * reached the secondary replicas.
+ */
 
 import assert from 'node:assert/strict';
 import test from 'node:test';
@@ -11,7 +14,10 @@ import { proveDrained } from './drained.ts';
 
 const even: MirrorJob = { disk: 'disk-web1', state: 'in-sync', left_bytes: 0, since: 1 };
 
-/** @param jobs as they are each time it is asked; the last one stays */
+/**
+ * Runs the proof.
+ * @param jobs The state of the mirror job at each query. The last one is repeated.
+ */
 function proven(...jobs: MirrorJob[]): Promise<boolean> {
   const command = instanceAdd('web1', 'mirror');
   const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };

@@ -1,6 +1,6 @@
 /**
- * A second copy that answers writes with errors is tried again, ever more seldom: each attempt holds up the
- * guest.
+ * Tests that a secondary replica whose writes fail is retried with a back-off, because each attempt stalls
+ * the guest.
  */
 
 import assert from 'node:assert/strict';
@@ -17,7 +17,10 @@ import { writeProblem } from './write-problem.ts';
 
 const disk = 'disk-web1';
 
-/** A guest of node-1 whose second copy on node-2 may be full, though its host says that it follows. */
+/**
+ * Sets up a guest on node-1 whose secondary replica on node-2 can run out of space, although node-2 agrees to
+ * replicate.
+ */
 function fullSecond() {
   const env = createTestEnv();
   const command = instanceAdd('web1', 'mirror');
@@ -119,7 +122,7 @@ test('a host that refuses for ten minutes, since it cannot write, is said to kee
   const { env, world, loop } = fullSecond();
   world.refusal = 'no answer';
   await env.advance(30_000);
-  // Silence is reported as a stall, which never makes repair replace the replica.
+  // A secondary that does not answer is reported as a stall, which never makes repair replace the replica.
   assert.deepEqual(loop.progress(), [{ disk, left_bytes: 4096, stalled: true, stall_cause: 'no answer' }]);
   world.refusal = '"/disk" cannot be written: EROFS: read-only file system';
   await env.advance(590_000);

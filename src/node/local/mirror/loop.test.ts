@@ -1,4 +1,4 @@
-/** Copies that are of no use are removed, and none that has come in their place. */
+/** Tests that obsolete replicas are deleted, but never a new replica that has taken their place. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../../config/commands.ts';
@@ -11,7 +11,7 @@ import type { MirrorLoopDeps } from './loop-deps.ts';
 const disk = 'disk-web1';
 const gone: Command = { type: 'mirror-copy-gone', time: now, disk, node: 'node-2' };
 
-/** What the host of a former second copy does until it has nothing more to do. */
+/** Runs the loop on the host of a former secondary replica until it is idle, and returns its actions. */
 async function removedBy(whileForgetting: Command | null): Promise<readonly string[]> {
   const command = instanceAdd('web1', 'mirror');
   const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
@@ -40,7 +40,8 @@ async function removedBy(whileForgetting: Command | null): Promise<readonly stri
         async forget() {
           acts.push('forget');
           if (whileForgetting !== null) accept(state, whileForgetting);
-          // All that follows are promises that are kept at once.
+          // Only promises that resolve immediately follow, so the loop is done by the next turn of the event
+          // loop.
           setImmediate(end);
         },
       },
@@ -96,7 +97,7 @@ test('a disk that the guest is yet to get is let be: whoever plugs it sees to th
         ],
       ]),
       mirror: {
-        // Of an epoch to come, under which nothing is done yet.
+        // The gate reports a future epoch, so the loop does nothing more with these disks.
         status: async () =>
           [...led].map((each) => ({ role: 'primary', disk: each, epoch: 2, mode: 'hold', waiting_ms: 0 })),
         withdrawn: async () => 0,

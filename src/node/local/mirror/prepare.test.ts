@@ -1,4 +1,7 @@
-/** When a guest may begin with nothing to copy: once, and never on what the log does not know any more. */
+/**
+ * Tests when a guest may start its mirror without copying any data. That is allowed only once, and never
+ * after a cluster recovery.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../../config/commands.ts';
@@ -41,7 +44,7 @@ const isEven = async (world: ActionWorld, arrives: boolean): Promise<boolean | u
 test('a guest that was sent here takes both copies for the same, once', async () => {
   const world = hostWith(in_sync);
   assert.equal(await isEven(world, true), true);
-  // Its agent died before the guest went on, or after: that is not known.
+  // On a repeated call, it is unknown whether the guest has already run and written.
   assert.equal(await isEven(world, true), false);
 });
 

@@ -1,6 +1,6 @@
 /**
- * The primary's side of resyncing a stopped instance: what it makes sure of before it copies, and when it
- * gives way.
+ * Tests the primary's side of resyncing a stopped instance: what it checks before it copies, and when it
+ * abandons the copy.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -27,7 +27,7 @@ const alone: Command = {
 
 interface Scene {
   readonly guests?: readonly { readonly uuid: string; readonly epoch: number }[];
-  /** It is applied while the last range is compared. */
+  /** A command that is applied while the last range is being compared. */
   readonly meanwhile?: Command;
 }
 

@@ -36,8 +36,8 @@ const stateOf = (...nics: readonly Nic[]) =>
   );
 
 /**
- * Whether the network without NAT gives a route and a name server. DHCP, cloud-init and OS scripts must
- * agree.
+ * Returns whether the network `back`, which has no NAT, gives the guest a default route and a name server.
+ * DHCP, cloud-init and OS scripts must agree on that.
  */
 function givenByBack(state: ReturnType<typeof stateOf>): readonly boolean[] {
   const instance = state.list('instances')[0]!;

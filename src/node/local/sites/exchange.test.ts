@@ -1,4 +1,4 @@
-/** A site's addresses follow what it says of its nodes. */
+/** Tests that the stored addresses of another site follow the node addresses that it announces. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../../config/commands.ts';
@@ -8,7 +8,8 @@ import { exchange } from './exchange.ts';
 import type { SiteWorld } from './types.ts';
 
 /**
- * Returns a function that lets the other site call, and returns the addresses at which it is then dialled.
+ * Returns a function that simulates a call from the other site, and resolves with the addresses that are
+ * stored for that site afterwards.
  */
 function pairedAt(addresses: readonly string[]): (...announced: string[]) => Promise<readonly string[]> {
   const state = stateWith(

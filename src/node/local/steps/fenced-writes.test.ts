@@ -1,4 +1,4 @@
-/** Steps that fill a shared disk, with a real keeper and real files. */
+/** Tests that job steps write to a shared disk only under a lease, with a real keeper and real files. */
 
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';

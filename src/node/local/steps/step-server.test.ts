@@ -34,7 +34,7 @@ interface Rig {
   finish(): void;
   term: number;
   lease: string | null;
-  /** The program does not die of a kill. */
+  /** If set, the program survives being killed. */
   stubborn: boolean;
 }
 
@@ -146,7 +146,7 @@ async function createRig(t: TestContext): Promise<Rig> {
 }
 
 const quiet = () => undefined;
-/** Waits for real I/O (the journal's) until the program runs. */
+/** Waits until the program runs. This takes real I/O, because the step is first written to the journal. */
 async function begun(rig: Rig): Promise<void> {
   while (!rig.acts.includes('begins')) await settled();
 }

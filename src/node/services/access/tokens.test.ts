@@ -1,4 +1,6 @@
-/** Tokens over a real socket, a real state and real queries; what would change something is only noted. */
+/**
+ * Tests API tokens with a real socket, a real state and real queries. Requests for changes are only recorded.
+ */
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';

@@ -1,4 +1,4 @@
-/** The courier together with the real replicated state. */
+/** Tests the courier, which delivers alerts to their targets, with the real replicated state. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Alert, NewAlert } from '../../../config/alerts/alert-schemas.ts';
@@ -47,7 +47,7 @@ function world(...targets: readonly ReturnType<typeof aTarget>[]) {
     },
     change: (raised: readonly NewAlert[], ...names: readonly string[]) =>
       run({ type: 'alerts-change', time: now, raised, resolved: names.map((name) => aNewAlert(name).id) }),
-    /** Returns the attempts of that time. */
+    /** Advances the clock, and returns the delivery attempts that were made meanwhile. */
     async pass(seconds: number) {
       for (let left = seconds; left > 0; left -= 5) {
         courier.look(state.list('alert_targets'), state.list('alerts'), 1);

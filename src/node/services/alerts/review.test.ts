@@ -30,8 +30,9 @@ const findings: Readonly<Record<string, Finding>> = {
 };
 
 /**
- * One look a minute. A letter is a finding, `.` is none, `?` is undecided, and `L` is none under a new
- * leader. Returns `+` and `-` for the changes.
+ * Runs one review per character, a minute apart. A letter is a finding, `.` is no finding, `?` is undecided,
+ * and `L` is no finding under a new leader. Returns `+` for each raised alert, `-` for each resolved one, and
+ * `.` for no change.
  */
 function play(looks: string): string {
   let memory = no_memory;

@@ -46,7 +46,7 @@ test('answers, errors and events, in any order and in any pieces', async () => {
     ({ id, method }, socket) => {
       if (method === 'status') {
         const text = `${JSON.stringify({ id, event: { at: 'é' } })}\n${JSON.stringify({ id, result: { name: 'é€' } })}\n`;
-        // Byte by byte: characters and lines are cut everywhere.
+        // Send byte by byte, so that characters and lines are split at every position.
         for (const byte of Buffer.from(text)) socket.write(Buffer.from([byte]));
       } else
         socket.write(`${JSON.stringify({ id, error: { code: 'refused', message: 'no', next: 'ask' } })}\n`);

@@ -1,6 +1,6 @@
 /**
- * What is done to one instance, node or network reads no more instances, disks and jobs in a large cluster
- * than in a small one.
+ * Tests that an operation on one instance, node or network reads no more instances, disks and jobs in a large
+ * cluster than in a small one.
  */
 
 import assert from 'node:assert/strict';
@@ -29,7 +29,10 @@ function counted(row: unknown): unknown {
   return row;
 }
 
-/** The same for the same list: that it is the same tells its readers that nothing has changed. */
+/**
+ * Caches the proxy of each list, because readers rely on a list's identity to detect that nothing has
+ * changed.
+ */
 const counting = new WeakMap<object, readonly unknown[]>();
 
 function countingList(list: readonly unknown[]): readonly unknown[] {
@@ -39,8 +42,8 @@ function countingList(list: readonly unknown[]): readonly unknown[] {
 }
 
 /**
- * How often a table hands out an instance, a disk, a job or a request meanwhile, to whomever: of a list,
- * those that are looked at.
+ * Counts the instances, disks, jobs and requests that the tables return during `work`. Of a list, only the
+ * elements that are accessed count.
  */
 async function rowsRead(work: () => unknown): Promise<number> {
   count = 0;
@@ -62,7 +65,9 @@ async function rowsRead(work: () => unknown): Promise<number> {
   }
 }
 
-/** Of those that read more in a larger cluster: how many rows for each instance more. */
+/**
+ * For each operation whose reads grow with the cluster, returns the additional rows per additional instance.
+ */
 async function growth(
   costsOf: (others: number) => Promise<ReadonlyMap<string, number>>,
 ): Promise<Record<string, number>> {
@@ -72,9 +77,10 @@ async function growth(
 }
 
 /**
- * By operation.
- * @param others instances, with a disk each, on a node that nothing is done to; and as many old jobs
- * @param apart that node is in a group of its own
+ * Returns the number of rows that each operation reads.
+ * @param others The number of unrelated instances, each with one disk, on an unrelated node. There are as
+ * many old jobs.
+ * @param apart Whether that node is in a separate group.
  */
 async function costs(others: number, apart: boolean): Promise<ReadonlyMap<string, number>> {
   const world = createFakeWorld(4);
@@ -165,13 +171,13 @@ test('nothing reads the instances of another group', async () => {
 });
 
 test('in their own group only the first question to placement reads them', async () => {
-  // N+1: the instance and its disk.
+  // The N+1 check reads two rows per instance: the instance and its disk.
   assert.deepEqual(await growth((others) => costs(others, false)), { OP_INSTANCE_CREATE: 2 });
 });
 
 /**
- * By what the loop of HA looks at.
- * @param others instances that run on a node where nothing happens, and have each had a job
+ * Returns the number of rows that one pass of the HA loop reads in each situation.
+ * @param others The number of instances on a node where nothing happens. Each has had one job.
  */
 async function looks(others: number): Promise<ReadonlyMap<string, number>> {
   const world = createFakeWorld(4);
@@ -215,7 +221,8 @@ async function looks(others: number): Promise<ReadonlyMap<string, number>> {
     },
   });
   await settled();
-  // What was found before rows were counted is looked for anew.
+  // A warm-up pass, because starting to count replaces the lists, so the loop's cached results are
+  // recomputed.
   await rowsRead(() => env.advance(250));
   await look('all is well');
   accept(state, { type: 'instance-rename', time: 1, uuid, if_epoch: 1, name: 'www' });

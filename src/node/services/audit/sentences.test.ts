@@ -25,7 +25,7 @@ const ofOps = (...ops: object[]) => describeCall('submit', { jobs: [{ ops }] }, 
 const cases = [
   ...[...opcodes.values()].map((opcode) => ({
     action: opcode.id.slice(3),
-    // This opcode refuses every input, so it has no table.
+    // This opcode refuses every input, so it has no table of parameters.
     params:
       opcode.id === 'OP_NODE_ADD'
         ? ['node_name']

@@ -32,7 +32,7 @@ test('the text form: what it becomes, and which rows pass', () => {
     ['name == "web"', ['==', 'name', 'web'], []],
     ['"web" in tags and up', ['&', ['=[]', 'tags', 'web'], ['?', 'up']], [0]],
     ['"prod" not in tags', ['!', ['=[]', 'tags', 'prod']], [1, 2]],
-    // Who has no value passes no comparison, but is not equal to anything.
+    // A row without a value fails every comparison except `!=`.
     ['be/vcpus > 2', ['>', 'be/vcpus', 2], [1]],
     ['be/vcpus <= +2', ['<=', 'be/vcpus', 2], [0]],
     ['be/vcpus != 2', ['!=', 'be/vcpus', 2], [1, 2]],
@@ -104,7 +104,7 @@ test('no pattern holds the agent up', () => {
   const begun_ms = performance.now();
   for (const pattern of ['^(a+)+$', '^(a|aa)+$', '^(a*)*b', '(x+x+)+y', '(.*)(.*)(.*)(.*)[^!]$'])
     assert.equal(compileFilter(['=~', 'name', pattern], fields).holds(row), false, pattern);
-  // The first of them alone would take a back-tracking engine longer than the universe is old.
+  // The first pattern alone would take a backtracking regex engine practically forever.
   assert.ok(performance.now() - begun_ms < 20_000);
   assert.throws(() => compileFilter(['=~', 'name', '((a{100}){100}){100}'], fields), QueryError);
   assert.throws(() => compileFilter(['=~', 'name', 'a'.repeat(1_001)], fields), QueryError);

@@ -1,4 +1,7 @@
-/** What the answers are: sim/cluster/runs/queue-methods.test.ts. */
+/**
+ * Tests that queries run as jobs reveal no secrets. Their answers are tested in
+ * sim/cluster/runs/queue-methods.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, node_uuid } from '../../../ops/testing/fake-world.ts';

@@ -42,7 +42,7 @@ function worldOf(commands: readonly Command[], live: Readonly<Record<string, Liv
 }
 
 const two_nodes = [tokenAdd('t'), nodeJoin(2, 't')];
-/** Of one row. */
+/** Returns the cells of the row with this name. */
 const cells = (world: QueryWorld, what: QueryKind, name: string, fields: readonly string[]) =>
   prepareQuery(what, fields, null, [name]).run(world).data[0];
 
@@ -130,7 +130,7 @@ test('cells say why there is no value: unknown field, no data, nothing there, no
     [2, null],
     [2, null],
   ]);
-  // Old news are none.
+  // An outdated report counts as no report.
   assert.deepEqual(web({ 'node-1': reportOf([guest('instance-web')], 5_001) }), [
     [2, null],
     [2, null],
@@ -182,7 +182,7 @@ test('by name, uuid, first parts of a name or glob; what does not exist is named
   assert.deepEqual(names('web?', 'web1*.a'), ['web2.a.org', 'web10.a.org']);
   assert.deepEqual(names('*.b'), ['db.b.org', 'web.b.org']);
   assert.deepEqual(names('x*'), []);
-  // Short for two.
+  // `web` is ambiguous, because it abbreviates two names.
   assert.throws(() => names('web', 'db', 'nobody'), new UnknownNames('instance', ['web', 'nobody']));
 });
 

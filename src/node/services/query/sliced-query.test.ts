@@ -62,7 +62,7 @@ test('an answer that grows too large is refused, and all fields of 4,000 instanc
   await query({ fields: [...resources.instance.fields.keys()] }, async (bytes = 0) => {
     total_bytes += bytes;
   });
-  // Real instances have more values than these.
+  // Leave a margin of a factor of two, because real instances have more data than these.
   assert.ok(40 * total_bytes < request_limits.answer_bytes / 2, `${40 * total_bytes} bytes`);
 });
 

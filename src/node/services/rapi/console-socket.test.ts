@@ -1,4 +1,4 @@
-/** Console WebSockets, in front of a guest that is a Unix socket of the test. */
+/** Tests the console WebSockets. A Unix socket of the test plays the guest's console. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** The description, read by another's validator, against what opcodes take. */
+/**
+ * Tests the OpenAPI description with a third-party validator, against the parameters that the opcodes accept.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as z from 'zod';

@@ -1,4 +1,4 @@
-/** The remote API over a real socket, before a cluster that only notes what it is asked. */
+/** Tests the remote API over a real socket, with a fake cluster that only records the requests. */
 
 import assert from 'node:assert/strict';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
@@ -20,7 +20,7 @@ interface Asked {
   readonly body?: unknown;
   readonly user?: string | null;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Where the request comes from. */
+  /** The source address of the request. */
   readonly local?: string;
 }
 interface Answer {

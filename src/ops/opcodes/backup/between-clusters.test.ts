@@ -1,5 +1,6 @@
 /**
- * Which of two clusters has an instance when something fails on its way. Leader deaths are in resume.test.ts.
+ * Tests which cluster keeps an instance if its move between two clusters fails. Leader failures are tested in
+ * ../../engine/resume.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

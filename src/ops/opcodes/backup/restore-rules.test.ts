@@ -22,7 +22,10 @@ function newWorld(): FakeWorld {
 
 let term = 0;
 
-/** @param answers replace those of the fake nodes */
+/**
+ * Runs an opcode, and returns its status, result and log as text.
+ * @param answers Overrides the answers of the fake nodes.
+ */
 async function run(
   world: FakeWorld,
   op: OpInput,
@@ -166,7 +169,7 @@ test('a disk that the guest did not have yet is left alone', () => {
   ];
   assert.deepEqual(matchDisks([had], [added, had], ['added']), [1]);
   assert.throws(() => matchDisks([had], [added, had]), /has 1 disk, but the instance has 2/);
-  // It does not take the place of a disk that has been removed since.
+  // A disk that was added after the backup is not matched to one that has been removed since.
   const removed = { uuid: 'removed', size: 8 };
   assert.throws(() => matchDisks([had, removed], [had, added], ['added']), /has 1, not counting 1 that/);
 });

@@ -1,4 +1,7 @@
-/** What makes a burn-in safe in production. resume.test.ts kills the leader during its jobs. */
+/**
+ * Tests the safeguards that make a burn-in safe on a production cluster. Leader failures during its jobs are
+ * tested in ../../engine/resume.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { covers } from '../../../config/backups/backup-coverage.ts';
@@ -154,8 +157,8 @@ for (const [disk_template, id] of [
     const world = cluster(2);
     await runOp(world, { ...create, pnode: 'n1', beparams: { memory: 3_000 } });
     await begin(world);
-    // It fits beside web on n1. On n2 it leaves no room for web, because a guest with local disks is there
-    // too.
+    // The burn-in guest fits beside web on n1. On n2, which also runs db with local disks, it would leave no
+    // capacity for a failover of web.
     await runOp(world, { ...create, instance_name: 'db', disk_template: 'file', beparams: { memory: 800 } });
     const beparams = { memory: 512, auto_balance: false };
     const on_n2 = guest({ disk_template, beparams, ...(disk_template === 'mirror' && { snode: 'n1' }) });

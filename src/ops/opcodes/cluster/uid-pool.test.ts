@@ -1,4 +1,4 @@
-/** The cluster's pool of users, and what needs it. */
+/** Tests the cluster's pool of user IDs for QEMU (`uid_pool`), and the settings that depend on it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld } from '../../testing/fake-world.ts';

@@ -63,7 +63,10 @@ for (const [verb, params] of ops)
       for (const up of [true, false]) await check(op, up, node_uuid(dead), node_uuid(survivor));
     });
 
-/** Each op, the commit that gives up a replica, and the node whose replica is then the only one in sync. */
+/**
+ * Each row has an opcode, its parameters, the step that gives up a replica, and the node whose replica is
+ * then the only one in sync.
+ */
 const changes = [
   ['GROW_DISK', { disk: 0, amount: 64, wait_for_sync: false }, 'grow', 1],
   ['REPLACE_DISKS', { mode: 'replace_on_secondary' }, 'without', 1],

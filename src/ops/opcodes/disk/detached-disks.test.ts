@@ -1,4 +1,7 @@
-/** A disk that no instance has keeps its data, and goes to one instance that can reach it. */
+/**
+ * Tests detached disks. A detached disk keeps its data, and can be attached to one instance that can access
+ * it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { permitOp } from '../../../node/services/access/token-ops.ts';
@@ -14,7 +17,7 @@ const change = (instance_name: string, ...disks: unknown[]) => ({
 const attach = ['attach', { name: 'data' }];
 const detach = ['detach', 'data', {}];
 
-/** Instances a and b on node 2; a had the disk `data`. */
+/** Creates the instances a and b on node 2, and a disk `data` that has been detached from a. */
 async function setUp(template = 'file') {
   const world = createFakeWorld();
   for (const name of ['a', 'b']) world.addInstance(name, { template, up: false, node: node_uuid(2) });

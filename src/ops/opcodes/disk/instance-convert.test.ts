@@ -1,4 +1,7 @@
-/** What is refused before anything changes, and what is left when something fails on the way. */
+/**
+ * Tests converting an instance to another disk template: what is refused up front, and what remains after a
+ * failure at each step.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
@@ -142,7 +145,8 @@ for (const [from, to, up] of conversions) {
       const { disk_template, disks } = world.state.get('instances', 'inst-web')!;
       assert.equal(disk_template, status === 'success' ? to : from, `call ${at}: ${result}`);
       assert.ok(disks.every((disk) => world.nodes.get(node_uuid(1))!.disks.has(disk)));
-      // What could not be removed is for its host to remove later.
+      // After a successful job, old volumes may remain for their host to delete later. So only a failed job
+      // is checked for leftovers.
       if (status === 'error') assert.deepEqual(leftovers(world), [], `call ${at}`);
     }
   });

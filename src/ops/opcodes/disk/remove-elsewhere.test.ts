@@ -1,6 +1,6 @@
 /**
- * A create whose node is lost midway: its disks on shared storage are removed by another node, or a warning
- * says why not.
+ * Tests an instance creation whose node is lost midway. Another node removes its disks on shared storage, or
+ * a warning says why that was not possible.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -28,7 +28,7 @@ const create = (disk_template: string): OpInput => ({
   pnode: 'n2',
 });
 
-/** n2 is lost once it has made the second disk: the answer does not arrive. */
+/** Makes n2 fail after it has created the second disk, but before its answer arrives. */
 const loseWhileMaking =
   (world: FakeWorld): NonNullable<Hooks['call']> =>
   ({ node, verb, args }) => {

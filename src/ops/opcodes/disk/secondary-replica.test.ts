@@ -1,4 +1,7 @@
-/** Jobs on mirrored instances: when they wait for the second copy, and what they say of N+1. */
+/**
+ * Tests when jobs on mirrored instances wait for the secondary replica, and their warnings about N+1
+ * redundancy.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
@@ -13,7 +16,7 @@ function withWeb(): FakeWorld {
   return world;
 }
 
-/** Of a job that succeeds. */
+/** Waits for a job, asserts that it succeeds, and returns its warnings. */
 async function warningsOf(world: FakeWorld, id: number): Promise<string> {
   await settle(world, () => ended(world, id));
   const { status, ops } = world.job(id);
@@ -21,7 +24,10 @@ async function warningsOf(world: FakeWorld, id: number): Promise<string> {
   return ops[0]!.log.flatMap(([, , kind, text]) => (kind === 'warning' ? [text] : [])).join('\n');
 }
 
-/** A job that has not ended, half a minute later. */
+/**
+ * Puts the secondary replica out of sync, submits `op`, and asserts that the job is still waiting 30 s later.
+ * Returns its ID.
+ */
 async function waiting(world: FakeWorld, op: OpInput): Promise<number> {
   const disks = [{ uuid: 'disk-web', if_epoch: 1 }];
   world.apply({ type: 'mirror-alone', time: 1, uuid: 'inst-web', if_epoch: 1, disks });
@@ -98,7 +104,7 @@ for (const [op, said] of [
       [2_500, said],
     ] as const) {
       const world = withWeb();
-      // Node 3 runs it, node 2 stands by for it.
+      // The primary of db is node 3, and its secondary is node 2.
       const db = world.addInstance('db', { template: 'mirror', node: node_uuid(3) });
       for (const uuid of ['inst-web', db])
         world.apply({ type: 'instance-set', time: 1, uuid, if_epoch: 1, changes: { beparams: { maxmem } } });

@@ -94,7 +94,8 @@ test('a NIC without an address causes a warning, whichever change makes that mat
 test('a private network gives addresses by itself, conflicts with nothing, and forwards to an instance', async () => {
   const { world, run, changeNic, lastNic } = start();
   const inner = { network_name: 'inner' };
-  // The nodes have the first addresses of this subnet.
+  // The nodes' own IPs are the first addresses of this subnet, which must not conflict with a private
+  // network.
   await run('NETWORK_ADD', { ...inner, network: '10.0.0.0/24', network6: 'fd00::/64', skein_overlay: true });
   for (const [fields, addresses] of [
     [{ network: 'inner' }, ['10.0.0.2', 'fd00::2']],

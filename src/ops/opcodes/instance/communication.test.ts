@@ -1,4 +1,4 @@
-/** The network of instance communication, and the NIC in it. */
+/** Tests the network for instance communication, and the NIC that instances get in it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld } from '../../testing/fake-world.ts';

@@ -1,4 +1,7 @@
-/** What an OS definition with `create_untrusted` needs, said before anything is made. */
+/**
+ * Tests that the requirements of an OS definition with `create_untrusted` are checked before anything is
+ * created.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld } from '../../testing/fake-world.ts';

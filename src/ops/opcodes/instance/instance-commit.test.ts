@@ -1,4 +1,7 @@
-/** Forthcoming instances: what they hold, what leaves them alone, and how they are made. */
+/**
+ * Tests forthcoming instances (reservations): what they reserve, which operations skip them, and how they
+ * become real instances.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, type Hooks, leftovers } from '../../testing/fake-world.ts';

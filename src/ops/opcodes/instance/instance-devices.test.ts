@@ -1,6 +1,6 @@
 /**
- * Disks and NICs that come, go and change: Ganeti's lists, what they make, and what is refused before
- * anything changes.
+ * Tests adding, removing and changing disks and NICs with Ganeti's lists of changes, and which changes are
+ * refused up front.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -64,7 +64,7 @@ test('a NIC keeps what a change does not name, but in another network neither it
   world.apply({ type: 'network-connect', time: 1, uuid: 'net-1', group: 'group-1', nicparams });
   const mac = 'aa:00:00:00:00:07';
   await modify(world, { nics: [['add', -1, { mac, ip: '198.51.100.4', link: 'br1', name: 'front' }]] });
-  // As one that came from Ganeti.
+  // Give the NIC a fixed PCI slot, like a NIC that was imported from Ganeti.
   const nic = { ...web(world).nics[0]!, slot: 13 };
   world.apply({ type: 'instance-nics', time: 1, uuid: web(world).uuid, nics: [nic] });
   assert.deepEqual(await modify(world, { nics: [['modify', 'front', { link: 'br2' }]] }), [

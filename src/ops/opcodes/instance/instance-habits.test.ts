@@ -1,13 +1,13 @@
 /**
- * What those who know Ganeti count on, and no comparison of answers shows: what is refused, and what may be
- * repeated.
+ * Tests behaviour that Ganeti's users rely on, and that comparing API answers with Ganeti does not cover:
+ * which operations are refused, and which may be repeated.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, type FakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 
-/** Instance `web`, on hosts that lack the bridge `br-gone`. */
+/** Creates the instance `web` with one NIC on `link`. No host has the bridge `br-gone`. */
 function setUp(options: Parameters<FakeWorld['addInstance']>[1], link = 'br0') {
   const world = createFakeWorld();
   const uuid = world.addInstance('web', options);

@@ -1,7 +1,4 @@
-/**
- * Instances made many at once, sent to another group, and disks made anew: what is refused, and which way it
- * goes.
- */
+/** Tests creating many instances at once, moving an instance to another group, and re-creating disks. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
@@ -18,7 +15,7 @@ const one: Omit<OpInput, 'OP_ID'> = {
   no_install: true,
 };
 
-/** A node has room for one. */
+/** Each node has enough memory for only one such instance. */
 const large = (instance_name: string) => ({ ...one, instance_name, beparams: { memory: 3_000 } });
 
 function led(...instances: readonly Parameters<FakeWorld['addInstance']>[]): FakeWorld {
@@ -124,7 +121,7 @@ test('mirrored disks go to another group one copy after the other', async () => 
   const { jobs } = (await change('web')) as { readonly jobs: readonly (readonly [true, number])[] };
   const job = jobs[0]![1];
   const disk = () => world.state.get('disks', 'disk-web')!.mirror!;
-  // As its host says once all is copied.
+  // After the first opcode, report the new replica as in sync, as its host would when the copy is complete.
   await settle(world, () => world.job(job).ops[0]!.status === 'success');
   assert.deepEqual(disk().in_sync, [node_uuid(1)]);
   const { epoch: if_disk_epoch } = disk();

@@ -1,5 +1,6 @@
 /**
- * Parameters of Ganeti's for making, renaming and starting instances: each has its effect, or says why not.
+ * Tests that each of Ganeti's parameters for creating, renaming and starting instances either takes effect or
+ * is reported with a reason.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * A host that is lost between the end of its guest and that of the disks. Leader deaths are in
- * resume.test.ts.
+ * Tests removing an instance whose host is lost after the guest has stopped, but before the disks are
+ * removed. Leader failures are tested in ../../engine/resume.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** Which image is written when, and what is refused. */
+/**
+ * Tests when an OS image is written to an instance's disks, which image is used, and which requests are
+ * refused.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld } from '../../testing/fake-world.ts';
@@ -9,7 +12,9 @@ const osparams = { 'os-image': '/srv/raw' };
 function setUp() {
   const world = createFakeWorld();
   lead(world, 1);
-  /** What was done to its disks, or the error. */
+  /**
+   * Runs an opcode. Returns the images and `os.*` verbs that it applied to the disks, or its error message.
+   */
   async function run(op: string, more: object): Promise<string> {
     const before = world.calls.length;
     const named = op.startsWith('INSTANCE') ? { instance_name: 'web' } : {};

@@ -1,5 +1,6 @@
 /**
- * No guest is stopped for a node that could not start it, and one whose start fails goes elsewhere or back.
+ * Tests that a failover never stops a guest if the target could not start it, and that a guest whose start
+ * fails is moved to another node or back.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,7 +17,10 @@ import { NodeCallError } from '../../types.ts';
 const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'web' };
 const horizon = { kind: 'horizon', text: 'silent' } as const;
 
-/** @param failing calls that fail, as `instance.start n2` */
+/**
+ * Returns hooks that make some calls fail.
+ * @param failing The verb and node of each such call, such as `instance.start n2`.
+ */
 const failingCalls = (failing: readonly string[]): Hooks => ({
   call: ({ verb, node }) => {
     if (failing.includes(`${verb} ${node.replace('node-', 'n')}`))

@@ -1,5 +1,6 @@
 /**
- * Live migration: failures at every step leave the guest where it runs. Leader deaths are in resume.test.ts.
+ * Tests that a live migration which fails at any step leaves the guest running. Leader failures are tested in
+ * ../../engine/resume.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -74,7 +75,7 @@ test('a target that restarts while the state is sent gets nothing; the next epoc
   assert.match(text, /boot 2: expected 1/);
   assert.deepEqual(runsOn(world), [n1]);
   assert.equal(web(world).migration, undefined);
-  // The copy may still be there under epoch 2.
+  // The failed attempt may have left a process with epoch 2 behind, so the next attempt uses epoch 3.
   const engine = lead(world, 2);
   const [again] = world.submit([migrate({ target_node: 'n2' })]);
   await settle(world, () => ended(world, again!));
@@ -173,7 +174,7 @@ test('of disks whose own copies have answered errors only the other copies count
   for (const disks_failed of [false, true]) {
     const { status, world } = await outcome({}, {}, (w) => Object.assign(w.nodes.get(n1)!, { disks_failed }));
     assert.equal(status, 'success');
-    // Among what is proposed with the end of the step.
+    // `alone` is part of the command that is proposed together with the end of the step.
     assert.equal(JSON.stringify(world.proposals).includes('"alone":true'), disks_failed);
   }
 });

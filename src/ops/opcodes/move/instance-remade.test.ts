@@ -1,6 +1,6 @@
 /**
- * What an instance that does not run is made into: what is refused before anything changes, and what is asked
- * of hosts.
+ * Tests reinstalling, renaming, moving and re-creating an instance: what is refused up front, and which calls
+ * the hosts get.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -110,7 +110,7 @@ test('an instance that is moved with its disks, or made anew, says when a node c
   async function warns(op: { OP_ID: string; target_node?: string }, memory: number): Promise<boolean> {
     const world = led({ template: 'file' });
     const uuid = node_uuid(1);
-    // Only n3 can take over from n2, and has 4,096 MiB.
+    // If n2 fails, only n3 can take over db. It has 4,096 MiB of memory.
     world.addInstance('db', { node: node_uuid(2) });
     for (const node of world.nodes.values()) node.guests.clear();
     const changes = { beparams: { memory }, admission: 'refuse', ha: { autorepair: 'reinstall' } } as const;

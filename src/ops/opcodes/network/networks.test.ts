@@ -1,4 +1,4 @@
-/** Opcodes on networks, and instances that are given addresses of them. */
+/** Tests the opcodes for networks, and how instances get addresses from them. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,7 +14,7 @@ interface Outcome {
   readonly log: readonly string[];
 }
 
-/** Runs one job after the other, and answers how each ended. */
+/** Runs the opcodes as consecutive jobs, and returns the outcome of each. */
 async function run(world: FakeWorld, ...ops: readonly OpInput[]): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [];
   const engine = lead(world, 1);

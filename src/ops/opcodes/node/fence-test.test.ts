@@ -1,6 +1,6 @@
 /**
- * OP_NODE_FENCE_TEST: whom it resets, and what is recorded. How it goes on after a leader's death:
- * resume.test.ts.
+ * Tests OP_NODE_FENCE_TEST: which hosts it resets, and what it records. Leader failures are tested in
+ * ../../engine/resume.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** The maintenance job: order, brake, hold, cancellation. Leader deaths are in resume.test.ts. */
+/**
+ * Tests the maintenance job: the order of the hosts, waiting for an operator after a failure, pausing and
+ * cancellation. Leader failures are tested in ../../engine/resume.test.ts.
+ */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -182,7 +185,7 @@ test('by an out-of-band program another node is asked', async () => {
   engine.stop();
 });
 
-/** Nothing comes to run on the second node. */
+/** Hooks that make every start and every incoming migration on the second node fail. */
 const nothingRunsThere: Hooks = {
   call: ({ verb, node }) => {
     if (['instance.start', 'instance.arrive'].includes(verb) && node === node_uuid(2))

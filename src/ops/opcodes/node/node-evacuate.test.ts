@@ -1,6 +1,6 @@
 /**
- * The evacuation job: what it refuses, its plan, failing moves, cancellation. Leader deaths are in
- * resume.test.ts.
+ * Tests the evacuation job: its refusals, its plan, failing moves and cancellation. Leader failures are
+ * tested in ../../engine/resume.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -31,7 +31,7 @@ const on = (world: FakeWorld, node: string) =>
     .flatMap(({ name, owner }) => (owner.node === node ? [name] : []))
     .sort();
 const opOf = ({ ops }: Job): OpInput => ops[0]!.input;
-/** In the order in which they were submitted. */
+/** Returns the failover and migration jobs in the order of their submission. */
 const moves = (world: FakeWorld): readonly Job[] =>
   world.state
     .list('jobs')
@@ -48,7 +48,7 @@ function begin(extra: Partial<OpInput>, prepare: (world: FakeWorld) => void, hoo
   return { world, engine, job: job! };
 }
 
-/** The first move takes some turns and other jobs none, so that a test can act before the second. */
+/** Delays only the calls of the first move (job 2), so that a test can act before the second move. */
 const unhurried: Hooks = {
   call: ({ key }) => (key.job === 2 ? new Promise((resolve) => setImmediate(resolve)) : undefined),
 };
@@ -160,7 +160,7 @@ test('second copies are made anew elsewhere, one after the other, and each is wa
     for (const name of names) {
       const { nodes, in_sync, epoch } = mirrorOf(name);
       if (nodes.includes(n2) || in_sync.length > 1) continue;
-      // The others do not move until this one counts.
+      // The other replicas are not moved until this one is in sync.
       const waiting = names.filter((other) => mirrorOf(other).nodes.includes(n2));
       assert.equal(waiting.length, names.length - synced.length - 1);
       assert.deepEqual(
@@ -408,7 +408,7 @@ test('drained: what left comes back, where it can; what could not is named, and 
   });
   assert.equal(status, 'success');
   assert.equal(world.state.get('nodes', n1)!.drained, true);
-  // Somebody else's drain does not change where it belongs.
+  // Draining the instance's new node does not change the node to which it will return.
   const next = ownerOf(world, 'web')!;
   const name = world.state.get('nodes', next)!.name;
   const run = async (term: number, op: OpInput) => {
@@ -466,7 +466,7 @@ for (const [what, op, told] of [
       async call({ verb }) {
         if (verb !== 'instance.send' || down !== 0) return;
         [down = 0] = world.submit([{ OP_ID: 'OP_NODE_GO_DOWN', node_name: 'n1', time_limit: 0 }]);
-        // Sent for as long as nobody cancels it.
+        // The migration hangs until its job is canceled.
         while (!world.state.list('jobs').some((job) => job.cancel_requested))
           await new Promise((resolve) => setImmediate(resolve));
       },

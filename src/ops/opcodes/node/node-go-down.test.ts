@@ -1,6 +1,6 @@
 /**
- * A host that is shut down in order: who leaves by which policy, and who waits. Leader deaths are in
- * resume.test.ts.
+ * Tests the planned shutdown of a host: which instances move away under each policy, and which are stopped
+ * and wait for the host. Leader failures are tested in ../../engine/resume.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -18,7 +18,10 @@ interface Scene {
   readonly prepare?: (world: FakeWorld) => void;
 }
 
-/** `web` can be migrated, `fixed` cannot, `local` has its disk on the host. */
+/**
+ * Shuts down n1 with three instances: `web` can be migrated, `fixed` cannot, and `local` has its disk on the
+ * host.
+ */
 async function goDown({ ha = {}, op = {}, hooks = {}, prepare }: Scene) {
   const world = createFakeWorld();
   world.apply({ type: 'cluster-set', time: 1, changes: { ha } });
@@ -76,7 +79,7 @@ test('one that is still leaving when the time is up stays, and is stopped like t
     },
     hooks: {
       async call({ verb }) {
-        // Sent for as long as nobody cancels it.
+        // The migration hangs until its job is canceled.
         while (verb === 'instance.send' && !of!.state.list('jobs').some((job) => job.cancel_requested))
           await new Promise((resolve) => setImmediate(resolve));
       },

@@ -1,11 +1,17 @@
-/** A node's guests, each migrated by a job of its own. Leader deaths are in resume.test.ts. */
+/**
+ * Tests OP_NODE_MIGRATE, which submits one migration job for each guest of a node. Leader failures are tested
+ * in ../../engine/resume.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
 import { createFakeWorld, type FakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
 
-/** No host does anything before the job has ended: it waits for none of those that it makes. */
+/**
+ * Runs the opcode. All calls to hosts are held until its job has ended, which shows that it does not wait for
+ * the jobs that it submits.
+ */
 async function outcome(extra: Partial<OpInput> = {}, prepare?: (world: FakeWorld) => void) {
   const world = createFakeWorld();
   world.addInstance('db');

@@ -1,4 +1,7 @@
-/** OP_OOB_COMMAND: whom it may switch, what it records, what a program that fails becomes. */
+/**
+ * Tests OP_OOB_COMMAND: which nodes it may power on or off, what it records, and how a failing out-of-band
+ * program is reported.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';

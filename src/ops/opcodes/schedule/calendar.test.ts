@@ -59,7 +59,8 @@ test('a run starts once, missed runs become one, and a wrong clock does not end 
   assert.deepEqual(decide('2027-01-01T02:30', '2027-01-05T09:00'), [true, '2027-01-06T02:30']);
   assert.equal(decide('2027-01-05T02:30', '2027-01-05T02:30', {}, true), null);
   assert.equal(decide('2027-01-05T02:30', '2027-01-05T02:30', { paused: true }), null);
-  // The former leader has started the run of the 5th, and this one's clock is a minute behind.
+  // The previous leader has already started the run of the 5th, and the new leader's clock is a minute
+  // behind.
   assert.equal(decide('2027-01-06T02:30', '2027-01-05T02:29'), null);
   assert.deepEqual(decide('2037-01-01T02:30', '2027-01-05T09:00'), [false, '2027-01-06T02:30']);
 });

@@ -12,7 +12,10 @@ const accept = { accept_differences: true };
 const answers = (check: object): Partial<SitePorts> => ({
   checkThere: async () => [{ obstacle: null, warnings: [], is_pending: false, ...check }],
 });
-/** It gives one list of warnings for each question, and repeats the last. */
+/**
+ * Returns fake site ports that answer each call with the next list of warnings, and then repeat the last
+ * list.
+ */
 const released = (...lists: string[][]): Partial<SitePorts> => ({
   warnings: async () => new Map([['inst-web', lists.length > 1 ? lists.shift()! : lists[0]!]]),
 });

@@ -153,7 +153,7 @@ test('a snapshot that was copied from a running guest below feature level 4 is u
     JSON.stringify(world.state.list('jobs')).match(/snapshot first may be damaged/g)?.length ?? 0;
   await run('SNAPSHOT_ROLLBACK', first);
   assert.equal(warnings(), 0);
-  // The release has no such field, so a downgrade drops it.
+  // A downgrade drops the snapshot's field `one_instant`, because the earlier release does not know it.
   for (const feature_level of [3, 4])
     world.apply({ type: 'cluster-set', time: 2, changes: { feature_level } });
   assert.equal(await run('SNAPSHOT_ROLLBACK', first), 'null');

@@ -24,7 +24,7 @@ const up = {
 
 const idle = { ...up, uuid: 'instance-idle', changes: { admin_state: 'down' } } as const;
 
-/** What is said of node-1, which runs web1 under `epoch`. */
+/** Returns the findings for node-1, which reports that it runs web1 with this epoch. */
 function said(state: ReturnType<typeof stateWith>, epoch = 1): readonly Finding[] {
   const report: NodeVerifyReport = {
     guests: [{ name: 'web1', uuid: 'instance-web1', epoch, state: 'running' }],

@@ -30,8 +30,8 @@ const accessOf = (capture: CaptureExport) => ({ kind: 'uri', uri: uriOf(capture)
 const run = (...argv: string[]) => runCommand(argv, { timeout_ms: 30_000 });
 
 /**
- * A guest without a system, whose first disk is mirrored and whose third is read-only. The test writes
- * through its devices.
+ * Starts a guest without an operating system. Its first disk is mirrored and its third is read-only. The test
+ * writes through the guest's devices.
  */
 async function rig(t: TestContext, { hvparams = {}, tmpfs = '', roles = [] as DiskRole[] } = {}) {
   const size = 4 * mib;
@@ -191,7 +191,7 @@ for (const [what, readWith] of Object.entries(readers)) {
     await write(1, 1, '2M', '64k');
     await write(1, 1, '3M', '1M');
     const expected = await readFile(disks[1]!.path);
-    // Each change saves one cluster, which an unsaved one follows.
+    // Each write or discard makes QEMU save the old data of one cluster, but not that of the next cluster.
     async function afterInstant() {
       await write(1, 2, '64k');
       await io(1, 'discard 256k 64k');
@@ -228,7 +228,7 @@ test('the scratch file keeps only what the reader still needs', {
   assert.equal(await scratchKib(), 0, 'what has been read is neither kept nor saved');
   await assert.rejects(host.read(first.exports[1]!), /failed at offset/);
 
-  // The filter exists by now, but nothing uses it.
+  // This write comes after the capture's filter was prepared, but before the capture begins to use it.
   const beforeInstant = () => write(1, 4, '512k', '64k');
   const second = await capture({ series: 's', id: '2', since: '1' }, { beforeInstant });
   const expected = await readFile(disks[1]!.path);

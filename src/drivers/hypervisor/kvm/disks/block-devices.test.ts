@@ -24,7 +24,7 @@ test('block devices are booted, plugged in, grown, and migrated over earlier dat
     Buffer.concat([bootSector('BOOTED\r\n', 'tick'), Buffer.alloc(4 * mib - 512)]),
     0,
   );
-  // It begins like a qcow2 image, which must not matter.
+  // The data begins with a qcow2 header, but must be treated as raw.
   const data = await device(
     Buffer.concat([Buffer.from('QFI\xfb\0\0\0\x03', 'latin1'), randomBytes(4 * mib - 8)]),
     1,

@@ -43,7 +43,7 @@ async function rig(t: TestContext) {
       await moves.begin(name, new Map(from.map(({ uuid }, at) => [uuid, to[at]!])));
       await waitFor('the copy', 20_000, async () => (await moves.progress(name)).ready);
     },
-    /** Writes through the guest's device, and answers which volumes have received it. */
+    /** Writes through the guest's device, and returns for each volume whether it has received the write. */
     async reached(byte: number, ...volumes: readonly GuestDisk[]): Promise<readonly boolean[]> {
       const line = `qemu-io -d /machine/peripheral/dev-disk12/virtio-backend "write -P ${byte} 512k 4k"`;
       assert.equal(await qmp('human-monitor-command', { 'command-line': line }), '');
@@ -81,7 +81,7 @@ test('a guest writes to both volumes until it settles on either, and can migrate
   let from: readonly GuestDisk[] = old;
   for (const [round, more] of [{ shared: true }, {}].entries()) {
     const to = [await volume(`b${round}`, more), await volume(`c${round}`, more)] as const;
-    // An agent that restarts repeats the calls.
+    // Each call is made twice, as by an agent that has restarted.
     for (const _again of [1, 2]) {
       await copy(from, to);
       await moves.join(name);

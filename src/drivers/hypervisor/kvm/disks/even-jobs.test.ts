@@ -1,4 +1,7 @@
-/** A real QEMU skips the existing data only if the secondary is known to have it. */
+/**
+ * Tests with a real QEMU that a mirror job skips the existing data only if the secondary replica is known to
+ * have it.
+ */
 import assert from 'node:assert/strict';
 import { rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -16,7 +19,7 @@ const size_bytes = 1 << 20;
 const timeout_ms = 30_000;
 const uuid = '22222222-2222-3333-4444-555555555555';
 
-/** A running guest, and an empty disk that it does not have yet. */
+/** Starts a guest, and creates an empty disk that is not attached to it yet. */
 async function start(t: TestContext) {
   const { source, guest } = await setUp(t);
   const { name } = guest;

@@ -1,4 +1,7 @@
-/** What a real QEMU sends to the two sockets of the gate, and what it waits for. */
+/**
+ * Tests which requests a real QEMU sends to the disk gate's two sockets (for writes and for flushes), and
+ * which replies it waits for.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -74,8 +77,8 @@ for (const disk_type of ['paravirtual', 'scsi-hd', 'ide'])
     const { request, renew } = await start(t, { disk_type });
     assert.deepEqual(await request('write -P 1 0 4k'), []);
     assert.deepEqual(await request('flush'), [1, 1]);
-    // QEMU thinks that its own replica is clean. That can also happen while a write is on its way to the
-    // secondary.
+    // The flush must reach the secondary even though QEMU considers the primary replica clean, because a
+    // write may still be on its way to the secondary.
     assert.deepEqual(await request('flush'), [1]);
     assert.deepEqual(await request('write -z 0 4k'), []);
     await renew();

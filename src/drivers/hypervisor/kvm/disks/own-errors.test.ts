@@ -1,6 +1,6 @@
 /**
- * A real guest with a mirrored disk whose own copy answers errors: both copies have what was acknowledged,
- * and are not taken for the same when it is stopped.
+ * Tests a real guest with a mirrored disk whose primary replica returns errors. Both replicas must have every
+ * acknowledged write, but must not be reported as identical when the guest stops.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -32,7 +32,9 @@ const has_failed = {
   own_failed: true,
 };
 
-/** Writes itself to its disk's second sector, once or without end. */
+/**
+ * Returns a boot sector that writes itself to the disk's second sector: once, or in a loop if `busy` is set.
+ */
 function writingSector(busy = false): Buffer {
   const sector = Buffer.alloc(sector_bytes);
   Buffer.from([
@@ -47,7 +49,7 @@ function writingSector(busy = false): Buffer {
   return sector;
 }
 
-/** How the copies of a guest stand that has written, after it was stopped. */
+/** Starts a guest, waits for its write, stops it, and returns the final state of its mirror jobs. */
 async function stopped(
   t: TestContext,
   errors: readonly object[],
@@ -91,7 +93,7 @@ async function stopped(
   const mirror = { socket, size_bytes: content.length, epoch: 3, even: true };
   const guest = guestSpec({
     disks: [{ path, mode: 'rw', uuid, mirror }],
-    // Under `paravirtual` its BIOS would have each write flushed.
+    // With `paravirtual`, the guest's BIOS would cause a flush after each write.
     hvparams: { kvm_path: await faultyQemu(dir, errors), disk_type: 'ide' },
   });
   await waitFor('the export', 10_000, async () => existsSync(socket));
@@ -104,7 +106,7 @@ const inImage = async (_driver: KvmDriver, _name: string, image: string): Promis
   (await readFile(image)).subarray(sector_bytes, 2 * sector_bytes).equals(writingSector());
 
 test('without an error both copies are the same', { skip }, async (t) => {
-  // Of a format that this image has not.
+  // This error never fires, because a raw image has no L1 table.
   const jobs = await stopped(t, [{ event: 'l1_update', errno: 5 }], inImage);
   assert.deepEqual(jobs, [{ disk: uuid, state: 'in-sync', left_bytes: 0, since: 3, size_bytes: 1 << 20 }]);
 });
@@ -182,7 +184,7 @@ test('what found no room is written when the guest is told to try again, but not
     await driver.pause(name, 5_000);
     await driver.retryWrites(name);
     assert.equal((await driver.list())[0]?.state, 'paused');
-    // Told to run, it fails once more, and stands still by itself.
+    // When resumed, the guest hits the error again, and QEMU pauses it.
     await driver.resume(name);
     await isFull(driver);
     await driver.retryWrites(name);

@@ -1,4 +1,4 @@
-/** What mirrors of a guest that has run begin with. */
+/** Tests how much data the mirror jobs copy when they begin for a guest that has already run. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { GuestDisk } from '../../types.ts';
@@ -12,7 +12,7 @@ const mirrored = (uuid: string): GuestDisk => ({
   mirror: { socket: '/gate', size_bytes: 1, epoch: 3, even: true },
 });
 
-/** How much each mirror copies that is begun by a hypervisor without any. */
+/** Begins the mirrors on a fake QEMU that has no jobs, and returns the `sync` mode of each. */
 async function begun(disks: readonly GuestDisk[]): Promise<readonly unknown[]> {
   const syncs: unknown[] = [];
   const client = {

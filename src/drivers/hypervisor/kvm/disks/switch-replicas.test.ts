@@ -17,7 +17,10 @@ import { createKvmDriver, type KvmDriver } from '../kvm-driver.ts';
 const skip = (await findProgram('qemu-system-x86_64')) === null && 'needs QEMU';
 const size_bytes = 4 << 20;
 
-/** It writes itself to the second sector once, so it would not repeat a write that it saw fail. */
+/**
+ * The boot sector writes itself to the second sector once. The guest therefore does not retry a write that it
+ * sees fail.
+ */
 const boot_sector = Buffer.alloc(512);
 boot_sector.set([
   ...[0x31, 0xc0, 0x8e, 0xc0, 0xbb, 0x00, 0x7c], // xor ax,ax; mov es,ax; mov bx,0x7c00

@@ -4,7 +4,10 @@ import { newestState, slotFor, tpm_store_bytes } from './tpm-store.ts';
 
 const stateOf = (sequence: number): Buffer => Buffer.alloc(6_000, sequence);
 
-/** @param length of the write, if it is interrupted */
+/**
+ * Writes a state into the store.
+ * @param length The number of bytes that are written, to simulate an interrupted write.
+ */
 function save(store: Buffer, sequence: number, length?: number): Buffer {
   const { offset, bytes } = slotFor({ sequence, state: stateOf(sequence) });
   bytes.copy(store, offset, 0, length);

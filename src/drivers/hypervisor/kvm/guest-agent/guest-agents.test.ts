@@ -1,4 +1,4 @@
-/** Real QEMUs whose guests have no agent. */
+/** Tests freezing with real QEMUs whose guests have no guest agent. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

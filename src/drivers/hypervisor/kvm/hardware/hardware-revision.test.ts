@@ -1,5 +1,5 @@
 /**
- * The devices that a real QEMU makes of our command line, beside those that it makes of Ganeti's. No guest
+ * Compares the devices that a real QEMU creates from Skein's command line with those from Ganeti's. No guest
  * runs.
  */
 import assert from 'node:assert/strict';

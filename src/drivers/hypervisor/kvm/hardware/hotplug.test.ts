@@ -1,6 +1,6 @@
 /**
- * With a guest that never lets go of anything, having no operating system; one that does is in
- * test/cluster/hotplug.test.ts.
+ * Tests hotplug with a guest that has no operating system, and therefore never releases a device.
+ * test/cluster/hotplug.test.ts has a guest that does.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -36,7 +36,7 @@ async function setUp(t: TestContext) {
     },
     down: async (_name, { uuid }) => void up.delete(uuid),
   };
-  /** An agent's, or that of the agent after it. */
+  /** Sets up one host. Each call of `make` returns a new driver, as after a restart of the agent. */
   const side = (run_dir: string) => {
     const keeper = createLocalProcessKeeper();
     t.after(() => keeper.close());
@@ -84,11 +84,11 @@ test('what comes is there for good: for the next agent, and for a copy on anothe
   await driver.hotplug.plug(name, { disks, nics });
   const all = ['dev-disk12', 'dev-disk13', 'dev-net30', 'dev-net31'];
   assert.deepEqual(await devices(), all);
-  await make().hotplug.plug(name, { disks, nics }); // Twice is once.
+  await make().hotplug.plug(name, { disks, nics }); // Repeating the call changes nothing.
   assert.deepEqual(await devices(), all);
   assert.deepEqual([...up].sort(), [guest.nics[0]!.uuid, 'nic-1']);
 
-  // An agent that died had only written down what was to come.
+  // Simulate an agent that died after it had recorded a new disk, but before it plugged the disk in.
   const record = (await readGuestRecord(files(name)))!;
   const third = { ...(await image(2)), slot: 14 };
   await writeGuestRecord(files(name), {
@@ -144,7 +144,7 @@ test('a guest that does not let go has everything, also after it did so in its n
         id,
       );
   });
-  // Of one that does not run nothing has to be taken.
+  // Unplugging from a stopped guest succeeds, because there is nothing to do.
   await driver.stop(name, 0);
   await driver.hotplug.unplug(name, [disk.uuid], never);
 });

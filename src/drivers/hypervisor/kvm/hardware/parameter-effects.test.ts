@@ -1,5 +1,6 @@
 /**
- * What hypervisor parameters make of a real QEMU, as its monitor and the kernel tell. No guest has a system.
+ * Tests the effect of hypervisor parameters on a real QEMU, as reported by its monitor and by the kernel. The
+ * guests have no operating system.
  */
 
 import assert from 'node:assert/strict';
@@ -58,7 +59,7 @@ async function host(t: TestContext) {
 }
 
 /**
- * An authority and a server's certificate of it, under the names of VNC and of SPICE; and a file `secret`.
+ * Creates a CA and a server certificate under the file names that VNC and SPICE expect, and a file `secret`.
  */
 async function credentials(dir: string): Promise<void> {
   const at = (file: string) => join(dir, `${file}.pem`);

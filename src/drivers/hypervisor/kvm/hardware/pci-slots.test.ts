@@ -21,7 +21,7 @@ test('disks from the first slot that is not reserved, NICs from the last: they d
   assert.deepEqual(slots(withSlots(many(3, 1))), [[12, 13, 14], [31]]);
   assert.deepEqual(slots(withSlots(many(1, 1, { kvm_pci_reservations: 0 }))), [[4], [31]]);
   assert.deepEqual(slots(withSlots(many(1, 1, { disk_type: 'ide' }))), [[undefined], [31]]);
-  // More than there are slots, or a machine without: as QEMU puts them.
+  // With more devices than slots, or on a machine type without slots for them, QEMU chooses the addresses.
   for (const guest of [many(16, 8), many(1, 1, { machine_version: 'q35' })])
     assert.equal(withSlots(guest), guest);
 });
@@ -39,7 +39,7 @@ test('a NIC stays where it was in Ganeti, whatever comes or goes', () => {
     [12, 15, 16],
     [13, 14, 31],
   ]);
-  // Twice the same, and one that is reserved by now.
+  // Two NICs want the same slot, and the third wants a slot that is now reserved.
   assert.deepEqual(slots(withSlots(from(1, 13, 13, 5))), [[12], [13, 31, 30, 29]]);
 });
 

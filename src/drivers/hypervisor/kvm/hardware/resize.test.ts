@@ -105,11 +105,13 @@ test('after an agent died in the middle of a change, nothing is added twice or f
   await waitFor('the listing to follow', 20_000, async () => (await driver.list())[0]?.vcpus === 2);
   assert.equal((await needGuestRecord(files)).resizing, undefined);
 
-  // It had allocated the memory of a module, but had not plugged the module in.
+  // Simulate an agent that died after it had allocated the memory of a module, but before it plugged the
+  // module in.
   await ask('object-add', { 'qom-type': 'memory-backend-ram', id: 'skein-mem1', size: 256 << 20 });
   assert.deepEqual(await driver.resize.memory(name, 260, yes), { now: 260 });
 
-  // A guest can eject any vCPU, and its copy must not have other ones.
+  // A guest can eject any vCPU, which leaves a gap like the one created here. `describe` must fill it, so
+  // that a migration target gets the same vCPUs.
   const [last] = (await ask('query-hotpluggable-cpus')) as { type: string; props: object }[];
   await ask('device_add', { driver: last!.type, ...last!.props });
   assert.equal((await driver.describe(name)).vcpus, 4);

@@ -18,7 +18,7 @@ async function setUp(t: TestContext): Promise<string> {
   return run_dir;
 }
 
-/** A stand-in for QEMU that notes each call. */
+/** Creates a fake QEMU that logs each call and then runs `script`. */
 async function fakeQemu(run_dir: string, script: string): Promise<string> {
   const path = join(run_dir, 'fake-qemu');
   await writeFile(path, `#!/bin/sh\necho called >>${run_dir}/calls\n${script}\n`);

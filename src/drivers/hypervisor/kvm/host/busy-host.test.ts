@@ -20,7 +20,7 @@ test('a host can take guests although QEMU needs 10 s to report its version', {
 
   const driver = createKvmDriver({ run_dir, keeper: {} as ProcessKeeper, network: new Map(), accel: 'tcg' });
   const found = driver.capabilities();
-  // The pipe opens when the program has started.
+  // Opening the FIFO blocks until the fake QEMU has started and opened it too.
   const pipe = await open(answer, 'w');
   t.mock.timers.tick(10_000);
   await pipe.close();

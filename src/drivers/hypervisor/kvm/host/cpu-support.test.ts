@@ -1,4 +1,4 @@
-/** The choice of a common CPU, on QEMU's own definitions of the models. */
+/** Tests the choice of a CPU model that all hosts support, using QEMU's own definitions of the models. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** What counts towards the limit for a hang. */
+/** Tests which time counts towards a request's age, by which hung storage is detected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RequestAges } from './request-ages.ts';

@@ -1,6 +1,6 @@
 /**
- * Emulated guests always converge, so these tests talk to a QEMU that answers as one under KVM does with a
- * busy guest.
+ * Tests migrations that do not converge. Emulated guests always converge, so a fake QEMU answers as a real
+ * one does under KVM with a busy guest.
  */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -16,9 +16,9 @@ import { send } from './migration.ts';
 const defaults: MigrationLimits = { bandwidth_mib_s: 32, downtime_ms: 30, live: true, capabilities: [] };
 
 /**
- * Each poll finds one more synchronization, and one more MiB sent.
- * @param needs_ms the downtime with which the rest would fit
- * @param leftAt the bytes that are left at a poll; the migration completes at 0
+ * Migrates a guest on the fake QEMU. Each poll reports one more pass over the memory and one more MiB sent.
+ * @param needs_ms The downtime that the remaining data would need.
+ * @param leftAt Returns the bytes that remain at a poll. The migration completes at 0.
  */
 async function migrate(
   t: TestContext,

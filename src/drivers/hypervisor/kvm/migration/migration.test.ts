@@ -28,7 +28,7 @@ test('a guest goes on elsewhere where it stood still here', { skip }, async (t) 
   const { source, target, guest, copy } = await setUp(t);
   assert.match(String(copy.hvparams['machine_version']), /^pc-i440fx-\d/);
   await target.driver.migration.receive(copy, false, loopback, 0);
-  await target.driver.migration.receive(copy, false, loopback, 0); // Twice is once.
+  await target.driver.migration.receive(copy, false, loopback, 0); // Repeating the call changes nothing.
   const door = await target.driver.migration.endpoint(guest.name);
   assert.equal(await stateOn(target), 'paused');
 
@@ -36,7 +36,7 @@ test('a guest goes on elsewhere where it stood still here', { skip }, async (t) 
   const sent = await source.driver.migration.send(guest.name, door, limits, nothing, never);
   assert.ok(sent.sent_bytes > 0);
   assert.equal(await stateOn(source), 'paused');
-  // An agent that died in this moment asks again.
+  // An agent that died at this point would repeat the call.
   await source.driver.migration.send(guest.name, door, limits, nothing, never);
   assert.equal(await target.driver.migration.loadProblem!(guest.name, 10_000), null);
   await target.driver.migration.arrive(guest.name, 10_000, new Map());
@@ -46,7 +46,7 @@ test('a guest goes on elsewhere where it stood still here', { skip }, async (t) 
   assert.equal(await stateOn(target), 'running');
   await ticks(target, guest);
   assert.doesNotMatch(await consoleOf(target, guest), /BOOTED/, 'it did not begin anew');
-  await target.driver.start(copy, { paused: false }); // A guest like any other now.
+  await target.driver.start(copy, { paused: false }); // The guest now counts as normally started.
   assert.ok(!existsSync(join(target.dir, guest.name, 'migration-key')), 'the key is forgotten');
   await source.driver.stop(guest.name, 0);
   await source.driver.cleanup(guest.name);
@@ -57,7 +57,8 @@ test('a copy that cannot load the state is reported, and the guest can continue 
   skip,
 }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
-  // The state of devices comes last, so the source has sent everything when the copy finds that it lacks one.
+  // The state of the devices is sent last, so the source has sent everything by the time the target notices
+  // that it lacks a device.
   await target.driver.migration.receive(
     { ...copy, hvparams: { ...copy.hvparams, kvm_extra: '-machine vmport=off,i8042=off' } },
     false,
@@ -65,7 +66,8 @@ test('a copy that cannot load the state is reported, and the guest can continue 
     0,
   );
   const door = await target.driver.migration.endpoint(guest.name);
-  // Like a network's buffers, the relay takes the source's last bytes even if the copy has already exited.
+  // Like a network's buffers, the relay accepts the source's last bytes even if the target QEMU has already
+  // exited.
   const relay = createServer((near) => {
     const far = connect(door.port, loopback).on('error', nothing);
     near
@@ -107,7 +109,7 @@ test('a guest that was sent and stays after all goes on here', { skip }, async (
   await source.driver.resume(guest.name);
   await ticks(source, guest);
 
-  // Once more, and the first attempt's "completed" is not taken for this one's.
+  // A second attempt must not mistake the status "completed" of the first for its own.
   await target.driver.cleanup(guest.name);
   await target.driver.migration.receive({ ...copy, epoch: 3 }, false, loopback, 0);
   await source.driver.migration.send(
@@ -141,7 +143,7 @@ test('what is told to end ends, and the guest runs on', { skip }, async (t) => {
   await target.driver.migration.receive(copy, false, loopback, 0);
   const door = await target.driver.migration.endpoint(guest.name);
   const end = new AbortController();
-  // So slow that it does not come to its end by itself.
+  // These limits are so tight that the migration never completes by itself.
   const slow = { ...limits, bandwidth_mib_s: 1, downtime_ms: 1 };
   const sending = source.driver.migration.send(guest.name, door, slow, () => end.abort(), end.signal);
   await assert.rejects(sending, /migration was canceled/);
@@ -173,14 +175,14 @@ test('nothing to be sent where nobody waits', { skip }, async (t) => {
 
 const disk_bytes = 24 << 20;
 
-/** As a storage driver makes it: as long as it is to be, and nothing in it. */
+/** Creates an empty disk of the full size, as a storage driver would. */
 async function emptyDisk(path: string): Promise<void> {
   const file = await open(path, 'w');
   await file.truncate(disk_bytes);
   await file.close();
 }
 
-/** A guest whose disks are its host's own, two of them, and the paths of both sides. */
+/** Sets up a guest with two local disks. `paths` has each disk's path on the source and on the target. */
 async function setUpLocal(t: TestContext): Promise<Rig & { paths: readonly (readonly [string, string])[] }> {
   const rig = await setUp(t);
   const { source, target, guest } = rig;
@@ -212,7 +214,7 @@ async function setUpLocal(t: TestContext): Promise<Rig & { paths: readonly (read
 test('what is on the disks of its host goes along', { skip }, async (t) => {
   const { source, target, guest, copy, paths } = await setUpLocal(t);
   await target.driver.migration.receive(copy, true, loopback, 0);
-  await target.driver.migration.receive(copy, true, loopback, 0); // Twice is once.
+  await target.driver.migration.receive(copy, true, loopback, 0); // Repeating the call changes nothing.
   const seen = new Set<string>();
   const note = ({ what }: { readonly what: string }) => void seen.add(what);
   const door = await target.driver.migration.endpoint(guest.name);
@@ -269,7 +271,7 @@ test('when the other host goes away while disks are sent, the guest runs on and 
   await target.driver.migration.receive({ ...copy, epoch: 6 }, true, loopback, 0);
   const third = await target.driver.migration.endpoint(guest.name);
   await source.driver.migration.send(guest.name, third, limits, nothing, never);
-  // Sent, and stays after all: its own disks are what counts.
+  // The migration is aborted after everything was sent, so the guest continues on its original disks.
   await target.driver.stop(guest.name, 0);
   assert.equal(await source.driver.migration.abort(guest.name), 'paused');
   await source.driver.resume(guest.name);
@@ -288,7 +290,7 @@ test('an emulated guest stands still from the beginning, and runs on when it is 
   const door = await target.driver.migration.endpoint(guest.name);
   const end = new AbortController();
   const slow = { ...limits, bandwidth_mib_s: 1 };
-  // Once: a second look would overtake the first, with what was known before.
+  // Query the state only once. A second query would overtake the first and return the state from before.
   let state: Promise<string | undefined> | undefined;
   const look = () => {
     state ??= stateOn(source).finally(() => end.abort());

@@ -1,5 +1,6 @@
 /**
- * Post-copy between two real QEMUs: a guest that writes its memory all the time, which is checked by itself.
+ * Tests post-copy migration between two real QEMUs. The guest keeps rewriting its memory and checks the
+ * contents itself.
  */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
@@ -20,14 +21,17 @@ const skip =
   (await findProgram('qemu-system-x86_64')) === null
     ? 'needs qemu-system-x86_64 (Debian package qemu-system-x86)'
     : false;
-/** So slow that what is written in a blink takes half a second to be sent. */
+/** The bandwidth is so low that sending what the guest writes in an instant takes half a second. */
 const limits: MigrationLimits = {
   bandwidth_mib_s: 1,
   downtime_ms: 1,
   live: true,
   capabilities: [postcopy_capability],
 };
-/** So much that memory is still missing when a test breaks the connection, however busy this machine is. */
+/**
+ * The guest has this much extra memory, so that some is still unsent when a test breaks the connection, even
+ * on a busy machine.
+ */
 const ballast_mib = 24;
 const never = new AbortController().signal;
 const nothing = () => undefined;
@@ -70,7 +74,7 @@ test('a guest is handed over when memory is sent after it, not when QEMU is only
 const talkTo = <T>({ dir }: Side, { name }: GuestSpec, act: (client: QmpClient) => Promise<T>): Promise<T> =>
   withMonitor(guestFiles(dir, name), 5_000, act);
 
-/** Once the connection is made anew, the rest is sent at full speed. */
+/** Interrupts the post-copy. After the reconnection, the remaining memory is sent at full speed. */
 function breakConnection({ source, guest }: Rig): Promise<void> {
   return talkTo(source, guest, async (client) => {
     await client.executeNow('migrate-pause');

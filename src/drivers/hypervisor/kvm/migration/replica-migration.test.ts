@@ -20,7 +20,7 @@ const skip =
 const size_bytes = 1 << 20;
 const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: false, capabilities: [] };
 
-/** Exports a copy of the disk. */
+/** Copies the disk and serves the copy over NBD as its secondary replica. */
 async function replica(
   { dir, keeper }: Side,
   { path, uuid }: GuestDisk,

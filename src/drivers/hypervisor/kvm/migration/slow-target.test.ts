@@ -12,7 +12,10 @@ import { send } from './migration.ts';
 
 type Poll = readonly [at_s: number, status: string, done_gib: number, total_gib: number];
 
-/** Resolves with how the copy of the disk ended. @param dies_at_s when the target stops listening */
+/**
+ * Runs the copy of a disk, and resolves with how it ended.
+ * @param dies_at_s The time at which the target stops listening.
+ */
 async function copy(t: TestContext, script: readonly Poll[], dies_at_s = Infinity): Promise<string> {
   const dir = await mkdtemp(join(tmpdir(), 'slow-target-'));
   const target = createServer((socket) => socket.destroy());

@@ -1,4 +1,4 @@
-/** Real QEMU processes, and what the kernel says of their threads. */
+/** Tests CPU pinning with real QEMU processes, by reading the affinity of their threads from the kernel. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -24,7 +24,7 @@ const all = showCpuList(cpus);
 interface Rig {
   readonly driver: KvmDriver;
   readonly warnings: string[];
-  /** The agent dies; the guests do not. */
+  /** Returns a new driver, as after a restart of the agent. The guests keep running. */
   restart(): KvmDriver;
 }
 
@@ -54,7 +54,10 @@ const guest = (name: string, given: Partial<GuestSpec> = {}): GuestSpec =>
     ...given,
   });
 
-/** Where the threads of a guest may run: each answer once, those of its virtual CPUs by their names. */
+/**
+ * Returns the CPUs on which a guest's threads may run. Each vCPU thread is listed by name, and the distinct
+ * lists of all other threads are under `rest`.
+ */
 async function bound(driver: KvmDriver, name: string): Promise<Record<string, string>> {
   const pid = (await driver.list()).find((one) => one.name === name)?.pid;
   const found: Record<string, string> = {};

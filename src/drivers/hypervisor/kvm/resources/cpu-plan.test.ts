@@ -5,7 +5,7 @@ import { parseCpuList, showCpuList } from '../../../../config/hypervisors/cpu-ma
 import type { CpuTopology } from '../../../process/cpu-topology.ts';
 import { type CpuGuest, planCpus } from './cpu-plan.ts';
 
-/** CPU n and its sibling n + all cores, as Linux numbers them. */
+/** Returns a topology numbered as in Linux: the sibling of CPU n is n plus the total number of cores. */
 function host(numa_nodes: number, cores_each: number, threads: number): CpuTopology {
   const all = numa_nodes * cores_each;
   const cores = Array.from({ length: all }, (_, core) => ({
@@ -59,7 +59,7 @@ test('who has cores keeps them; a new one goes where it fits best', () => {
   const beside = (vcpus: number) => planned([guest('a', { exclusive: 'cpu', vcpus }), db]);
   assert.deepEqual(beside(4), { a: '2-3,10-11', db: '0-1,8-9' });
   assert.equal(beside(6).a, '5-7,13-15');
-  // More than a NUMA node has.
+  // This guest needs more CPUs than one NUMA node has.
   assert.equal(beside(10).a, '3-7,11-15');
 });
 

@@ -111,7 +111,8 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'losetup'], () => {
     const device = (await run('losetup', '--find', '--show', image.path)).trim();
     t.after(() => run('losetup', '--detach', device));
     const { gid } = await stat(device);
-    // A logical volume is such a link. The directory is private to this test's namespace.
+    // Like a logical volume, the disk is a symbolic link to a device. The directory is private to this test's
+    // mount namespace.
     await run('mount', '-t', 'tmpfs', 'test', '/dev/pts');
     const path = '/dev/pts/volume';
     await symlink(device, path);

@@ -1,4 +1,4 @@
-/** Whom the leader has switched off, how often, and what it records. */
+/** Tests which hosts the leader powers off, how often it tries, and what it records. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../../../config/commands.ts';
@@ -34,7 +34,10 @@ interface Scene {
   readonly program?: string;
 }
 
-/** Ten nodes; node-1 is silent and owns web. */
+/**
+ * Returns the nodes to power off in a cluster of ten, in which node-1 is unreachable and owns the instance
+ * web.
+ */
 function wantedIn(scene: Scene): readonly Wanted[] {
   const state = stateWith(...three_nodes, instanceAdd('web'));
   const web = { ...state.list('instances')[0]!, guarded: false, ...scene.instance };
@@ -113,7 +116,10 @@ const not: Readonly<Record<string, Scene>> = {
 for (const [what, scene] of Object.entries(not))
   test(`not ${what}`, () => assert.deepEqual(wantedIn(scene), []));
 
-/** A leader's switch over `names`, all of them wanted as long as the test says so. */
+/**
+ * Sets up a leader's power switch for `count` nodes. The nodes in `rig.wanted`, initially `names`, are to be
+ * powered off.
+ */
 function setUp(count: number, ...names: readonly string[]) {
   const env = createTestEnv();
   const nodes = new Map<string, Node>();
@@ -128,7 +134,7 @@ function setUp(count: number, ...names: readonly string[]) {
     ran: [] as string[],
     recorded: [] as string[],
     fails: false,
-    /** Told of each entry before it is applied. */
+    /** Is called with each command before it is applied. */
     onPropose: (_command: Extract<Command, { type: 'node-power-off' }>): void => undefined,
     leader: () =>
       createPowerOff({

@@ -1,4 +1,7 @@
-/** Asking whether silent nodes have power, and what an answer is worth. */
+/**
+ * Tests how the leader queries the power state of unreachable nodes, and when an answer counts as proof that
+ * a node is off.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createTestEnv, settled } from '../../../../runtime/testing/env.ts';
@@ -12,7 +15,7 @@ const silent = (name: string, changes: Partial<SilentNode> = {}): SilentNode => 
   ...changes,
 });
 
-/** Answers are the test's to give. */
+/** Sets up the watch with power queries that stay pending until the test answers them. */
 function setUp() {
   const env = createTestEnv();
   const said: string[] = [];

@@ -105,7 +105,7 @@ test('it takes a report that is newer than the start and the last job, from a no
   assert.deepEqual(look(at('started'), { now_ms, job_ended_at_ms: start_ms }), at('failed', now_ms));
   assert.deepEqual(look(at('started'), { now_ms, busy: true }), at('started'));
   assert.deepEqual(look(at('started'), { now_ms, silent: true }), at('started'));
-  // Old news of a minute ago is no minute of running.
+  // Uptime counts only until the report was made, so a report from just before `stable_ms` is not enough.
   assert.deepEqual(
     look(at('started'), { now_ms: start_ms + stable_ms, age_ms: 10, runs: true }),
     at('started'),

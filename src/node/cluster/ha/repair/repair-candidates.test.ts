@@ -1,6 +1,6 @@
 /**
- * In drawn clusters that change step by step, every decider makes of the instances in candidates what it
- * makes of all.
+ * Tests on random, changing clusters that each repair decider gives the same result for the preselected
+ * candidates as for all instances.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -37,7 +37,10 @@ const vms = Array.from({ length: 24 }, (_, at) => `vm${at}`);
 const ha = { ...default_ha, power_off: 'yes', autorepair: 'reinstall' } as const;
 const cluster = aCluster({ ha, feature_level: 2, enabled_user_shutdown: true });
 
-/** Mostly well. Each step draws a thing anew, and leaves all else the same objects. */
+/**
+ * Returns a random, mostly healthy cluster. Each step changes one thing at random, and all other objects keep
+ * their identity.
+ */
 function drawn(seed: number) {
   const random = randomFrom(seed);
   const pick = <T>(...of: readonly T[]): T => of[Math.floor(random() * of.length)]!;
@@ -66,7 +69,10 @@ function drawn(seed: number) {
     heard.set(uuid, { ...ha, uuid, heard_at_ms, boot });
     live.set(uuid, { ...(live.get(uuid) ?? aReport()), boot });
   }
-  /** A new boot is logged within the look that hears of it. */
+  /**
+   * Changes a node's record and its heartbeat together, because a new boot is recorded in the same pass that
+   * learns of it.
+   */
   function drawBoth(name: string): void {
     drawNode(name);
     drawHeard(name);
@@ -157,7 +163,7 @@ function drawn(seed: number) {
   return { state, step };
 }
 
-/** By decider. */
+/** Returns the result of each decider. */
 function decisions({ world, attempts, copies }: ReturnType<ReturnType<typeof drawn>['step']>) {
   const notes: Command[] = [];
   createNodeNotes(async (command) => void notes.push(command))(world);

@@ -12,7 +12,7 @@ import { chooseBackup } from './methods.ts';
 import { rebuild } from './rebuild/rebuild.ts';
 import { convertSecrets } from './secrets.ts';
 
-/** This file stands for the backups that users have, so it must never be changed. */
+/** This file represents the configuration backups that users already have, so it must never be changed. */
 const saved = parseDocument(readFileSync(new URL('testing/version-1.json', import.meta.url), 'utf8'));
 
 const vault = {

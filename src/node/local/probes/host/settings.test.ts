@@ -13,7 +13,7 @@ interface Mistake {
   readonly commands?: readonly Command[];
   readonly accel?: 'tcg';
   readonly facts?: Partial<HostFacts>;
-  /** By table, the changes to each of its objects. */
+  /** For each table, the fields to change in all its objects. */
   readonly state?: Readonly<Record<string, object>>;
 }
 

@@ -13,7 +13,7 @@ const nodeOf = (member: number) =>
     addresses: [`/ip4/192.0.2.${member}/tcp/1820`],
   });
 
-/** Each call of the result is a new agent on n1, which runs the probe once. */
+/** Returns a function that runs the probe once on n1, each time as a newly started agent. */
 function host(listen = '/ip4/0.0.0.0/tcp/1820'): (seen: Partial<PeerNetworks>) => Promise<string> {
   const files = new Map<string, unknown>();
   return async (seen) => {

@@ -13,7 +13,9 @@ const steps = new Map([
   [stepKey(7, 0, 1), { job: 7, status: 'open', verb: 'backup.create', args: { target: 'nas' } }],
 ]);
 
-/** What the probe says 50 s after its first run, in which it must say nothing. */
+/**
+ * Runs the probe twice, 50 s apart. The first run must report nothing. Returns the problems of the second.
+ */
 async function said(
   create: (world: ProbeWorld) => Probe,
   parts: object,

@@ -4,7 +4,7 @@ import { aDisk, aNode, anInstance, sceneState } from '../../../../ops/testing/pl
 import { checkUplink, scriptProblems } from './bridges.ts';
 import { startProbe } from './start-probe.ts';
 
-/** The probe of n2, for guests of n1 with one disk each. */
+/** Sets up the probe on n2, with `count` guests on n1 that have one disk each. */
 function probeOf(template, count, changes = {}) {
   const names = Array.from({ length: count }, (_, at) => `vm${at}`);
   const state = sceneState({

@@ -58,7 +58,7 @@ function world(t: TestContext): FakeWorld {
   return w;
 }
 
-/** Resolves to what still differs. */
+/** Runs the opcodes that copy the wanted objects, and resolves with the remaining differences. */
 async function copy(w: FakeWorld, wanted: Needs, networks = {}): Promise<readonly string[]> {
   const differences = () => differencesFrom(w.state, { networks }, wanted);
   const steps = differences().flatMap((each) => each.copy);

@@ -42,7 +42,7 @@ const shared_words = ['loose-image', 'loose-group'];
 
 type Variant = readonly [path: string, withWord: (word: string) => unknown];
 
-/** One for each place where the value has a string, or could have one. */
+/** Returns a variant of the value for each position at which it has or could have a string. */
 function variants(value: unknown, path: string): readonly Variant[] {
   if (value === null || typeof value === 'string')
     return [[path, (word) => (value?.includes('group:') ? value.replace('own-group', word) : word)]];
@@ -67,7 +67,7 @@ function parses(op: OpInput): boolean {
 
 async function twins(prepare: readonly OpInput[]): Promise<readonly [FakeWorld, FakeWorld]> {
   const [full, alone] = [await addNeighbors(await worldOfOneTenant()), await worldOfOneTenant()];
-  // Both draw the same UUIDs from here on.
+  // Advance the second cluster's UUID generator, so that both generate the same UUIDs from here on.
   const [last, ports] = [full.ports().uuid(), alone.ports()];
   while (ports.uuid() !== last);
   for (const world of [full, alone]) await asRoot(world, ...prepare);
@@ -95,7 +95,7 @@ test('all other opcodes and parameters are refused, whatever they name', async (
   for (const op of ops) {
     const allowed = member_ops.get(op.OP_ID)?.params;
     if (!allowed) assert.match(await asMember(sample, op), /^403 /);
-    // Its parser refuses everything, so it has no table.
+    // The parser of this opcode refuses every input, so it has no table of parameters.
     if (op.OP_ID === 'OP_NODE_ADD') continue;
     for (const [key, param] of Object.entries(paramsOf(opcodes.get(op.OP_ID)!))) {
       if (allowed && (key in allowed || ['dry_run', 'comment', 'project'].includes(key))) continue;

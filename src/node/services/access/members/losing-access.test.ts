@@ -1,5 +1,6 @@
 /**
- * What ends when a role is revoked or an instance changes its project, and the limits of a project's tokens.
+ * Tests which access ends when a role is revoked or an instance moves to another project, and the limits of a
+ * project's tokens.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

@@ -18,7 +18,8 @@ const rows: Record<string, Dict[]> = {
 };
 
 /**
- * @param leader what a read that needs the leader does first. If it is `hangs`, time limits expire at once
+ * Returns the text of the metrics route.
+ * @param leader How a read that needs the leader behaves. With `hangs`, all timeouts expire at once.
  */
 function scrape(leader: 'answers' | 'hangs' | 'fails'): Promise<string> {
   async function call(

@@ -1,7 +1,4 @@
-/**
- * What the remote API proves itself by: made by openssl, and shared so that every node shows the same
- * authority.
- */
+/** Tests the TLS certificates of the remote API. openssl creates them, and all nodes share one CA. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
@@ -40,7 +37,9 @@ test('a certificate is good for each name of the node, however long, and by the 
   assert.deepEqual(await readdir(dir), []);
 });
 
-/** Nodes by number, the first of which leads; certificates are their own text. */
+/**
+ * Sets up fake nodes, identified by number, of which node 1 is the leader. Certificates are plain strings.
+ */
 function world() {
   const keys = new Map<number, PemPair>();
   const cluster = { published: null as string | null, made: 0, now_ms: 0, down: new Set<number>() };
@@ -191,7 +190,7 @@ test("a node's certificate is kept until 60 days before its end, then made anew 
   const { cert } = await shown();
   assert.notEqual(cert, first.cert);
   assert.ok(new X509Certificate(cert).verify(new X509Certificate(signer.cert).publicKey));
-  // openssl dates it by the real clock.
+  // Reset the fake clock, because openssl has dated the new certificate by the real one.
   wall_s = 0;
   assert.equal((await shown()).cert, cert, 'the new one is kept');
 });
@@ -252,7 +251,8 @@ test('a certificate and a CA that are not yet valid are replaced, and cluster ve
   const path = join(dir, 'rapi.pem');
   const shown = createCertificates(member, dir, path);
   const first = await shown();
-  // openssl dates certificates by the real clock, so that one plays the clock that was ahead.
+  // openssl dates certificates by the real clock. Setting the fake clock back simulates that they were issued
+  // by a clock that was ahead.
   wall_s -= 2 * 86_400;
   assert.notEqual((await shown()).cert, first.cert);
   status.role = 'leader';

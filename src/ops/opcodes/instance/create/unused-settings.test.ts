@@ -1,10 +1,16 @@
-/** Each setting of a new instance takes effect, or the job says that it does not. */
+/**
+ * Tests that each setting of a new instance either takes effect or is reported by the job as having no
+ * effect.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, node_uuid } from '../../../testing/fake-world.ts';
 import { lead, runOp } from '../../../testing/harness.ts';
 
-/** @param with_share the numbers of the nodes that have shared storage */
+/**
+ * Creates a fake cluster.
+ * @param with_share The numbers of the nodes that have shared storage.
+ */
 function setUp(with_share = [1, 2, 3]) {
   const world = createFakeWorld();
   lead(world, 1, {

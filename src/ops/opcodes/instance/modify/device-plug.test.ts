@@ -1,4 +1,7 @@
-/** Disks and NICs of an instance whose guest runs: now, at the next start, or not at all. */
+/**
+ * Tests changes to the disks and NICs of a running instance. They apply at once (hotplug), at the next start,
+ * or are refused.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -131,7 +134,8 @@ test('a mirrored disk comes while the guest runs, on both nodes, or not at all; 
   const { plugged } = world.nodes.get(node_uuid(1))!;
   assert.deepEqual([...plugged], ['disk-web', disk, web(world).nics[0]!.uuid]);
   const { mirror } = world.state.get('disks', disk)!;
-  // A real node revokes this before the guest gets the disk.
+  // The new replicas are marked as identical (`even`). A real node would clear that mark before the guest
+  // gets the disk.
   assert.deepEqual([mirror?.in_sync, mirror?.even], [[node_uuid(1), node_uuid(2)], true]);
   for (const node of mirror!.nodes) assert.ok(world.nodes.get(node)?.disks.has(disk), node);
 });

@@ -1,4 +1,7 @@
-/** vCPUs and memory of a running instance, and the parameters that prepare a guest for hotplug. */
+/**
+ * Tests changing the vCPUs and memory of a running instance, and the parameters that prepare a guest for
+ * that.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, type Hooks } from '../../../testing/fake-world.ts';
@@ -19,7 +22,7 @@ function setUp(hooks: Hooks = {}) {
     create: (name: string, hvparams: Dict, more: Dict = {}) =>
       run('CREATE', name, { ...usual, pnode: 'n1', beparams: { memory: 256 }, hvparams, ...more }),
     instance: (name: string) => world.state.list('instances').find((each) => each.name === name)!,
-    /** What the nodes were asked, and what the job said. */
+    /** Modifies the instance. Returns the verbs that were called on nodes, and the job's log and result. */
     async modify(more: Dict) {
       const before = world.calls.length;
       const result = await run('SET_PARAMS', 'web', more);

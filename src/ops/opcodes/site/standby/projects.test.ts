@@ -38,7 +38,7 @@ async function world(t: TestContext, hooks: Hooks = {}): Promise<FakeWorld> {
   return w;
 }
 
-/** Each point has more vCPUs and larger disks than the one before. */
+/** Delivers recovery point `n`. Each point has more vCPUs and a larger disk than the previous one. */
 function send(w: FakeWorld, n: number, groups: readonly string[] = [], network = 'office'): void {
   const guest = {
     hvparams: {},

@@ -14,7 +14,11 @@ import { createClusterApi } from '../../cluster-api.ts';
 import { QueryArgs, type RapiRequest } from '../../request.ts';
 import { backup_file_resource } from './backup-file.ts';
 
-/** @param size_bytes null for a directory. @param send returns the size that the driver reports */
+/**
+ * Requests a download through the route.
+ * @param size_bytes The size of the file, or null for a directory.
+ * @param send Writes the data, and returns the size that the driver reports.
+ */
 async function download(
   t: TestContext,
   size_bytes: number | null,
