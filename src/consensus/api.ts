@@ -1,25 +1,27 @@
-/**
- * What the replica offers to the rest of the program, and the errors it answers with.
- */
+/** The public interface of a Raft replica, and the errors that it reports. */
 import type { Configuration, CoreStatus, MemberChange, MemberId, MemberProgress, Role } from './types.ts';
 
 /** Timing, in ticks and milliseconds. Derivations in docs/internals/consensus.md. */
 export interface Timing {
   readonly tick_ms: number;
-  /** A follower that heard nothing for this many ticks (up to twice as many, drawn) starts a pre-vote. */
+  /**
+   * A follower starts a pre-vote if it has had no message from a leader for a random time between this many
+   * ticks and twice as many.
+   */
   readonly election_ticks: number;
   readonly heartbeat_ticks: number;
 }
 
 /**
- * 2 s to 4 s of silence, a heartbeat every 0.4 s: five in the shortest silence that counts. A closed
- * connection is noticed at once and waits for none of this.
+ * An election starts after 2 s to 4 s without a message from the leader. Heartbeats are sent every 0.4 s, so
+ * five fit into the shortest election timeout. A closed connection is noticed at once, without any timeout.
  */
 export const default_timing: Timing = { tick_ms: 50, election_ticks: 40, heartbeat_ticks: 8 };
 
 /**
- * `outcome: 'not-proposed'`: nothing happened, ask the leader. `'unknown'`: it may still commit; find out
- * before doing it again.
+ * A failed request to the replica. If `outcome` is `not-proposed`, nothing happened, and the request can be
+ * sent to the leader. If it is `unknown`, the entry may still be committed, so the caller must check that
+ * before retrying.
  */
 export class ConsensusError extends Error {
   readonly code: 'not-leader' | 'lost' | 'timeout' | 'closed' | 'busy' | 'config-refused';
@@ -42,13 +44,14 @@ export class ConsensusError extends Error {
 /** What a leader knows about all earlier leaders, on the `now_ms` clock. */
 export interface Predecessors {
   /**
-   * No quorum round of theirs that succeeded began later than this. Without adaptive timing, it is the time
-   * of the election.
+   * No successful heartbeat round of an earlier leader began after this time. Without adaptive timing, it is
+   * the time of the election.
    */
   readonly quorum_at_ms: number;
   /**
-   * One that went silent may rely on its last round until then. It is 0 if that is over, if the leader handed
-   * over or its connections closed, and without adaptive timing.
+   * Until this time, an earlier leader that became unreachable may still rely on its last heartbeat round. It
+   * is 0 if that time has passed, if the leader handed over or its connections closed, and without adaptive
+   * timing.
    */
   readonly rely_until_ms: number;
 }
@@ -57,12 +60,12 @@ export interface ReplicaStatus extends CoreStatus {
   /** The leader has committed and applied an entry of its own term: it may take up a leader's duties. */
   readonly established: boolean;
   /**
-   * Leader only: when the last quorum round that is over *began* (now_ms clock). No lease: voters whose
-   * connections to the leader have closed elect another within a few ticks, while this one has heard of
-   * nothing. It can commit nothing then.
+   * Only on a leader: when the last heartbeat round that a majority answered *began*, on the `now_ms` clock.
+   * This is not a lease. Voters whose connections to the leader have closed elect another leader within a few
+   * ticks, and this leader may not notice that. It can then commit nothing.
    */
   readonly quorum_at_ms: number;
-  /** Leader only. */
+  /** It is set only on a leader. */
   readonly predecessors?: Predecessors;
 }
 
@@ -88,27 +91,31 @@ export interface ReplicaApi {
   /** Resolves once `index` is applied here; rejects with code `timeout`. */
   waitApplied(index: number, timeout_ms: number): Promise<void>;
   /**
-   * Says that `peer` reaches a leader which this member does not. It is asked for committed entries at once,
-   * and in every tick while `waitApplied` waits, for `duration_ms`.
+   * Reports that `peer` can reach a leader that this member cannot. This member asks the peer for committed
+   * entries at once. For `duration_ms`, it asks again on every tick while a `waitApplied` call is pending.
    */
   seekThrough(peer: MemberId, duration_ms: number): void;
   changeMembers(changes: readonly MemberChange[]): Promise<void>;
-  /** Hands the lead to `to`, or to the most advanced voter. Resolves when this member no longer leads. */
+  /**
+   * Transfers leadership to `to`, or by default to the most up-to-date voter. Resolves when this member is no
+   * longer the leader.
+   */
   transferLeadership(to?: MemberId): Promise<void>;
-  /** Leader only: gives up the lead at once (slow disk, stalled event loop). */
+  /** Only on a leader: gives up leadership at once, such as for a slow disk or a stalled event loop. */
   stepDown(reason: string): void;
   /**
-   * This member has lost something that it had made durable, so it no longer leads, votes or counts. The
-   * caller must see to it that `setLogAside` is called before the log is opened again.
+   * Reports that this member has lost data that it had made durable. It then no longer leads, votes or counts
+   * towards a quorum. The caller must ensure that `setLogAside` is called before the Raft log is opened
+   * again.
    */
   markFaulty(reason: string): void;
   status(): ReplicaStatus;
   /**
-   * Leader only: how far each member's log matches, by number; elsewhere nothing. Costs more with each
-   * member.
+   * On a leader, returns how far each member's log matches, sorted by member number. Elsewhere it returns
+   * nothing. Its cost grows with the number of members.
    */
   progress(): readonly MemberProgress[];
   on<K extends keyof ReplicaEvents>(event: K, handler: ReplicaEvents[K]): () => void;
-  /** Stops; nothing is answered afterwards. Waits for writes under way. */
+  /** Stops the replica, which answers nothing afterwards. It waits for the writes in progress. */
   close(): Promise<void>;
 }

@@ -1,6 +1,7 @@
 /**
- * The pure arithmetic of consensus, for those outside who count votes or plan changes: conformance tests, the
- * decider that chooses voters, `cluster verify`. Everything here is a function of its arguments.
+ * Re-exports the pure functions for quorums and membership changes. They serve code outside the Raft core
+ * that counts votes or plans changes: the conformance tests, the code that chooses voters, and
+ * `cluster verify`.
  */
 export {
   configurationOf,

@@ -1,11 +1,12 @@
 /**
- * The errors of a replica, made in one place so that the same thing always reads the same.
+ * Creates the errors of a replica. They are in one place, so that the same failure always has the same
+ * message.
  */
 import { ConsensusError } from './api.ts';
 import type { ProposeResult } from './core/core-api.ts';
 import type { MemberId } from './types.ts';
 
-/** The answer to who asked the wrong member. */
+/** Returns the error for a request that needs the leader but was made to another member. */
 export function notLeader(leader: MemberId): ConsensusError {
   const text = leader === 0 ? 'no leader is known' : `the leader is member ${leader}`;
   return new ConsensusError('not-leader', `this member is not the leader; ${text}`, 'not-proposed', leader);
@@ -23,7 +24,7 @@ export function lostError(
   return new ConsensusError('lost', `lost: ${why}`, outcome, leader);
 }
 
-/** What the core's refusal means to the caller. */
+/** Converts the Raft core's refusal of a proposal into an error for the caller. */
 export function refusedBy(result: Extract<ProposeResult, { ok: false }>, leader: MemberId): ConsensusError {
   switch (result.reason) {
     case 'not-leader':

@@ -1,6 +1,4 @@
-/**
- * Consensus: what the rest of the program uses of it.
- */
+/** The public exports of the Raft implementation. */
 export * from './api.ts';
 export { configurationOf, decodeConfiguration, encodeConfiguration } from './core/configuration.ts';
 export { LogCorruptError, LogExistsError, LogMissingError } from './log/log-errors.ts';

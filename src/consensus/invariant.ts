@@ -1,7 +1,7 @@
 /**
- * The assertion of the consensus core. Always on: a broken invariant must end the replica before it can
- * answer anybody. Never use it for input from outside that a caller can correct; that gets an ordinary
- * answer.
+ * The assertion function of the Raft core. It is always enabled, because a broken invariant must stop the
+ * replica before it sends any reply. Do not use it for invalid input that a caller can correct; return an
+ * ordinary error for that.
  */
 
 /** A property that Raft's safety rests on does not hold. The only sound reaction is to stop. */

@@ -1,7 +1,6 @@
 /**
- * The vocabulary of `consensus/`: what the core, the log store, the replica and their users say to each
- * other. Nothing here has behaviour. Terms are those of Ongaro, "Consensus: Bridging Theory and Practice"
- * (2014).
+ * The types that the Raft core, the log store, the replica and their users share. This file has no code. The
+ * terms follow Ongaro's thesis, "Consensus: Bridging Theory and Practice" (2014).
  */
 
 /** A member's number: a positive integer given once and never used again. 0 means "nobody". */
@@ -27,8 +26,8 @@ export interface HardState {
 }
 
 /**
- * Who counts. A joint configuration has a non-empty `voters_outgoing` (thesis, section 4.3). All lists are
- * sorted.
+ * The members of the Raft group and their roles. A joint configuration has a non-empty `voters_outgoing`
+ * (thesis, section 4.3). All lists are sorted.
  */
 export interface Configuration {
   readonly voters: readonly MemberId[];
@@ -59,43 +58,47 @@ interface Envelope {
   readonly to: MemberId;
   readonly term: number;
   /**
-   * Present on everything that a member with damaged storage says, with the reason (at most 200 characters
-   * kept): nothing that it says counts for a commit, a read round, the lead's keeping or a vote.
+   * The reason for the damage, which a member with damaged storage adds to every message. At most 200
+   * characters are kept. Such a message never counts towards a commit, the confirmation of a read, the
+   * leader's check-quorum or an election.
    */
   readonly faulty?: string;
 }
 
 /**
- * What was found damaged in a member's storage (Alagappan et al., FAST 2018). Such a member may have lost
- * what it had acknowledged: it follows and applies, and neither votes nor counts until it was removed and
- * added under a new number.
+ * Describes damage that was found in a member's storage (Alagappan et al., FAST 2018). Such a member may have
+ * lost entries that it had acknowledged. It still receives and applies entries, but neither votes nor counts
+ * towards a quorum until it is removed and added under a new number.
  */
 export interface StorageFault {
   /** The damaged file, or `state image`. */
   readonly file: string;
-  /** Where in the file, in bytes; 0 when all of it is. */
+  /** The byte offset of the damage, or 0 if the whole file is affected. */
   readonly offset: number;
-  /** The first log index that the damage may touch; 0: unknown. */
+  /** The first log index that may be affected, or 0 if it is unknown. */
   readonly index: number;
-  /** The end of the longest prefix of the log that passed every check; it lies in the files set aside. */
+  /**
+   * The last index of the longest prefix of the log that passed every check. Those entries are in the files
+   * that were set aside.
+   */
   readonly good_to: number;
   /**
-   * Term and vote, if a whole copy was found that nothing newer contradicts. For the report: the vote is not
-   * used again.
+   * The term and the vote, if an intact copy was found that nothing newer contradicts. It is kept for the
+   * report; the member never votes again.
    */
   readonly hard_state: HardState | null;
   readonly reason: string;
 }
 
-/** A learner and those below it, as the leader wants them fed (docs/internals/consensus.md). */
+/** A learner and the subtree of learners to which it must relay entries (docs/internals/consensus.md). */
 export interface RelayBranch {
   readonly id: MemberId;
   readonly below: readonly RelayBranch[];
 }
 
 /**
- * How far a learner is that a relay feeds: durable up to `match`, and the last heartbeat round that it
- * answered.
+ * The progress of a learner below a relay: the index up to which its log is durable, and the last heartbeat
+ * round that it answered.
  */
 export interface RelayReport {
   readonly id: MemberId;
@@ -103,11 +106,14 @@ export interface RelayReport {
   readonly round: number;
 }
 
-/** What a voter knows about the leaders that it has heard. */
+/**
+ * How long a voter has been without contact to a leader, and how long earlier leaders may still consider
+ * themselves valid.
+ */
 export interface Silence {
-  /** It has heard no leader for at least this long. */
+  /** The voter has had no message from any leader for at least this many ticks. */
   readonly ticks: number;
-  /** A leader that went silent may rely on its last quorum round for at most this much longer. */
+  /** A leader that became unreachable may rely on its last quorum round for at most this many more ticks. */
   readonly wait_ticks: number;
 }
 
@@ -118,7 +124,10 @@ export type Message =
       readonly pre: boolean;
       readonly last_index: number;
       readonly last_term: number;
-      /** Set on a leadership transfer: voters answer although they hear a leader (thesis, section 4.2.3). */
+      /**
+       * Set for a leadership transfer. Voters then grant their vote even if they have a live leader (thesis,
+       * section 4.2.3).
+       */
       readonly transfer: boolean;
       /**
        * Asks for the voter's {@link Silence}. Only members with adaptive timing can read the question or the
@@ -147,9 +156,12 @@ export type Message =
   | (Envelope & {
       readonly type: 'append-reply';
       readonly ok: boolean;
-      /** ok: the last index known to match. Not ok: the rejected `prev_index`. */
+      /** If `ok`, the last index that is known to match. Otherwise the rejected `prev_index`. */
       readonly index: number;
-      /** Not ok: where the follower's log may agree (fast back-off, thesis section 3.5). */
+      /**
+       * If not `ok`, the position at which the follower's log may agree with the leader's (fast back-off,
+       * thesis section 3.5).
+       */
       readonly hint_index: number;
       readonly hint_term: number;
     })
@@ -157,32 +169,47 @@ export type Message =
       readonly type: 'heartbeat';
       readonly commit: number;
       readonly round: number;
-      /** The receiver is a relay or hangs below one: who leads, and whom to feed. */
+      /**
+       * Set if the receiver is a relay or is fed by one. It names the leader, and the learners to which the
+       * receiver must forward entries.
+       */
       readonly relay?: { readonly leader: MemberId; readonly below: readonly RelayBranch[] };
     })
   | (Envelope & {
       readonly type: 'heartbeat-reply';
       readonly round: number;
-      /** From a relay: those below it, as it heard them last. */
+      /** Set by a relay. It has the last known progress of the learners below that relay. */
       readonly reports?: readonly RelayReport[];
     })
   /** The leader's log no longer reaches back far enough: the replica must send this snapshot in chunks. */
   | (Envelope & { readonly type: 'snapshot'; readonly meta: SnapshotMeta })
   | (Envelope & { readonly type: 'timeout-now' })
-  /** Its sender hears no leader: whoever does may tell it what was committed after `commit`. */
+  /**
+   * The sender lacks entries, usually because it cannot reach the leader. A member that has them may reply
+   * with the entries committed after `commit`.
+   */
   | (Envelope & { readonly type: 'seek'; readonly commit: number });
 
-/** What the core wants done. Take it, do it in order, then tell the core. */
+/**
+ * A batch of work that the core needs done. The caller carries it out in order, and then reports back to the
+ * core.
+ */
 export interface Ready {
-  /** Counts up; hand it back with `synced(seq)`. */
+  /** A sequence number. Pass it to `synced(seq)` when this batch's writes are durable. */
   readonly seq: number;
-  /** Changed since the last one: persist together with `entries`, in one synced write. */
+  /**
+   * The hard state to persist together with `entries` in one synced write, or null if there is nothing to
+   * write.
+   */
   readonly hard_state: HardState | null;
   /** Append to the log store, first dropping everything from `entries[0].index` on. */
   readonly entries: readonly Entry[];
-  /** May leave at once. */
+  /** Messages that may be sent at once. */
   readonly messages: readonly Message[];
-  /** May leave only when `hard_state` and `entries` of this and all earlier Readys are durable. */
+  /**
+   * Messages that may be sent only when `hard_state` and `entries` of this and all earlier Readys are
+   * durable.
+   */
   readonly messages_after_sync: readonly Message[];
   /** Newly committed *and locally durable*: apply in order. */
   readonly committed: readonly Entry[];
@@ -215,13 +242,13 @@ export interface MemberProgress {
   readonly match: number;
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly learner: boolean;
-  /** Heard within an election timeout, and not faulty. */
+  /** Whether the member has answered within an election timeout, and is not faulty. */
   readonly active: boolean;
-  /** Its storage is damaged: `match` counts for nothing. */
+  /** Whether the member's storage is damaged. Its `match` then never counts towards a commit. */
   readonly faulty: boolean;
   /**
-   * The learner that feeds it: then `match` is what was reported a few heartbeats ago. Absent: the leader
-   * does.
+   * The relay that feeds this member, or undefined if the leader does. With a relay, `match` is the value
+   * that was reported a few heartbeats ago.
    */
   readonly via?: MemberId;
 }
@@ -235,7 +262,8 @@ export interface LogStore {
     readonly snapshot: SnapshotMeta;
     readonly entries: readonly Entry[];
     /**
-     * Present when this log took the place of one that was damaged: the member must neither vote nor count.
+     * Set if this log has replaced a damaged one. The member must then neither vote nor count towards a
+     * quorum.
      */
     readonly fault?: StorageFault;
   };
@@ -245,8 +273,8 @@ export interface LogStore {
    */
   append(hard_state: HardState | null, entries: readonly Entry[]): Promise<void>;
   /**
-   * Entries up to `meta.index` are in a durable image: they may be dropped, keeping `keep_entries` behind it
-   * where they exist.
+   * Drops the entries up to `meta.index`, which a durable image covers. It keeps the last `keep_entries` of
+   * them, if they exist.
    */
   compact(meta: SnapshotMeta, keep_entries: number): Promise<void>;
   /** An installed snapshot replaces the whole log. */
@@ -255,8 +283,8 @@ export interface LogStore {
 }
 
 /**
- * The replicated state machine, as the replica sees it. `apply` is called in index order, never twice for an
- * index in one life.
+ * The replicated state machine, as the replica sees it. `apply` is called in index order, and never twice for
+ * the same index within one process.
  */
 export interface StateMachine {
   /**
@@ -280,9 +308,9 @@ export interface StateMachine {
    */
   snapshot(chunk_bytes: number): { readonly meta: SnapshotMeta; readonly chunks: AsyncIterable<Uint8Array> };
   /**
-   * Replaces the state by the chunks of a snapshot; verifies its hash; durable when it resolves. Rejects,
-   * with the old state kept, if they are bad; with an error that has a `code` (as those of the system have)
-   * if the disk failed, which is fatal.
+   * Replaces the state with a snapshot, and verifies its hash. The new state is durable when this resolves.
+   * If the chunks are invalid, it rejects and keeps the old state. If the disk fails, it rejects with an
+   * error that has a `code`, like a system error, which is fatal.
    */
   restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
@@ -298,13 +326,13 @@ export interface Transport {
   /** Called with `true` when a connection to a peer is up, `false` at once when it closed. */
   onPeer(handler: (peer: MemberId, up: boolean) => void): void;
   /**
-   * Whether the peer's host answers within the timeout, even if its process is stalled. Never rejects.
-   * Without this method, a silent leader is always given the whole election timeout.
+   * Resolves with whether the peer's host answers within the timeout, even if its process is stalled. It
+   * never rejects. Without this method, an unresponsive leader always gets the whole election timeout.
    */
   probe?(peer: MemberId, timeout_ms: number): Promise<boolean>;
 }
 
-/** Time and chance, handed in so that a simulation can own both. */
+/** The clock and the randomness of a replica. They are injected, so that a simulation can control both. */
 export interface ReplicaEnv {
   /** Milliseconds on a clock that only goes forward and counts suspended time. */
   now_ms(): number;
@@ -321,15 +349,17 @@ export interface ReplicaEnv {
 }
 
 /**
- * Where a snapshot waits while it arrives. Calls are made one after the other; errors carry the system's
- * `code`.
+ * Temporary storage for a snapshot while it is being received. Calls are made one at a time. Errors have the
+ * system's `code`.
  */
 export interface SnapshotSpool {
-  /** Empties it, also of what a former process left. */
+  /** Empties the spool, including anything that an earlier process has left. */
   clear(): Promise<void>;
   /** Need not be durable. */
   append(bytes: Uint8Array): Promise<void>;
-  /** All that was appended, in chunks of any size; fails rather than to give anything else. */
+  /**
+   * Returns everything that was appended, in chunks of any size. It throws rather than return different data.
+   */
   read(): AsyncIterable<Uint8Array>;
 }
 

@@ -1,8 +1,7 @@
 /**
- * Frames between replicas: MessagePack arrays in a versioned envelope
- * `[version, type, from, to, term, …fields]`. Decoding trusts nothing: every length, number and list is
- * checked before it is used, and a bad frame is a {@link WireError} that says which field, never a half-built
- * message.
+ * Encodes and decodes the frames between replicas. Each is a MessagePack array,
+ * `[version, type, from, to, term, …fields]`. Decoding checks every length, number and list before it is
+ * used. An invalid frame causes a {@link WireError} that names the field, and never yields a partial message.
  */
 import { Packr } from 'msgpackr';
 import type {
@@ -89,7 +88,8 @@ const types = [
 const entry_kinds = ['empty', 'command', 'config'] as const satisfies readonly EntryKind[];
 const ack_states = ['more', 'busy', 'done', 'failed'] as const;
 
-// Shared structures are stateful between messages; frames must each stand alone.
+// Records are turned off, because their shared structures keep state between messages, and each frame must be
+// decodable on its own.
 const packer = new Packr({ useRecords: false });
 
 /** The bytes of a frame. */
@@ -101,7 +101,8 @@ export function encodeFrame(frame: Frame): Uint8Array {
     frame.to,
     frame.term,
     ...fieldsOf(frame),
-    // Only when there is a fault: a reader that does not know of it drops the frame, and so counts nothing.
+    // This field is added only if there is a fault. An older reader that does not know it drops the frame,
+    // and so never counts a faulty member's message.
     ...('faulty' in frame && frame.faulty !== undefined ? [frame.faulty.slice(0, wire_limits.reason)] : []),
   ]);
   return new Uint8Array(packed.buffer, packed.byteOffset, packed.byteLength);
@@ -184,7 +185,7 @@ function decodeFields(
   envelope: { from: MemberId; to: MemberId; term: number },
   f: Fields,
 ): Frame {
-  // The frequent frames name these one by one, because a spread is slow.
+  // The frequent frame types list these fields one by one, because a spread is slow.
   const { from, to, term } = envelope;
   switch (type) {
     case 'vote': {
@@ -334,7 +335,10 @@ function packRelay(relay: { leader: MemberId; below: readonly RelayBranch[] }): 
   return [relay.leader, relay.below.map(packBranch)];
 }
 
-/** A leaf is its number, any other a list that begins with it. */
+/**
+ * Packs a subtree. A leaf becomes its member number, and any other node becomes a list of its number and its
+ * children.
+ */
 function packBranch({ id, below }: RelayBranch): unknown {
   return below.length === 0 ? id : [id, ...below.map(packBranch)];
 }
@@ -399,8 +403,8 @@ class Fields {
   }
 
   /**
-   * Whether the next field is there and a list: what only relays say comes before the text that damaged
-   * members add.
+   * Whether the next field exists and is a list. This distinguishes an optional list, such as a relay's
+   * fields, from the text that a member with damaged storage adds at the end.
    */
   get nextIsList(): boolean {
     return Array.isArray(this.#values[this.#at]);
@@ -462,7 +466,7 @@ class Fields {
     });
   }
 
-  /** All that is left. */
+  /** Returns all remaining fields. */
   rest(name: string, max: number): readonly unknown[] {
     if (this.left > max) throw this.#wrong(name, `a list of at most ${max}`, this.left);
     const rest = this.#values.slice(this.#at);

@@ -131,7 +131,7 @@ export class ExportSession {
     return this.#bytes_received + (this.#fast_path?.status.bytes ?? 0);
   }
 
-  /** A request has failed. */
+  /** Whether any request has failed. */
   get failed(): boolean {
     return this.#guard.passed_error || this.#write_failed;
   }

@@ -19,7 +19,7 @@ export interface FastPathStatus {
   readonly flush_unanswered: 0 | 1;
   /** On the secondary, the replica has returned an error. */
   readonly replica_failed: 0 | 1;
-  /** Why it has ended. */
+  /** The reason why the fast path has ended. */
   readonly reason: string;
 }
 

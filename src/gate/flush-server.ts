@@ -22,7 +22,8 @@ export interface FlushParts {
   /** Whether flushes may be answered now. */
   mayAnswer(): boolean;
   /**
-   * QEMU has connected, or its last connection has ended. A QEMU that waits for a flush reconnects at once.
+   * Called with true when QEMU connects, and with false when its last connection has ended. A QEMU that waits
+   * for a flush reconnects at once.
    */
   onGuest(runs: boolean): void;
 }

@@ -8,7 +8,7 @@
 import { holeEnd } from './fast-path.ts';
 import { returnThread, takeThread } from './thread-pool.ts';
 
-/** Each of the requests is the header of a request for zeros. */
+/** Receives the headers of write-zeroes requests, split into those that lie in a hole and the others. */
 export type OnSorted = (in_holes: readonly Buffer[], others: readonly Buffer[]) => void;
 
 const offsetOf = (request: Buffer): number => Number(request.readBigUInt64BE(16));
@@ -25,7 +25,10 @@ export class HoleFilter {
     this.#onSorted = onSorted;
   }
 
-  /** Returns false if it declines. Otherwise the request is later passed to `onSorted`. */
+  /**
+   * Takes a write-zeroes request, and later passes it to `onSorted`. Returns false if no thread is free, in
+   * which case the caller keeps the request.
+   */
   take(request: Buffer): boolean {
     if (!this.#is_searching) {
       if (!takeThread()) return false;

@@ -22,19 +22,21 @@ import type { UnsyncedRanges } from './unsynced-ranges.ts';
 
 export interface RelayParts {
   readonly size_bytes: number;
-  /** It must be empty. */
+  /** The record of the ranges that the secondary has not synced. It must be empty when the relay starts. */
   readonly unsynced: UnsyncedRanges;
   readonly flushes: FlushServer;
   /** Whether the secondary is being resynchronized, so that checksums are compared. */
   compares(): boolean;
   /** The primary replica, if the agent has named it. */
   path(): string | null;
-  /** It is false for some time after the fast path has ended by itself. */
+  /**
+   * Returns whether the fast path may be started. It is false for some time after the fast path has failed.
+   */
   mayTryFastPath(): boolean;
   onAsked(): void;
   /** @param more whether other requests are still unanswered */
   onAnswered(more: boolean): void;
-  /** Both connections must be closed. */
+  /** Called on a failure. The handler must close both connections. */
   onFault(reason: string, in_fast_path: boolean): void;
 }
 

@@ -71,7 +71,10 @@ export class QemuClient {
     };
   }
 
-  /** @param onAnswers is told how many requests were answered with EIO. */
+  /**
+   * Answers QEMU's requests with errors from now on.
+   * @param onAnswers is called with the number of requests that were answered with EIO
+   */
   answerErrors(onAnswers: (count: number) => void): void {
     const answers = new ErrorAnswers();
     this.socket.on('drain', () => this.socket.resume());

@@ -42,7 +42,7 @@ export interface Link {
   readonly socket: TLSSocket;
   /** Whether the secondary's gate offers block checksums. */
   readonly sums: boolean;
-  /** The fastest kind that both gates know. */
+  /** The fastest checksum algorithm that both gates support. */
   readonly sum: BlockSum;
   /** Whether the secondary's gate offers the fast path. */
   readonly fast_path: boolean;

@@ -56,7 +56,10 @@ function nextBatch(ranges: readonly Range[]): readonly Range[] {
   });
 }
 
-/** Each result is valid until the next call. */
+/**
+ * Returns a function that reads a range of the file. It reuses one buffer, so each result is valid only until
+ * the next call.
+ */
 function rangeReader(file: FileHandle): (range: Range) => Promise<Buffer> {
   const memory = allocateShared(max_range_bytes + page_bytes);
   return async ({ offset, length }) => {

@@ -3,7 +3,7 @@
 /** libuv has four threads by default. One is left for the gate's other work. */
 let free_threads = Number(process.env['UV_THREADPOOL_SIZE'] ?? 4) - 1;
 
-/** Returns false if none is free. */
+/** Reserves a thread. Returns false if none is free. */
 export function takeThread(): boolean {
   if (free_threads <= 0) return false;
   free_threads -= 1;

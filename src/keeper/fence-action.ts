@@ -59,10 +59,10 @@ export function leaseIsLive(now_ms: number, lease: FenceLease): boolean {
 }
 
 /**
- * Applies the agent's word that a guest is paused, or that it is about to be resumed. If a frozen guest's
- * proof is withdrawn, a resume command may be waiting in its monitor socket. It is then held, so that a lease
- * alone does not thaw it.
- * @param may_hold the agent thaws held guests; otherwise `fenceAction` kills such a guest
+ * Applies the agent's report that a guest is paused, or that it is about to be resumed. If a frozen guest's
+ * proof of being paused is withdrawn, a resume command may be waiting in its monitor socket. The guest is
+ * then marked as held, so that a valid lease alone does not thaw it.
+ * @param may_hold whether the agent is able to thaw held guests. If not, `fenceAction` kills such a guest.
  */
 export function afterProof(
   process: Pick<FenceProcess, 'paused_proven' | 'frozen' | 'held'>,

@@ -43,7 +43,8 @@ const baseName = (data_dir: string): string =>
 const v2Root = (): string | undefined => v2_roots.find((dir) => existsSync(join(dir, 'cgroup.controllers')));
 
 /**
- * Looks for a hierarchy that lets us make groups; as a plain user only signals are left.
+ * Finds a cgroup hierarchy in which this process can create groups. An unprivileged user can only use
+ * signals.
  * @param unit_cgroup the cgroup that systemd has delegated to this keeper, if there is one
  */
 export function detectFreezer(data_dir: string, uid: number, unit_cgroup: string | null = null): Freezer {
@@ -110,7 +111,10 @@ function moveKernelThreadsOut(dir: string): void {
   }
 }
 
-/** The kernel allows no process in a cgroup that passes a controller on to the guests. */
+/**
+ * Returns the cgroup to which kernel threads are moved. That is `base`, unless `base` enables a controller
+ * for its children, because the kernel then allows no process in it.
+ */
 function kernelThreadsGroup(base: string): string {
   if (readFileSync(join(base, 'cgroup.subtree_control'), 'latin1').trim() === '') return base;
   const dir = join(base, 'kernel-threads');

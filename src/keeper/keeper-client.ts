@@ -225,7 +225,8 @@ function createClient(
     }
   }
 
-  // Only this agent makes the keeper start a process, so an empty list stays right until it does.
+  // Caches that the keeper has no processes. Only this agent makes the keeper start a process, so an empty
+  // list stays correct until it does.
   let is_empty = false;
   /** Changes when a request that may add a process is sent, and when it ends. */
   let additions = 0;

@@ -52,7 +52,9 @@ export interface KeeperOptions {
   /** The result of the last watchdog test, or null unless that test reset the host in time. */
   readonly fence_test: FenceTest | null;
   readonly now_ms: () => number;
-  /** Shorter than usual for tests that kill the agent again and again. */
+  /**
+   * A shorter limit for the delay before the agent is restarted. Tests that kill the agent repeatedly set it.
+   */
   readonly most_restart_delay_ms?: number;
   readonly masterIpDriver: () => Promise<Pick<MasterIpDriver, 'stop' | 'holds'>>;
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
@@ -162,7 +164,8 @@ export class Keeper {
     );
     this.#agent = new AgentProcess({
       argv: options.agent_argv,
-      // The start guard of an agent is needed only under older keepers.
+      // Turn off the agent's start guard (start-guard/), which pauses guests during a slow start. Only older
+      // keepers need it.
       env: { ...options.env, [pause_variable]: 'never' },
       now_ms: options.now_ms,
       ...(options.most_restart_delay_ms === undefined

@@ -348,7 +348,10 @@ export class ProcessTable {
     return { present: present.length, unproven: unproven.length };
   }
 
-  /** @param may_hold the agent thaws held guests */
+  /**
+   * Records whether the agent has proven the guest to be paused.
+   * @param may_hold whether the agent is able to thaw held guests
+   */
   setPaused(name: string, proven: boolean, may_hold = false): void {
     const entry = this.#entries.get(name);
     if (entry !== undefined) Object.assign(entry, afterProof(entry, proven, may_hold));

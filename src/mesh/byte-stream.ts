@@ -1,7 +1,8 @@
 /**
- * Console streams: raw bytes between two members after a hello. They travel in frames, joined like all
- * others, with flow control from end to end: a reader that pauses holds the writer back, whose `write` then
- * says so. A writer that goes on regardless loses the stream, not the agent its memory.
+ * Byte streams between two members, which carry consoles. A stream starts with a hello that names its
+ * purpose, and then carries raw bytes in frames. Flow control reaches from end to end: when the reader
+ * pauses, the writer's `write` starts to return false. If the writer keeps writing anyway, the stream is
+ * aborted, so that the agent does not run out of memory.
  */
 
 import type { CarrierStream, MeshEnv } from './carrier.ts';
@@ -10,16 +11,22 @@ import { mesh_limits } from './limits.ts';
 import { type ByteStream, RpcError } from './mesh-types.ts';
 import { decodeWire, encodeWire, errorText } from './wire.ts';
 
-/** What the mesh's byte streams are besides {@link ByteStream}. */
+/** A {@link ByteStream} with flow control. */
 export interface FlowByteStream extends ByteStream {
-  /** False: queued, but stop until `onDrain`. */
+  /**
+   * Returns false if the caller should stop writing until `onDrain`. An open stream has still queued the
+   * bytes.
+   */
   write(bytes: Uint8Array): boolean;
   onDrain(handler: () => void): void;
   pause(): void;
   resume(): void;
 }
 
-/** Stop at this much unsent; well under the bound at which the stream is closed. */
+/**
+ * `write` returns false above this many unsent bytes. That is well below the limit at which the stream is
+ * aborted.
+ */
 const high_water_bytes = 256 * 1024;
 
 export class MeshByteStream implements FlowByteStream {
@@ -36,7 +43,9 @@ export class MeshByteStream implements FlowByteStream {
   #state: 'open' | 'closing' | 'closed' = 'open';
   #cancelLinger: () => void = () => undefined;
 
-  /** `onFirst` gets the first frame: the hello, or the answer to it. Everything after is data. */
+  /**
+   * `onFirst` receives the first frame, which is the hello or the answer to it. All later frames are data.
+   */
   constructor(env: MeshEnv, stream: CarrierStream, onFirst: (frame: Uint8Array) => void) {
     this.#env = env;
     this.#stream = stream;
@@ -55,7 +64,7 @@ export class MeshByteStream implements FlowByteStream {
     stream.onClose(() => this.#closed());
   }
 
-  /** A control frame, before data. */
+  /** Sends the hello or the answer to it, before any data. */
   control(frame: Uint8Array): boolean {
     return this.#channel.send(frame);
   }
@@ -63,7 +72,7 @@ export class MeshByteStream implements FlowByteStream {
   write(bytes: Uint8Array): boolean {
     if (this.#state !== 'open') return false;
     for (let at = 0; at < bytes.byteLength; at += mesh_limits.byte_stream_frame_bytes) {
-      // Copied: the caller may reuse its buffer before the frame has left.
+      // The bytes are copied, because the caller may reuse its buffer before the frame is sent.
       if (!this.#channel.send(bytes.slice(at, at + mesh_limits.byte_stream_frame_bytes))) {
         this.abort(`${this.#channel.queued_bytes} bytes are unsent and the writer does not wait`);
         return false;
@@ -119,7 +128,7 @@ export class MeshByteStream implements FlowByteStream {
     if (first !== null) {
       this.#onFrame = null;
       first(frame);
-      // Nobody listens yet: hold the sender back.
+      // No data handler is set yet, so hold the sender back.
       if (this.#onData === null && this.#state === 'open') this.#stream.pause();
     } else if (this.#onData === null || this.#paused || this.#early.length > 0) this.#early.push(frame);
     else this.#onData(frame);
@@ -136,7 +145,10 @@ export class MeshByteStream implements FlowByteStream {
 
 export type ByteStreamHandler = (from: number, hello: unknown, stream: ByteStream) => void;
 
-/** The opener's side, on a fresh carrier stream. Rejects with {@link RpcError}. */
+/**
+ * Sends the hello on a new carrier stream, and resolves when the peer has accepted it. Rejects with
+ * {@link RpcError}.
+ */
 export function greetByteStream(
   env: MeshEnv,
   stream: CarrierStream,
@@ -147,7 +159,7 @@ export function greetByteStream(
   return new Promise((resolve, reject) => {
     const fail = (error: RpcError) => {
       cancel();
-      // First: ending the stream comes back here as its close.
+      // Reject before aborting, because the abort calls `fail` again with a less precise error.
       reject(error);
       bytes.abort(error.message);
     };
@@ -174,7 +186,9 @@ export function greetByteStream(
   });
 }
 
-/** The other side: reads the hello, finds who serves its purpose, answers. */
+/**
+ * Accepts a stream that a peer has opened: reads the hello, finds the handler for its purpose, and answers.
+ */
 export function acceptByteStream(
   env: MeshEnv,
   from: number,
@@ -210,7 +224,7 @@ function readHello(frame: Uint8Array): { purpose: string; hello: unknown } | nul
   return { purpose: value[0], hello: value[1] };
 }
 
-/** Null: accepted. */
+/** Returns the peer's refusal, or null if the peer has accepted the stream. */
 function readAnswer(frame: Uint8Array): RpcError | null {
   const value = tryDecode(frame);
   if (Array.isArray(value) && value[0] === 1) return null;
@@ -222,6 +236,6 @@ function tryDecode(frame: Uint8Array): unknown {
   try {
     return decodeWire(frame);
   } catch {
-    return null; // the callers say what is wrong with it
+    return null; // The callers report the malformed frame.
   }
 }

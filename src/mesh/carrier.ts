@@ -1,23 +1,27 @@
 /**
- * What the mesh needs from below: authenticated connections that carry ordered byte streams. libp2p is one
- * carrier, the simulated network another; everything above (framing, calls, pings, redialling) is the same
- * code for both. A carrier proves who the remote peer is; it decides nothing about who may do what.
+ * The interface between the mesh and the network below it, which is called a carrier. A carrier provides
+ * authenticated connections with ordered byte streams. libp2p is one carrier and the simulated network is
+ * another, and all code above them (framing, calls, pings, redialling) is shared. A carrier proves who the
+ * remote peer is, but does not decide what the peer may do.
  */
 import type { ReplicaEnv } from '../consensus/types.ts';
 import type { MeshProtocol } from './limits.ts';
 import type { MeshNetwork } from './mesh-types.ts';
 
-/** Time, chance and the log, as handed to the replica. */
+/** The clock, timers, random numbers and logger, in the same form as the Raft replica gets them. */
 export type MeshEnv = Pick<ReplicaEnv, 'now_ms' | 'after' | 'random' | 'log'>;
 
 /**
- * An ordered, reliable, flow-controlled byte stream. Each handler is set once; data and the close that came
- * before are kept for it and delivered soon after.
+ * An ordered, reliable byte stream with flow control. Each handler is set once. If data or the close arrives
+ * before its handler is set, it is kept and delivered soon afterwards.
  */
 export interface CarrierStream {
   /** Whether more may be sent now; when false, wait for `onDrain`. */
   readonly writable: boolean;
-  /** Takes the bytes over (they must not be changed afterwards). Never throws; a dead stream drops them. */
+  /**
+   * Takes ownership of the bytes, so the caller must not change them afterwards. It never throws, and a
+   * closed stream drops the bytes.
+   */
   send(bytes: Uint8Array): void;
   onData(handler: (chunk: Uint8Array) => void): void;
   onDrain(handler: () => void): void;
@@ -26,7 +30,7 @@ export interface CarrierStream {
   /** Stops and restarts delivery; the sender is held back once the window is full. */
   pause(): void;
   resume(): void;
-  /** Ends it after what was sent has left. */
+  /** Ends the stream after all queued bytes have been sent. */
   close(): void;
   abort(reason: string): void;
 }
@@ -38,14 +42,19 @@ export interface CarrierConnection {
   readonly open: boolean;
   /** Rejects when the remote refuses the protocol, the connection dies or the signal fires. */
   openStream(protocol: MeshProtocol, signal: AbortSignal): Promise<CarrierStream>;
-  /** Any number of handlers; each is called once, soon if it is closed already. */
+  /**
+   * Adds a handler that is called once when the connection closes, or soon if it is already closed. There can
+   * be any number of handlers.
+   */
   onClose(handler: (reason: string) => void): void;
   abort(reason: string): void;
 }
 
-/** What the carrier asks of, and reports to, the mesh above it. */
+/** The callbacks through which a carrier consults and notifies the mesh. */
 export interface CarrierEvents {
-  /** After the handshake proved the peer id: may it stay? */
+  /**
+   * Returns whether to keep an inbound connection. It is called after the handshake has proved the peer ID.
+   */
   admit(peer_id: string): boolean;
   inbound(connection: CarrierConnection): void;
   stream(connection: CarrierConnection, protocol: MeshProtocol, stream: CarrierStream): void;
@@ -55,8 +64,8 @@ export interface Carrier {
   readonly peer_id: string;
   readonly addresses: readonly string[];
   /**
-   * Always a new connection. A dial does not wait for one on the other network. Rejects with
-   * {@link DialError}.
+   * Opens a new connection, and never reuses one. A dial does not wait for a dial on the other network.
+   * Rejects with {@link DialError}.
    */
   dial(
     peer_id: string,
@@ -65,16 +74,19 @@ export interface Carrier {
     network?: MeshNetwork,
   ): Promise<CarrierConnection>;
   /**
-   * Whether a host accepts connections at the address. It needs no work from the process there. Never
-   * rejects.
+   * Resolves to whether a host accepts connections at the address. The remote process does not have to
+   * respond for that. It never rejects.
    */
   probe(address: string, timeout_ms: number): Promise<boolean>;
-  /** Ends every connection with a peer, tracked by the mesh or not. */
+  /** Ends every connection with a peer, including those that the mesh does not track. */
   disconnect(peer_id: string, reason: string): void;
   close(): Promise<void>;
 }
 
-/** `wrong-peer`: somebody else answered at the address. `refused`: the peer closed it after the handshake. */
+/**
+ * A failed dial. `wrong-peer` means that a different host answered at the address. `refused` means that the
+ * peer closed the connection after the handshake.
+ */
 export class DialError extends Error {
   readonly code: 'unreachable' | 'wrong-peer' | 'refused' | 'timeout';
   constructor(code: DialError['code'], message: string) {

@@ -1,12 +1,13 @@
 /**
- * Byte streams with flow control from end to end: a reader that pauses holds the writer back, so that neither
- * waits in this agent's memory. A stream without flow control (a test's) is served as fast as it writes.
+ * Joins two byte streams with flow control from end to end. A reader that pauses holds the writer back, so
+ * that data does not pile up in this agent's memory. A stream without flow control, as in tests, is forwarded
+ * as fast as it writes.
  */
 import type { ByteStream } from './mesh-types.ts';
 
 /**
- * What a stream may offer besides {@link ByteStream}; the mesh's and the host's own consoles do. Theirs
- * `write` answers false when the bytes were taken, but the writer should stop until `onDrain`.
+ * A {@link ByteStream} that may have flow control, as the mesh's streams and this host's consoles do. Their
+ * `write` returns false if it has taken the bytes but the writer should stop until `onDrain`.
  */
 export interface FlowStream extends ByteStream {
   onDrain?(handler: () => void): void;

@@ -22,7 +22,7 @@ const request_schema = z.object({
   timeout_ms: z.number(),
 });
 
-/** The voter's side. */
+/** Returns the handler with which a voter forwards these queries. */
 export function forwardHandler(call: RawMesh['call']): RpcHandler {
   return async (_from, request, { signal }) => {
     const { member, method, params, timeout_ms } = request_schema.parse(request);

@@ -1,8 +1,8 @@
 /**
- * Frames over one carrier stream. All frames sent in one turn leave in one write: each write costs an
- * encryption, a muxer frame and a system call, and joining was measured to be worth a factor of seven. The
- * queue in front of the stream is bounded; what happens when it is full is the owner's choice. Never holds
- * more than one batch in the stream.
+ * Sends and receives frames over one carrier stream. All frames that are sent in the same turn of the event
+ * loop go out in one write. Each write costs an encryption, a multiplexer frame and a system call, and
+ * batching was measured to be seven times as fast. The queue in front of the stream is bounded, and the
+ * channel's owner decides what happens when it is full. The stream itself never holds more than one batch.
  */
 
 import { FrameError, FrameReader, frame_header_bytes, joinFrames } from '../runtime/frame-reader.ts';
@@ -11,11 +11,11 @@ import { mesh_limits } from './limits.ts';
 
 export interface FrameChannelOptions {
   readonly max_frame_bytes: number;
-  /** A lower limit for the frames that arrive. */
+  /** A stricter size limit for received frames. The default is `max_frame_bytes`. */
   readonly max_received_bytes?: number;
   readonly queue_bytes: number;
   readonly onFrame: (frame: Uint8Array) => void;
-  /** The remote broke the framing; the owner ends the connection. */
+  /** Called when the remote end sends an invalid frame. The owner must then end the connection. */
   readonly onBad: (reason: string) => void;
 }
 
@@ -45,7 +45,9 @@ export class FrameChannel {
     return this.#queued_bytes;
   }
 
-  /** Batches that the stream took so far: what was dropped from the queue does not count. */
+  /**
+   * The number of batches written to the stream so far. Frames that were dropped from the queue do not count.
+   */
   get writes(): number {
     return this.#writes;
   }
@@ -76,7 +78,7 @@ export class FrameChannel {
     return true;
   }
 
-  /** Queues a frame, dropping the oldest ones for it. Returns how many were dropped. */
+  /** Queues a frame, and drops the oldest frames if the queue is full. Returns how many were dropped. */
   sendDroppingOldest(frame: Uint8Array): number {
     if (this.#ended || this.#closing || frame.byteLength > this.#options.max_frame_bytes) return 0;
     let dropped = 0;
@@ -128,7 +130,7 @@ export class FrameChannel {
   }
 
   #flush(): void {
-    // A write may report "drained" before it returns; without this it would recurse.
+    // The stream may call the drain handler during a write. This flag prevents recursion.
     if (this.#flushing || this.#ended) return;
     this.#flushing = true;
     const had = this.#queued_bytes > 0;

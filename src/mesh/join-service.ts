@@ -1,7 +1,8 @@
 /**
- * `/skein/join/1`: the one protocol that answers strangers. One request, one answer, small, few at a time,
- * few per address and minute, and only while somebody holds an open token. What is in the request is judged
- * by the handler; this file only makes sure that asking is cheap to refuse.
+ * Implements `/skein/join/1`, the only protocol that answers hosts that are not members. It is one request
+ * and one answer, and is served only while a join token is valid. The size of a request, the number of
+ * concurrent requests, and the attempts per address and minute are limited. The handler checks the content of
+ * a request. This file only makes sure that refusing a request is cheap.
  */
 
 import { infoOf, withInfo } from '../errors/error-info.ts';
@@ -75,7 +76,7 @@ export class JoinService {
     const cancelRead = this.#env.after(mesh_limits.join_timeout_ms, () => fail('no request in time'));
     stream.onClose(() => {
       cancelRead();
-      // A joiner that has sent its request and gone is no error; the answer has nowhere to go.
+      // It is no error if a joining host disconnects after its request. The answer is then dropped.
       channel.end();
     });
   }
@@ -128,7 +129,10 @@ export class JoinService {
   }
 }
 
-/** The joiner's side: asks `peer_id` at its addresses, one after the other. Rejects with {@link RpcError}. */
+/**
+ * Sends a join request to `peer_id`, trying its addresses in order. The joining host calls this. Rejects with
+ * {@link RpcError}.
+ */
 export async function requestJoin(
   env: MeshEnv,
   carrier: Carrier,
@@ -157,7 +161,7 @@ export async function requestJoin(
       connection = await carrier.dial(peer_id, address, deadline.signal);
       const stream = await openJoinStream(connection, deadline.signal);
       deadline.clear();
-      // From here on it may have been heard: no other address is tried.
+      // From here on the peer may have received the request, so no other address is tried.
       return await exchange(env, stream, frame, Math.max(1, end_ms - env.now_ms()));
     } catch (error) {
       if (!(error instanceof DialError)) throw error;

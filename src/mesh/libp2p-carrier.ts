@@ -1,7 +1,7 @@
 /**
- * The real carrier: libp2p over TCP with noise and yamux. Everything libp2p would decide by itself about
- * keeping, pruning, pinging or redialling connections is switched off here; the mesh above does it. The
- * limits that remain guard against strangers only.
+ * The carrier (the network below the mesh) for production: libp2p over TCP with Noise and yamux. libp2p's own
+ * keep-alives, pruning, pings and redialling are switched off, because the mesh manages its connections
+ * itself. The remaining limits only protect against hosts that are not members.
  */
 
 import type { Connection, PrivateKey, Stream } from '@libp2p/interface';
@@ -33,8 +33,8 @@ import { probeTcp } from './tcp-probe.ts';
 import { errorText } from './wire.ts';
 
 /**
- * Inbound streams of one protocol per connection; libp2p resets what is above without a word, so it must not
- * be near.
+ * The limit of inbound streams for each protocol and connection. libp2p resets further streams without
+ * reporting it, so normal use must stay well below the limit.
  */
 const max_inbound_streams: Readonly<Record<MeshProtocol, number>> = {
   [raft_protocol]: 4,
@@ -67,7 +67,7 @@ export async function createLibp2pCarrier(
     privateKey: options.private_key,
     addresses: { listen: [...options.listen] },
     transports: [
-      // No inactivity timeout: an idle link is the mesh's business.
+      // There is no inactivity timeout, because the mesh decides when to close an idle link.
       tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: 511 }),
     ],
     connectionEncrypters: [noise()],
@@ -83,9 +83,11 @@ export async function createLibp2pCarrier(
     ],
     connectionMonitor: { enabled: false },
     connectionManager: {
-      // Never prune: a mesh of 200 has 200 connections, and pruning takes the newest.
+      // This is high enough that libp2p never prunes. A mesh of 200 has 200 connections, and pruning would
+      // close the newest.
       maxConnections: 4000,
-      // Per second and remote address; a rack that comes back, or a lab on one address, is no attack.
+      // New connections per second and remote address. It is high because a rack that restarts, or a lab on
+      // one address, is not an attack.
       inboundConnectionThreshold: 1000,
       maxIncomingPendingConnections: 256,
       inboundUpgradeTimeout: longest_dial_ms,
@@ -95,7 +97,8 @@ export async function createLibp2pCarrier(
       maxDialQueueLength: 1000,
       dialTimeout: longest_dial_ms,
       addressDialTimeout: longest_dial_ms,
-      // Its own redialling gives up after half a minute for ever; ours never does.
+      // libp2p's redialling gives up for good after half a minute. The mesh redials instead, and never gives
+      // up.
       reconnectRetries: 0,
     },
     connectionGater: {
@@ -150,7 +153,8 @@ class Libp2pCarrier implements Carrier {
       // secondary network would then wait for one that hangs on the primary network, so it names no peer and
       // is checked below.
       const target = multiaddr(network === 'primary' ? `${address}/p2p/${peer_id}` : address);
-      // force: a connection that stands may be the one being replaced.
+      // `force` opens a new connection even if one exists, because the existing one may be the one to
+      // replace.
       connection = await this.#node.dial(target, { signal, force: true });
     } catch (error) {
       throw dialError(error, signal);
@@ -194,7 +198,7 @@ class Libp2pCarrier implements Carrier {
       this.#events.inbound(wrapped);
       return;
     }
-    // A dial given up in the very moment it succeeded leaves a connection that nobody owns.
+    // If a dial is canceled just as it succeeds, nothing owns its connection. Close such a connection.
     const cancel = this.#env.after(longest_dial_ms, () => {
       if (!wrapped.claimed) wrapped.abort('the connection is not needed');
     });

@@ -1,11 +1,14 @@
-/** libp2p's connections and streams in the carrier's terms. Nothing here decides anything. */
+/** Adapts libp2p's connections and streams to the interfaces in carrier.ts. It contains no policy. */
 import type { Connection, Stream } from '@libp2p/interface';
 import type { CarrierConnection, CarrierStream, MeshEnv } from './carrier.ts';
 import { onStreamData } from './libp2p-fast-path.ts';
 import type { MeshProtocol } from './limits.ts';
 import { errorText } from './wire.ts';
 
-/** libp2p's send never blocks and buffers without bound; above this much unsent we hold back. */
+/**
+ * libp2p's `send` never blocks and buffers without limit, so a stream counts as not writable above this many
+ * unsent bytes.
+ */
 const write_high_water_bytes = 64 * 1024;
 
 export class Libp2pStream implements CarrierStream {
@@ -41,9 +44,9 @@ export class Libp2pStream implements CarrierStream {
   }
 
   onDrain(handler: () => void): void {
-    // Not at once: libp2p says "idle" while it still counts as sending, and takes what is written then into
-    // its buffer without ever looking at it again, until a later write. One that waits for room here would
-    // wait for ever.
+    // The handler is deferred because libp2p emits "idle" while it still counts as sending. Data that is
+    // written at that moment stays in its buffer until a later write, so a writer that waits for the buffer
+    // to drain would wait forever.
     const later = () => queueMicrotask(handler);
     this.#stream.addEventListener('drain', later);
     this.#stream.addEventListener('idle', later);
@@ -77,7 +80,7 @@ export class Libp2pStream implements CarrierStream {
   #ended(): void {
     if (this.#closed) return;
     this.#closed = true;
-    // The remote has ended its side; none of our protocols goes on one-way.
+    // The remote has closed its side. No protocol of the mesh uses half-open streams, so close this side too.
     if (this.#stream.writeStatus === 'writable') {
       this.#stream.close({ signal: AbortSignal.timeout(5000) }).catch((error: unknown) => {
         this.#env.log('debug', 'a stream did not end cleanly', { error: errorText(error) });
@@ -91,7 +94,7 @@ export class Libp2pStream implements CarrierStream {
 export class Libp2pConnection implements CarrierConnection {
   readonly peer_id: string;
   readonly remote_address: string;
-  /** Somebody waits for this outbound connection. */
+  /** Whether `dial` has returned this outbound connection to a caller. */
   claimed = false;
   readonly #connection: Connection;
   readonly #env: MeshEnv;
@@ -123,14 +126,15 @@ export class Libp2pConnection implements CarrierConnection {
 
   abort(reason: string): void {
     if (this.#closed) return;
-    // First, as ending its streams comes back here: libp2p cannot be aborted while it aborts.
+    // Set this first, because ending the streams calls this method again, and libp2p cannot be aborted while
+    // it aborts.
     this.#closed = true;
     this.#reason = reason;
     try {
       this.#connection.abort(new Error(reason));
     } catch (error) {
-      // The muxer wanted to say goodbye on a dead transport; the second time it is past that and closes the
-      // socket.
+      // The multiplexer tried to send its closing frame on a dead transport. A second abort skips that and
+      // closes the socket.
       this.#env.log('debug', 'a connection did not end cleanly', { error: errorText(error) });
       this.#connection.abort(new Error(reason));
     }

@@ -1,4 +1,4 @@
-/** The mesh over libp2p: what the agent runs. */
+/** Creates the mesh that the agent uses in production, which runs over libp2p. */
 import type { PrivateKey } from '@libp2p/interface';
 import type { MeshEnv } from './carrier.ts';
 import { createLibp2pCarrier } from './libp2p-carrier.ts';
@@ -8,22 +8,25 @@ import type { MeshCluster, RawMesh } from './mesh-types.ts';
 export interface CreateMeshOptions {
   /** From `loadOrCreateIdentity`. */
   readonly private_key: PrivateKey;
-  /** Own member number; 0 while in no cluster. `setPeers` with the own peer id in the list corrects it. */
+  /**
+   * This host's member number, or 0 while it is in no cluster. `setPeers` replaces it if the list contains
+   * this host's peer ID.
+   */
   readonly self_member: number;
   /** Multiaddrs; port 0 takes a free one (see `RawMesh.addresses`). */
   readonly listen: readonly string[];
   readonly env: MeshEnv;
   /**
-   * A number that rises with every life of this host's agent (its boot and restart count, or its start time
-   * in ms).
+   * A number that increases with every start of this host's agent, such as its boot and restart count or its
+   * start time in ms.
    */
   readonly generation: number;
   readonly cluster?: MeshCluster;
 }
 
 /**
- * Listens at once and lets nobody in until `setPeers` or `serveJoin`. Rejects when an address cannot be
- * listened on.
+ * Creates a mesh that listens at once, but admits no peer until `setPeers` or `serveJoin` is called. Rejects
+ * if it cannot listen on an address.
  */
 export async function createMesh(options: CreateMeshOptions): Promise<RawMesh> {
   const core = new MeshCore(options);

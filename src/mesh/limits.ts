@@ -1,19 +1,20 @@
 /**
- * Every size, count and time of the mesh, in one table. Nothing in the mesh grows or waits without one of
- * these.
+ * All size limits, counts and timeouts of the mesh. Every queue and every wait in the mesh is bounded by one
+ * of them.
  */
 export const mesh_limits = {
   /** Largest frame on the raft and rpc streams. Snapshot chunks are at most 1 MiB; the rest is headroom. */
   max_frame_bytes: 4 * 1024 * 1024,
   /**
-   * Unsent raft frames per peer; beyond it the oldest go (Raft repeats what matters, and newer is worth
-   * more).
+   * The limit of unsent Raft frames for each peer. Above it the oldest are dropped, because Raft resends what
+   * it needs and newer frames are more useful.
    */
   raft_queue_bytes: 8 * 1024 * 1024,
   /** Unsent rpc requests and notes per peer; beyond it calls fail with `busy` and notes are dropped. */
   rpc_queue_bytes: 8 * 1024 * 1024,
   /**
-   * Unsent rpc frames of any kind; a peer that lets answers pile up this high is not reading: it is cut off.
+   * The limit of unsent RPC frames of any kind. A peer that lets this many answers pile up is not reading,
+   * and is disconnected.
    */
   rpc_hard_queue_bytes: 32 * 1024 * 1024,
   /** Frames are joined into writes of about this size. */
@@ -23,28 +24,29 @@ export const mesh_limits = {
   /** Longest timeout a call may ask for: one day, the longest a storage step is given. */
   max_call_timeout_ms: 86_400_000,
   /**
-   * One attempt to connect: TCP, handshake, both streams. Two lost SYNs (1 s + 2 s) would not fit, one does.
+   * The timeout of one attempt to connect, including TCP, the handshake and both streams. It allows for one
+   * lost SYN (1 s), but not for two (1 s + 2 s).
    */
   dial_timeout_ms: 2500,
-  /** An attempt of that age that has not connected is given up when the peer shows that it is there. */
+  /** A dial of this age counts as hanging. It is aborted if the peer shows that it is reachable. */
   young_dial_ms: 500,
   redial_min_ms: 50,
   redial_max_ms: 2000,
   /**
-   * A standing link that nobody needs is redialled after this share of the time that it has been down, up to
-   * a limit.
+   * A standing (always open) link that no caller needs is redialled after this share of the time that it has
+   * been down, up to a limit.
    */
   slow_redial_share: 1 / 8,
   slow_redial_max_ms: 60_000,
-  /** For each member, the dials of standing links are spread over this much more time. */
+  /** The dials of standing links are spread over a period that grows by this much for each member. */
   dial_spread_ms: 10,
   /** For this long after its start, a non-voter dials its standing links without that spread. */
   starting_ms: 5000,
-  /** Dials at a time, apart from those to voters and those of a full mesh. */
+  /** The limit of concurrent dials. Dials to voters and dials in a full mesh do not count. */
   max_dials: 16,
-  /** Standing links to each side in the ring of member numbers. */
+  /** The number of standing links in each direction along the ring of member numbers. */
   ring_neighbours: 2,
-  /** Raft frames that wait for a link to open. */
+  /** How many Raft frames may wait for a link to open. */
   backlog_frames: 8,
   /**
    * A link on demand is closed after this long without use. It must exceed `linger_ms` and the heartbeat of
@@ -53,22 +55,28 @@ export const mesh_limits = {
   idle_close_ms: 15_000,
   /** A link that was up this long starts again with the shortest redial delay. */
   stable_ms: 1000,
-  /** The side that does not dial asks for a dial after about this long without a link. */
+  /** The side that does not dial knocks (asks the peer to dial) after about this long without a link. */
   knock_delay_ms: 200,
   knock_hold_ms: 1000,
-  /** In a full mesh, it asks again this often while it has something to send. */
+  /** In a full mesh, that side knocks again at this interval while it has something to send. */
   knock_again_ms: 10_000,
   /** An inbound connection of a member that has not opened its streams and said hello by then is closed. */
   hello_timeout_ms: 5000,
   /** How often a link is checked while a ping is unanswered or its Raft stream is blocked. */
   tick_ms: 1000,
-  /** Nothing heard this long: ask. */
+  /**
+   * A watched link is pinged after receiving nothing for this long. Links are watched in a full mesh, between
+   * voters, and while they carry calls or byte streams.
+   */
   ping_after_ms: 2000,
-  /** The same for a link that is not watched, counted from the first frame that got no reply. */
+  /** A link that is not watched is pinged this long after the first frame that got no reply. */
   reply_ping_after_ms: 3000,
-  /** The same for a link that carries nothing. */
+  /** An idle link that is not watched is pinged after receiving nothing for this long. */
   idle_ping_after_ms: 60_000,
-  /** Nothing heard this long, or nothing of raft's taken: the connection is torn down and dialled again. */
+  /**
+   * A connection is closed and dialled again if it receives nothing, or its Raft stream is blocked, for this
+   * long.
+   */
   silence_ms: 6000,
   /**
    * With long leases, the dial, hello and silence timeouts of a non-voter's links are up to this many times
@@ -81,22 +89,31 @@ export const mesh_limits = {
    */
   doubt_ms: 1200,
   /**
-   * The same between voters. It exceeds Raft's heartbeat, and leaves time to switch within an election
-   * timeout.
+   * Replaces `doubt_ms` between voters. It exceeds Raft's heartbeat interval, and leaves time to switch
+   * networks within an election timeout.
    */
   voter_doubt_ms: 400,
-  /** The pause between two pings of that test. */
+  /** The pause between two pings while both networks are tested. */
   network_look_ms: 100,
-  /** After this many answers on one network and none on the other, the silent one is no longer used. */
+  /**
+   * After this many answers on one network and none on the other, the network without answers is no longer
+   * used.
+   */
   answers_to_switch: 2,
-  /** After this many, its connection ends, so that its calls can be repeated. */
+  /**
+   * After this many such answers, the connection that does not answer is closed, so that its calls can be
+   * retried.
+   */
   answers_to_end: 12,
   /** The primary network is used again when it has worked this long. The time doubles if it keeps failing. */
   return_min_ms: 10_000,
   return_max_ms: 320_000,
-  /** A caller that has waited this long for the primary network has the secondary one dialled too. */
+  /** If a caller has waited this long for the primary network, the secondary network is dialled too. */
   second_dial_ms: 250,
-  /** Connections of peers that are no members (joiners), at a time and how long each. */
+  /**
+   * How many connections from non-members (joining hosts) may be open at once, and how long each may stay
+   * open.
+   */
   max_visitors: 32,
   visitor_ms: 15_000,
   join_frame_bytes: 64 * 1024,
@@ -112,7 +129,8 @@ export const mesh_limits = {
   byte_stream_hello_bytes: 64 * 1024,
   byte_stream_hello_ms: 5000,
   /**
-   * Bytes a console may have unsent; a user of the stream should stop its source long before (see `onDrain`).
+   * The limit of unsent bytes on a console stream. The writer should pause its source long before that (see
+   * `onDrain`).
    */
   byte_stream_queue_bytes: 4 * 1024 * 1024,
   /** A console write is split into frames of this size. */
@@ -139,5 +157,5 @@ export const link_protocols = {
 export type LinkProtocol = (typeof link_protocols)[keyof typeof link_protocols]['raft' | 'rpc'];
 export type MeshProtocol = LinkProtocol | typeof stream_protocol | typeof join_protocol;
 
-/** Version of what is said inside the protocols; sent in the first rpc frame. */
+/** The version of the messages inside the protocols. It is sent in the first RPC frame. */
 export const mesh_version = 1;

@@ -1,13 +1,16 @@
 /**
- * One connection to a member with its two long-lived streams, raft and rpc. It is *open* once the peer's
- * hello has come; it ends once, with everything that hung on it, when either stream or the connection closes,
- * when the peer breaks the protocol, when nothing was heard from it for too long, or when its raft stream
- * took nothing for as long although something waits for it: the rpc stream may go on answering meanwhile. A
- * peer of another generation of the cluster is *refused*: both hear each other's greeting, and nothing else.
+ * One connection to a member, with its two long-lived streams for Raft and RPC. The session is *open* once
+ * the peer's hello has arrived. It ends, together with all its calls, in any of these cases:
+ * - Either stream or the connection closes.
+ * - The peer violates the protocol.
+ * - Nothing has been received for too long.
+ * - The Raft stream has been blocked for as long, even if the RPC stream still answers.
  *
- * It has one timer, which is set to its next deadline, so an idle session costs nearly nothing. An idle
- * session on demand is *released*: this side stops using it and asks the peer, which closes it unless it
- * still needs it. No call is lost that way.
+ * A peer of another cluster generation is *refused*: the two sides exchange their hellos and nothing else.
+ *
+ * The session has one timer, which is set to its next deadline, so an idle session costs nearly nothing. An
+ * idle on-demand session is *released*: this side stops using it and asks the peer to close it, which the
+ * peer does unless it still needs it. No call is lost that way.
  */
 
 import type { CarrierConnection, CarrierStream, MeshEnv } from './carrier.ts';
@@ -24,14 +27,17 @@ export interface LinkSessionParts {
   readonly peer_id: string;
   readonly generation: number;
   readonly cluster: MeshCluster;
-  /** What this side says about its host. */
+  /** The description of this host that is sent in the hello. */
   readonly host: HostGreeting | undefined;
   readonly handlers: ReadonlyMap<string, RpcHandler>;
   readonly kind: () => LinkKind;
   readonly timeoutFactor: () => number;
   /** The peer has refused a release, so the session can be used again. */
   readonly onKept: (session: LinkSession) => void;
-  /** The peer has found its other connection to this host silent. */
+  /**
+   * Called when the peer asks to use this connection, because its other connection to this host does not
+   * answer.
+   */
   readonly onPreferred?: () => void;
   readonly onOpen: (session: LinkSession) => void;
   readonly onRaft: (frame: Uint8Array) => void;
@@ -54,12 +60,14 @@ export class LinkSession {
   #used_ms = 0;
   #byte_streams = 0;
   #released = false;
-  /** It differs between the two ends, so that only one of them pings. */
+  /** The idle time before a ping. Each end adds its own random jitter, so that only one of them pings. */
   #idle_ping_ms: number = mesh_limits.idle_ping_after_ms;
   #check_ms = Infinity;
   #cancelCheck: () => void = () => undefined;
   #opened_ms = 0;
-  /** When the raft stream last took something or had nothing to take, and what it had taken by then. */
+  /**
+   * When the Raft stream last accepted a write or had an empty queue, and its number of writes at that time.
+   */
   #raft_moved = { at_ms: 0, writes: 0 };
   #peer_generation = 0;
   #peer_host: HostGreeting | undefined;
@@ -101,7 +109,8 @@ export class LinkSession {
       onFrame: (frame) => {
         this.#heard();
         this.#used_ms = this.#heard_ms;
-        // Before its hello we do not know what the peer speaks; Raft may lose messages.
+        // Frames before the hello are dropped, because the peer's version is not known yet. Raft tolerates
+        // lost messages.
         if (this.#state === 'open') parts.onRaft(frame);
       },
     });
@@ -154,7 +163,10 @@ export class LinkSession {
     return this.#opened_ms;
   }
 
-  /** It is being closed because it is idle. Nothing new may be started on it, and its end is no failure. */
+  /**
+   * Whether the session is being closed because it is idle. Nothing new may be started on it, and its end is
+   * not a failure.
+   */
   get released(): boolean {
     return this.#released;
   }
@@ -185,7 +197,7 @@ export class LinkSession {
       });
   }
 
-  /** Asks for a sign of life now. The session ends within seconds if none comes. */
+  /** Pings the peer now. The session ends within seconds if nothing arrives. */
   challenge(): void {
     this.#sending();
     this.rpc.ping();
@@ -232,7 +244,7 @@ export class LinkSession {
     then?.();
   }
 
-  /** Notes a use of the session after which the peer should be heard. Returns the time. */
+  /** Records a send to which the peer should reply. Returns the current time. */
   #sending(): number {
     const now_ms = this.#parts.env.now_ms();
     this.#used_ms = now_ms;
@@ -266,8 +278,8 @@ export class LinkSession {
     this.#cancelCheck = env.after(Math.max(0, due_ms - env.now_ms()) + 1, () => {
       const now_ms = env.now_ms();
       this.#check_ms = Infinity;
-      // This process was paused: what came meanwhile waits in the socket, and must be read before the peer is
-      // judged.
+      // A late timer means that this process was paused. Data that arrived meanwhile is still in the socket,
+      // and must be read before the peer can be declared dead.
       const own_pause = now_ms - due_ms > 2 * mesh_limits.tick_ms;
       this.#checkBy(
         Math.min(
@@ -279,7 +291,10 @@ export class LinkSession {
     });
   }
 
-  /** Like the other two checks, it returns when it is due again. */
+  /**
+   * Ends the session if its Raft stream has been blocked for too long. Like the other two checks, it returns
+   * the time at which it is due again.
+   */
   #checkRaftStream(now_ms: number, own_pause: boolean): number {
     const { queued_bytes, writes } = this.#raft_channel;
     if (queued_bytes === 0) return Infinity;
@@ -332,7 +347,8 @@ export class LinkSession {
     if (cluster.generation !== own) {
       this.#state = 'refused';
       const reason = `the peer is in cluster generation ${cluster.generation}, this host in generation ${own}`;
-      // Held a moment: ending it at once could overtake our own greeting, and the peer must learn of us.
+      // The connection stays open briefly. Ending it at once could discard this side's hello, from which the
+      // peer learns this host's generation.
       this.#cancelHello = this.#parts.env.after(mesh_limits.knock_hold_ms, () => this.end(reason));
       this.#parts.cluster.other(this.#parts.member, cluster);
       return;

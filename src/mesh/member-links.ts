@@ -27,12 +27,16 @@ export class MemberLinks {
   readonly #backlog: LinkBacklog;
   /** Calls that wait for a quiet connection to prove that its network still works. */
   readonly #unconfirmed: LinkBacklog;
-  /** The backlog fails when an attempt has failed on each of these. */
+  /**
+   * The networks that the backlog waits for. The backlog fails when an attempt has failed on each of them.
+   */
   readonly #awaited = new Set<MeshNetwork>();
   #cancelSecondDial: (() => void) | null = null;
   #peer: MeshPeer;
   #kind: LinkKind = 'on-demand';
-  /** Its last greeting was that of release 0.2.0, which has one connection to each peer. */
+  /**
+   * Whether the peer's last hello came from release 0.2.0, which supports only one connection to each peer.
+   */
   #is_old_release = false;
   #has_secondary_worked = false;
 
@@ -133,7 +137,10 @@ export class MemberLinks {
     this.#choice.test();
   }
 
-  /** The peer has connected. Only its streams will show for which network. */
+  /**
+   * Handles an inbound connection from the peer. Which network it belongs to is known only when its streams
+   * open.
+   */
   arrived(connection: CarrierConnection): void {
     this.#primary.arrived(connection);
   }

@@ -1,8 +1,9 @@
 /**
- * The mesh over any carrier: who is let in, the links to each member, the calls, streams and joiners on top.
- * Guarantees: whoever is not in the last `setPeers` reaches nothing but the join protocol, and that only
- * while it is open; a member is reported up only while both its streams are open, and down at once when
- * either fails.
+ * The implementation of the mesh, on top of any carrier (the network below it). It admits peers, keeps the
+ * links to the members, and provides calls, byte streams and the join protocol. It guarantees two things:
+ * - A peer that is not in the last `setPeers` can use only the join protocol, and only while joining is open.
+ * - A member is reported up only while both its streams are open, and is reported down as soon as either
+ *   fails.
  */
 import type { Transport } from '../consensus/types.ts';
 import { deadlineSignal } from '../runtime/deadline.ts';
@@ -26,15 +27,19 @@ import { errorText } from './wire.ts';
 export interface MeshCoreOptions {
   readonly env: MeshEnv;
   /**
-   * Own member number; 0 while this host is in no cluster. An entry of `setPeers` with the own peer id
-   * replaces it.
+   * This host's member number, or 0 while it is in no cluster. `setPeers` replaces it if the list contains
+   * this host's peer ID.
    */
   readonly self_member: number;
   /**
-   * Rises with every life of this host's agent: of two connections from one peer the newer life's is kept.
+   * A number that increases with every start of this host's agent. Of two connections from one peer, the one
+   * with the higher number is kept.
    */
   readonly generation: number;
-  /** Absent: of the first generation of its cluster, and silent about others. */
+  /**
+   * By default, the host is in the first generation of its cluster, and does not report peers of other
+   * generations.
+   */
   readonly cluster?: MeshCluster;
 }
 
@@ -47,14 +52,14 @@ export class MeshCore implements RawMesh, CarrierEvents {
   readonly #cluster: MeshCluster;
   readonly #handlers = new Map<string, RpcHandler>();
   readonly #stream_handlers = new Map<string, ByteStreamHandler>();
-  /** A link is made when it is first needed. */
+  /** A link is created when it is first needed. */
   readonly #links = new Map<number, MemberLinks>();
   #others: PeerIndex = { by_member: new Map(), by_id: new Map() };
   #topology: Topology = { kind: 'full' };
   #standing: ReadonlyMap<number, LinkKind> = new Map();
   readonly #dials: DialQueue;
   readonly #started_ms: number;
-  /** As they were last set. */
+  /** The list from the last `setPeers`. */
   #peers: readonly MeshPeer[] = [];
   readonly #visitors = new Set<CarrierConnection>();
   readonly #join: JoinService;
@@ -98,7 +103,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
     };
   }
 
-  /** Gives it its carrier; before that it admits nobody. */
+  /** Sets the carrier. Until then, the mesh admits no peer. */
   start(carrier: Carrier): void {
     if (this.#carrier_ !== null) throw new Error('invariant: the mesh has a carrier already');
     this.#carrier_ = carrier;
@@ -128,7 +133,8 @@ export class MeshCore implements RawMesh, CarrierEvents {
       }
       this.#links.delete(member);
       link.close('no longer a member');
-      // A peer that has rejoined is a member under another number from now on, and waits to be told so.
+      // A peer that has rejoined has a new member number. It stays connected, because it is waiting for the
+      // answer to its join request.
       if (!others.by_id.has(link.peer_id)) this.#carrier.disconnect(link.peer_id, 'no longer a member');
     }
     this.#planLinks();
@@ -140,7 +146,10 @@ export class MeshCore implements RawMesh, CarrierEvents {
     this.#planLinks();
   }
 
-  /** Bytes that wait to be sent to each member that is up, by stream: for whoever watches over bounds. */
+  /**
+   * Returns the unsent bytes on each stream of each connected member, for checks that the queues stay
+   * bounded.
+   */
   queuedBytes(): readonly { readonly member: number; readonly raft: number; readonly rpc: number }[] {
     return [...this.#links.values()].flatMap(({ member, session }) =>
       session === null ? [] : [{ member, ...session.queued_bytes }],
@@ -252,7 +261,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
     await this.#carrier.close();
   }
 
-  // ---------------------------------------------------------------- from the carrier
+  // Events from the carrier.
 
   admit(peer_id: string): boolean {
     if (this.#closed || this.#carrier_ === null) return false;
@@ -298,7 +307,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
     acceptByteStream(this.#env, link.member, held, this.#stream_handlers);
   }
 
-  // ---------------------------------------------------------------- within
+  // Private methods.
 
   get #carrier(): Carrier {
     if (this.#carrier_ === null) throw new Error('invariant: the mesh has not been started');
@@ -358,7 +367,10 @@ export class MeshCore implements RawMesh, CarrierEvents {
     return knock_delay_ms + dial_spread_ms * this.#peers.length;
   }
 
-  /** The connected voter that was heard last, if `member` could only be reached with a new connection. */
+  /**
+   * Returns the connected voter that last sent this host anything, if reaching `member` directly would need a
+   * new connection.
+   */
   #forwarderTo(member: number): number | undefined {
     if (!this.#others.by_member.has(member) || this.isStanding(member) || this.isUp(member)) return undefined;
     const heard_ms = (voter: number): number => this.#links.get(voter)!.session!.heard_ms;
@@ -395,7 +407,8 @@ export class MeshCore implements RawMesh, CarrierEvents {
   }
 
   /**
-   * The first address that answers decides. A secondary address counts only if the mesh could continue there.
+   * Resolves to true as soon as one of the member's addresses answers. The secondary address is probed only
+   * while the mesh has a connection on that network.
    */
   #probe(member: number, timeout_ms: number): Promise<boolean> {
     const peer = this.#peers.find((each) => each.member === member);
@@ -426,8 +439,8 @@ interface PeerIndex {
 }
 
 /**
- * Mostly what changed about a node concerns nobody's connections, and all its fellows are the very same
- * objects.
+ * A shortcut for the usual case: most changes to a node do not affect connections, and the entries of the
+ * other nodes are the same objects as before.
  */
 function samePeers(a: readonly MeshPeer[], b: readonly MeshPeer[]): boolean {
   return a.length === b.length && a.every((peer, at) => samePeer(peer, b[at]!));
@@ -444,8 +457,8 @@ function samePeer(a: MeshPeer, b: MeshPeer): boolean {
 }
 
 /**
- * Throws, naming what is wrong: the list comes from the replicated state, so that a bad one is a broken
- * invariant.
+ * Indexes the peers by member number and by peer ID. It throws if the list is invalid, which is a broken
+ * invariant because the list comes from the replicated state.
  */
 function indexPeers(peers: readonly MeshPeer[]): PeerIndex {
   if (peers.length > mesh_limits.max_peers)

@@ -1,6 +1,7 @@
 /**
- * A number that rises with every life of this host's agent, so that a peer can tell a new connection from an
- * old one's remains. Wall-clock milliseconds: two lives are never closer than the keeper's back-off.
+ * Returns a number that increases with every start of this host's agent, so that a peer can tell a new
+ * connection from a stale one. It is the wall clock in milliseconds, which is precise enough because the
+ * keeper waits between two starts.
  */
 import type { Env } from '../runtime/env.ts';
 

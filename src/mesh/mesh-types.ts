@@ -1,6 +1,7 @@
 /**
- * The mesh as the agent sees it: authenticated connections between members, one long-lived stream per pair
- * and purpose, and a request/answer layer. Implemented over libp2p, and in memory for sim/ and tests.
+ * The interface of the mesh, which is the network between the agents. It provides authenticated connections
+ * between members, with one long-lived stream for each pair and purpose, and remote calls. It is implemented
+ * over libp2p, and in memory for sim/ and tests.
  */
 import type { Transport } from '../consensus/types.ts';
 import type { Topology } from './standing-links.ts';
@@ -27,24 +28,30 @@ export interface PeerNetworks {
 }
 
 /**
- * Which life of its cluster a host is a member of: `cluster recover` begins a new one
+ * The generation of the cluster that a host belongs to. Each `cluster recover` starts a new generation
  * (docs/internals/consensus.md).
  */
 export interface ClusterGeneration {
   readonly generation: number;
   /**
-   * When and on which node this generation began, in whole Unix seconds; 0 and '': with the founding, or not
-   * known here.
+   * When (in whole Unix seconds) and on which node this generation began. They are 0 and '' for the first
+   * generation, or if this host does not know them.
    */
   readonly recovered_s: number;
   readonly recovered_by: string;
 }
 
-/** What a host says about itself in each greeting, because a copy of its disks has the same key. */
+/**
+ * How a host identifies itself in each greeting. Its key is not enough, because a copy of its disks has the
+ * same key.
+ */
 export interface HostClaim {
   readonly machine: { readonly id: string; readonly boot_id: string };
   readonly name: string;
-  /** The boot of its node that the host's own state entitles it to; 0 if there is none. */
+  /**
+   * The boot number of its node that the host may claim according to its own copy of the cluster state, or 0
+   * if there is none.
+   */
   readonly rightful_boot: number;
 }
 
@@ -71,21 +78,25 @@ export interface Arrival extends HostGreeting {
   } | null;
 }
 
-/** After `admit`, the connection of the agent that started last is kept. After `replace`, the new one is. */
+/**
+ * The decision about a new connection. With `admit`, the connection of the agent that started last is kept.
+ * With `replace`, the new connection is kept in any case.
+ */
 export type Verdict = 'admit' | 'replace' | 'refuse';
 
 export interface MeshHosts {
   own(): HostClaim;
-  /** It is not asked about peers of release 0.2.0, which make no claim. */
+  /** Decides about a new connection. It is not called for peers of release 0.2.0, which send no claim. */
   admit(arrival: Arrival): Verdict;
 }
 
 /**
- * What a mesh says of its cluster in every greeting, and whom it tells of a peer that says something else.
+ * Supplies the cluster generation that the mesh sends in every greeting, and is notified of peers that send a
+ * different one.
  */
 export interface MeshCluster {
   own(): ClusterGeneration;
-  /** `member` greeted from another generation: nothing else passes between the two. */
+  /** Called when `member` has greeted with another generation. The two hosts exchange nothing else. */
   other(member: number, theirs: ClusterGeneration): void;
   /** Without it, every host that has a member's key is admitted. */
   readonly hosts?: MeshHosts;
@@ -100,15 +111,16 @@ export interface CallOptions<Note = unknown> {
 /** The transport, which carries any method and payload. */
 export interface RawMesh {
   readonly peer_id: string;
-  /** Multiaddrs it listens on, without the peer id. */
+  /** The multiaddrs that this host listens on, without the peer ID. */
   readonly addresses: readonly string[];
   /** Raft's own stream. */
   readonly raft: Transport;
   /**
-   * Only these are let in. Connections to others are closed. Called at start and whenever the nodes change.
+   * Sets the peers that are admitted, and closes the connections to all others. It is called at start and
+   * whenever the nodes change.
    */
   setPeers(peers: readonly MeshPeer[]): void;
-  /** Which links are standing. It is the full mesh until this is called. */
+  /** Sets which links are standing (kept open while idle). Until this is called, all of them are. */
   setTopology(topology: Topology): void;
   /** Whether a connection is open. Without one, a member is down only if its link is standing. */
   isUp(member: number): boolean;
@@ -143,17 +155,19 @@ export interface RawMesh {
    * for one attempt to connect, unless the link is standing and known to be down.
    */
   call(member: number, method: string, params: unknown, options: CallOptions): Promise<unknown>;
-  /** One handler a method. A thrown error with a `code` arrives with that code. */
+  /**
+   * Registers the only handler of a method. If it throws an error with a `code`, the caller gets that code.
+   */
   handle(method: string, handler: RpcHandler): void;
   /** A raw duplex byte stream to `purpose` on a member (console). */
   openStream(member: number, purpose: string, hello: unknown, timeout_ms: number): Promise<ByteStream>;
   handleStream(purpose: string, handler: (from: number, hello: unknown, stream: ByteStream) => void): void;
   /**
-   * Serves joiners that are no members: only this one method, only while the predicate says so, at most a few
-   * at a time.
+   * Serves join requests, which are all that a non-member may send. They are served only while `open` returns
+   * true, and only a few at a time.
    */
   serveJoin(open: () => boolean, handler: (peer_id: string, request: unknown) => Promise<unknown>): void;
-  /** The joiner's side: connects to an address expecting exactly that peer id. */
+  /** Sends a join request. The host at the address must have exactly the given peer ID. */
   requestJoin(
     addresses: readonly string[],
     peer_id: string,
@@ -178,8 +192,8 @@ export interface ByteStream {
 
 export class RpcError extends Error {
   /**
-   * `unreachable`: it was not sent. `broken`: the connection ended before the answer, the outcome is unknown.
-   * `timeout`: likewise. Others come from the handler.
+   * `unreachable` means that the call was not sent. After `broken` (the connection ended before the answer)
+   * and `timeout`, the outcome is unknown. Other codes come from the handler.
    */
   readonly code: string;
   readonly data: unknown;

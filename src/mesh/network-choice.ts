@@ -19,7 +19,7 @@ export interface NetworkChoiceParts {
   readonly dial: (network: MeshNetwork) => void;
   /** How long a frame may stay without any reply before both connections are tested. */
   readonly doubt_ms: () => number;
-  /** What was sent on the other network may be lost. */
+  /** Called after a switch of networks. Frames that were sent on the other network may be lost. */
   readonly onSwitch: (to: MeshNetwork) => void;
 }
 
@@ -40,7 +40,10 @@ export class NetworkChoice {
   /** How long the primary network must work before it is used again. */
   #hold_ms: number = mesh_limits.return_min_ms;
   #returned_ms = Number.NEGATIVE_INFINITY;
-  /** It is set while a reply is awaited or a test runs. */
+  /**
+   * Cancels the timer that runs while a reply is awaited or the networks are tested. Null if there is no such
+   * timer.
+   */
   #cancelWatch: (() => void) | null = null;
   #is_testing = false;
   #cancelReturn: () => void = () => undefined;
@@ -72,7 +75,7 @@ export class NetworkChoice {
     this.#lookSoon({ since_ms: now_ms, asked_ms: now_ms, answers: 0 });
   }
 
-  /** The other network has failed, as this side or the peer has found. */
+  /** Switches to `network`, because this side or the peer has found that the other network has failed. */
   switchTo(network: MeshNetwork): void {
     if (network === this.#preferred) return;
     const { env, onSwitch } = this.#parts;
@@ -87,8 +90,8 @@ export class NetworkChoice {
   }
 
   /**
-   * Call when a connection on the primary network has opened or has been silent. It must then prove itself
-   * again.
+   * Restarts the time for which the primary network must work before it is used again. Call it when a
+   * connection on that network has opened or has failed to answer.
    */
   planReturn(): void {
     const { env, sessionOn } = this.#parts;

@@ -50,10 +50,10 @@ export interface LinkOwner {
   /** Whether calls or frames wait for a connection. */
   readonly isAwaited: () => boolean;
   readonly onUsable: (session: LinkSession) => void;
-  /** No connection is open or under way. */
+  /** Called when an attempt or a connection has failed, and no other is open or under way. */
   readonly onFailed: () => void;
   readonly onUp: (session: LinkSession) => void;
-  /** It is not called when an idle connection is closed. */
+  /** Called when the open connection has ended, unless it was closed for being idle. */
   readonly onDown: () => void;
   readonly onPreferred: () => void;
 }
@@ -94,7 +94,7 @@ export class PeerLink {
   #down_since_ms: number | null = null;
   /** The end of the back-off. */
   #retry_ms = 0;
-  /** Somebody has asked for the link since the last attempt. */
+  /** Whether `want` has been called since the last attempt. */
   #wanted = false;
   #timer_ms = Infinity;
   #cancelTimer: () => void = () => undefined;
@@ -140,7 +140,7 @@ export class PeerLink {
   }
 
   setAddresses(addresses: readonly string[]): void {
-    // Mostly the very same array: this is called for every link whenever a member changes.
+    // It is usually the same array, because this is called for every link whenever any member changes.
     if (addresses === this.#addresses || addresses.join() === this.#addresses.join()) return;
     this.#addresses = addresses;
     this.#dialNow();
@@ -165,9 +165,9 @@ export class PeerLink {
   arrived(connection: CarrierConnection): void {
     const now_ms = this.#parts.env.now_ms();
     if (this.#kind === 'full') {
-      // It comes only without a link, and its coming takes one dial at most. An older session therefore ended
-      // with the peer's former life. A younger one may be what it asks for; if it is not, the peer comes
-      // again.
+      // A peer knocks only if it has no link, and a knock takes at most one dial timeout. An older session is
+      // therefore left over from before the peer restarted. A younger session may be the one that the peer is
+      // asking for. If it is not, the peer knocks again.
       const session = this.#current;
       if (this.#lower && session !== null && now_ms - session.opened_ms > mesh_limits.dial_timeout_ms)
         session.end('the peer has restarted');
@@ -184,12 +184,15 @@ export class PeerLink {
     });
   }
 
-  /** The connection that has arrived is for the other network. */
+  /** Marks an inbound connection as belonging to the link on the other network. */
   forget(connection: CarrierConnection): void {
     this.#halfOf(connection).is_foreign = true;
   }
 
-  /** This side must not dial, because a released agent would refuse its streams. */
+  /**
+   * Whether this side must knock instead of dialling. In a full mesh, an agent of an earlier release would
+   * refuse its streams.
+   */
   get #knocks(): boolean {
     return this.#kind === 'full' && !this.#lower;
   }
@@ -200,13 +203,14 @@ export class PeerLink {
     return this.#kind !== 'full' && this.#down_since_ms === null;
   }
 
-  /** Dials at once if the link is down and needed; an attempt that already hangs is given up for it. */
+  /** Dials at once if the link is down and needed. An attempt that is hanging is aborted first. */
   #dialNow(): void {
     if (this.#closed || this.#knocks || this.#current !== null) return;
     this.#retry_ms = 0;
     this.#backoff.reset();
     if (this.#dialing !== null) {
-      // A young attempt may be about to get there; an old one is stuck on what was dead until now.
+      // A recent attempt may be about to succeed. An older one is probably stuck, because the peer was
+      // unreachable when it started.
       const dialing = this.#dialing;
       const left_ms = mesh_limits.young_dial_ms - (this.#parts.env.now_ms() - dialing.since_ms);
       this.#cancelPatience();
@@ -220,7 +224,9 @@ export class PeerLink {
     this.#dialIn(0);
   }
 
-  /** A raft or rpc stream that the peer opened. */
+  /**
+   * Takes over a Raft or RPC stream that the peer has opened. The session begins once both streams are there.
+   */
   adopt(connection: CarrierConnection, key: 'raft' | 'rpc', stream: CarrierStream): void {
     if (this.#closed) {
       connection.abort('the link is closed');
@@ -256,7 +262,7 @@ export class PeerLink {
     this.#cancelPatience();
     this.#dialing?.abort();
     this.#knocking?.abort(reason);
-    // One without streams may carry the request of this very peer to join again.
+    // A connection without streams stays open, because it may carry this peer's request to rejoin.
     for (const [connection, { raft, rpc }] of [...this.#halves])
       if (raft !== null || rpc !== null) connection.abort(reason);
     for (const session of [...this.#greeting]) session.end(reason);
@@ -322,7 +328,8 @@ export class PeerLink {
       ...peer_host,
       peer_id: this.peer_id,
       address: connection.remote_address,
-      // A copy that was given a new primary address may still have the secondary address of its original.
+      // A cloned host that was given a new primary address may still have the secondary address of the
+      // original.
       is_dialled: is_dialled && this.#owner.network === 'primary',
       connected,
     });
@@ -333,7 +340,7 @@ export class PeerLink {
     const verdict = this.#judge(session, is_dialled);
     if (verdict === 'refuse') {
       session.end('another host has the place of this member');
-      // Either finds out whether the original still answers.
+      // Find out whether the original host still answers, with a ping or else with a dial.
       for (const each of earlier) each.challenge();
       if (earlier.length === 0 && !is_dialled) this.want();
       return;
@@ -345,7 +352,8 @@ export class PeerLink {
       );
       return;
     }
-    // Down before up: calls on the former connection have ended, and both sides must know.
+    // End the old sessions first, so that the member is reported down before it is up. Both sides must learn
+    // that the calls on the old connection have ended.
     for (const each of earlier.toReversed())
       if (each === this.#current || !isSameAgent(each, session)) each.end('replaced by a newer connection');
     this.#greeting.delete(session);
@@ -396,8 +404,8 @@ export class PeerLink {
   }
 
   /**
-   * A connection or an attempt has ended. Unless another is under way, callers are told and the next is
-   * planned.
+   * Handles the end of a connection or of an attempt. Unless another is under way, it notifies the owner and
+   * schedules the next attempt.
    */
   #failed(): void {
     if (this.#closed || this.#current !== null || this.#connecting) return;
@@ -415,14 +423,14 @@ export class PeerLink {
     this.#dialIn(Math.max(backoff_ms, this.#kind === 'standing' ? slow_ms : 0) + this.#courtesy_ms());
   }
 
-  /** How long this side leaves the dial to the other. */
+  /** Returns how long this side waits before it dials, so that the peer can dial first. */
   #courtesy_ms(): number {
     const { env, spread_ms } = this.#parts;
     if (this.#kind === 'standing') return spread_ms() * (0.5 + env.random());
     return this.#lower ? 0 : mesh_limits.knock_delay_ms * (0.5 + env.random());
   }
 
-  /** Keeps an earlier appointment. */
+  /** Schedules a dial, unless one is already scheduled for an earlier time. */
   #dialIn(delay_ms: number): void {
     const { env, dials, isVoter } = this.#parts;
     const due_ms = env.now_ms() + delay_ms;
@@ -453,7 +461,8 @@ export class PeerLink {
       if (address === undefined) throw new DialError('unreachable', 'the member has no address');
       const { network } = this.#owner;
       connection = await carrier.dial(this.peer_id, address, deadline.signal, network);
-      // One round trip for both. The rpc stream second, so that its hello finds the raft stream open.
+      // Both streams are opened in one round trip. The RPC stream is second, so that the Raft stream is open
+      // when the hello arrives.
       const [raft, rpc] = await Promise.all([
         connection.openStream(link_protocols[network].raft, deadline.signal),
         connection.openStream(link_protocols[network].rpc, deadline.signal),
@@ -499,7 +508,8 @@ export class PeerLink {
     carrier.dial(this.peer_id, address, deadline.signal).then(
       (connection) => {
         deadline.clear();
-        // Held a moment: ending it at once could overtake the handshake's last message.
+        // The connection stays open briefly, because ending it at once could discard the last message of the
+        // handshake.
         this.#knocking = connection;
         if (this.#closed) connection.abort('knocked');
         else
@@ -520,7 +530,10 @@ export class PeerLink {
     );
   }
 
-  /** Until the peer has missed a former life of this side by itself, and dials without being asked. */
+  /**
+   * Repeats the knock during the first `silence_ms` of this link. By then the peer has timed out any
+   * connection from before this agent restarted, and dials by itself.
+   */
   #knockAgain(): void {
     if (this.#closed || this.#parts.env.now_ms() - this.#made_ms > mesh_limits.silence_ms) return;
     this.#knockIn(mesh_limits.knock_delay_ms);

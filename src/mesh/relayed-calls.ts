@@ -1,7 +1,7 @@
 /**
- * Calls to a member that is reached only through a third one (docs/internals/mesh.md, "Calls through a
- * peer"). The mesh does not search for such a route: the agent names one that has just carried a granted
- * lease renewal. A host that is refused as a copy gets no lease, so it gets no route either.
+ * Calls to a member that can only be reached through a third member (docs/internals/mesh.md, "Calls through a
+ * peer"). The mesh does not search for such a route. The agent sets a route that has just carried a granted
+ * lease renewal. A host that is refused as a clone of another gets no lease, so it gets no route either.
  */
 import { z } from 'zod';
 import type { MeshEnv } from './carrier.ts';
@@ -15,7 +15,9 @@ export interface RelayedCallsParts {
   readonly callDirectly: RawMesh['call'];
 }
 
-/** The caller sends the first to the relay, and the relay sends the second to the member. */
+/**
+ * The caller calls `relay_method` on the relay, and the relay calls `deliver_method` on the target member.
+ */
 const relay_method = 'mesh.relay';
 const deliver_method = 'mesh.deliver';
 
@@ -71,7 +73,7 @@ export class RelayedCalls {
     return null;
   }
 
-  /** It fails with the codes of a direct call. */
+  /** Calls member `to` through member `via`. It fails with the same error codes as a direct call. */
   async call(
     via: number,
     to: number,

@@ -1,6 +1,6 @@
 /**
- * A connected socket as a byte stream with flow control. A writer that goes on although it was told to stop
- * loses the socket, not the agent its memory.
+ * Wraps a connected socket as a byte stream with flow control. If a writer keeps writing after `write` has
+ * returned false, the socket is destroyed, so that the agent does not run out of memory.
  */
 import type { Socket } from 'node:net';
 import type { FlowStream } from './flow.ts';

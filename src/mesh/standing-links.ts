@@ -16,7 +16,7 @@ export type Topology =
 
 /**
  * - `full`: a link of the full mesh. Only the lower peer ID dials it.
- * - `voters`: both ends vote. Silence is noticed within seconds even if nothing is sent.
+ * - `voters`: both ends are voters. A failure is noticed within seconds even if nothing is sent.
  * - `standing`: it is kept open, but rarely checked while it is idle.
  * - `on-demand`: it is dialled when it is needed, and closed when it is idle.
  */
@@ -37,7 +37,10 @@ export function standingLinks(
   return new Map(kept.map((member) => [member, 'standing']));
 }
 
-/** A host that is not in the list has no neighbours: it is still replaying the log from before it joined. */
+/**
+ * A host that is not in the list has no neighbours. Such a host is still replaying the Raft log from before
+ * it joined.
+ */
 function ringNeighbours(self: number, members: readonly number[]): readonly number[] {
   const ring = members.toSorted((a, b) => a - b);
   const at = ring.indexOf(self);

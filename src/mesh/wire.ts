@@ -1,6 +1,6 @@
 /**
- * The one encoding of the mesh: msgpack without records, so that every frame can be read by itself. Encoded
- * bytes own their memory.
+ * The encoding of all messages of the mesh. It is msgpack without the record extension, so that every frame
+ * can be decoded by itself. Encoded bytes do not share memory with any other buffer.
  */
 import { Packr } from 'msgpackr';
 

@@ -62,7 +62,10 @@ export class FrameReader {
     }
   }
 
-  /** Where the frame that begins at `at` ends, if all of it is in `chunk` as mostly it is; otherwise 0. */
+  /**
+   * Returns where the frame that begins at `at` ends if all of it is in `chunk`, which is the usual case.
+   * Otherwise returns 0.
+   */
   #endOfWhole(chunk: Uint8Array, at: number): number {
     if (at + frame_header_bytes > chunk.byteLength) return 0;
     const length = frameLength(chunk, at);

@@ -1,13 +1,13 @@
 /**
- * One JSON object a line over a byte stream, in both directions between agent and keeper. Guarantees: a line
- * longer than the limit ends the connection instead of filling memory.
+ * Reads and writes one JSON object per line, which is the format between the agent and the keeper in both
+ * directions. A line that is longer than the limit ends the connection instead of filling memory.
  */
 
 export const max_line_bytes = 1_048_576;
 
 /**
- * Feed it chunks; it calls `onLine` for each complete object. Throws on a line that is too long or no JSON
- * object.
+ * Takes chunks of bytes, and calls `onLine` for each complete object. It throws on a line that is too long or
+ * is not a JSON object.
  */
 export class LineReader {
   #rest = '';

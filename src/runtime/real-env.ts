@@ -47,8 +47,8 @@ export function bootClock(): () => number {
 }
 
 /**
- * @param name shown in every log line: which agent speaks.
- * @param copy gets each line that goes to standard error
+ * @param name The name of the agent, which appears in every log line.
+ * @param copy Receives each line that is written to standard error.
  */
 export function createRealEnv(name: string, minimum: LogLevel = 'info', copy?: (line: string) => void): Env {
   const now_ms = bootClock();

@@ -33,13 +33,16 @@ export const max_guarded_delay_ms = 2_000;
 /** An agent that lived this long starts afresh with the shortest delay. */
 export const stable_ms = 60_000;
 /**
- * An agent that keeps failing may reach the leader in each of its short lives. Its guests would then be
+ * An agent that keeps failing may still reach the leader each time before it exits. Its guests would then be
  * paused again and again, and never fail over. After this long, the keeper therefore waits once for longer
  * than the failover timeout.
  */
 export const failing_limit_ms = 45_000;
 export const failover_delay_ms = 45_000;
-/** That wait is repeated this rarely. If all agents fail, it helps nobody and delays their return. */
+/**
+ * The interval between two such long waits. It is long because, if all agents are failing, the wait does not
+ * help and only delays their return.
+ */
 const failover_interval_ms = 900_000;
 
 /**

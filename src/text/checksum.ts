@@ -9,7 +9,10 @@ export interface Checksum {
   readonly file: string | undefined;
 }
 
-/** A checksum without a label is of the first algorithm that has its number of digits. */
+/**
+ * The number of hex digits of each algorithm. A checksum without a label is assigned to the first algorithm
+ * with its number of digits.
+ */
 const algorithms = Object.entries({
   md5: 32,
   sha1: 40,
@@ -81,8 +84,8 @@ function fileNameOf(source: string): string {
 }
 
 /**
- * The strongest checksum in the text, as `ALGORITHM:HEX`. In a list of several files, the name of `source`
- * chooses.
+ * Returns the strongest checksum in the text, as `ALGORITHM:HEX`. If the text lists several files, the file
+ * name of `source` selects the entry.
  * @throws TextError
  */
 export function checksumFor(text: string, source: string): string {

@@ -46,7 +46,8 @@ function characters(bytes: Uint8Array, lenient: boolean): string {
   const encoding = encodingOf(bytes.subarray(0, 4));
   const text = strictly(encoding, bytes);
   if (text !== null && !text.includes('\0')) return text;
-  // Only now: a password may well begin like an archive.
+  // The format is checked only after decoding has failed, because a password may begin with the same bytes as
+  // an archive.
   const format = fileFormatOf(bytes);
   const binary = bytes.includes(0);
   if (format !== null && !(binary && format.is_text))

@@ -5,7 +5,7 @@ export interface FileFormat {
   readonly name: string;
   /** What to do with such a file. */
   readonly advice: string;
-  /** Present if the format is text, which cannot explain a NUL byte. */
+  /** Present if the format is text. A file with a NUL byte is then not reported as this format. */
   readonly is_text?: true;
   /** The program that Skein unpacks it with, where it is a disk image. */
   readonly decompressor?: string;

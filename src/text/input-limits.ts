@@ -10,7 +10,7 @@ export const input_limits = {
   users_file: 16 * bytes_per_mib,
   /** JSON that becomes a request. Indentation makes the file larger than the request. */
   job_file: 16 * bytes_per_mib,
-  /** Some hold a license text and icons. */
+  /** An OVF descriptor. Some contain a license text and icons. */
   ovf_descriptor: 16 * bytes_per_mib,
   /** A whole cluster: Ganeti's config.data, and what the htools read. */
   cluster_file: 256 * bytes_per_mib,

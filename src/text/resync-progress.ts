@@ -6,7 +6,10 @@ interface Resync {
   readonly left_s?: number;
 }
 
-/** The disks of an instance are copied at the same time. It is null unless each has an estimate. */
+/**
+ * Returns the longest estimate, because the disks of an instance are copied at the same time. Returns null
+ * unless every resync has an estimate.
+ */
 export function secondsLeft(resyncs: readonly Resync[]): number | null {
   const known = resyncs.flatMap(({ left_s }) => left_s ?? []);
   return known.length === 0 || known.length < resyncs.length ? null : Math.max(...known);

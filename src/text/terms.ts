@@ -32,19 +32,19 @@ const resource_commands: Readonly<Record<string, string>> = {
   schedule: 'backup schedule',
 };
 
-/** For a resource of queries: the command that has its `list` and `info`, such as `skein backup schedule`. */
+/** Returns the command that has `list` and `info` for a query resource, such as `skein backup schedule`. */
 export const resourceCommand = (resource: string): string =>
   `skein ${resource_commands[resource] ?? resource}`;
 
-/** For a node's health, or for one word of its field `condition`. */
+/** Returns the standard term for a node's health, or for one word of its field `condition`. */
 export const conditionTerm = (name: string): string => conditions[name] ?? name;
 
-/** For the kind of evidence on which an instance got a new owner. */
+/** Returns the standard term for the kind of evidence on which an instance got a new owner. */
 export const evidenceTerm = (kind: string): string => evidence_kinds[kind] ?? kind;
 
 /**
- * For a text of the form `CONDITION: reason`. The manual and other messages use `lost`, `fenced` and
- * `suspect` too, so they stay.
+ * Translates the condition in a text of the form `CONDITION: reason`. It keeps `lost`, `fenced` and
+ * `suspect`, because the manual and other messages use them too.
  */
 export const conditionText = (text: string): string =>
   text.replace(/^(member|ailing|heard)(?=:|$)/, conditionTerm);
@@ -57,8 +57,8 @@ export function eventText({ kind, text }: { readonly kind: string; readonly text
 }
 
 /**
- * For an error. The agent names the opcode and its parameter, as API clients need, but a person has typed
- * neither.
+ * Rewords an error for people. The agent names the opcode and its parameter, as API clients need, but a
+ * person has typed neither.
  */
 export function failureText(message: string): string {
   return withEvidenceTerm(withoutOpcode(message), evidenceTerm);

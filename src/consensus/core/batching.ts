@@ -1,13 +1,15 @@
 /**
- * With adaptive timing, the learners of the relay tree get committed entries in batches, because no commit
- * waits for them and each append costs each of them a wake-up and a sync. A batch travels with a heartbeat. A
- * learner that waits for an entry asks the leader for it (seek.ts). Batching only delays messages, so no
- * guarantee depends on it.
+ * Batches the committed entries that go to learners through the relay tree, in which learners forward entries
+ * to other learners. It applies only with adaptive timing. No commit waits for these learners, and each
+ * append costs each of them a wake-up and a disk sync. A batch is sent with a heartbeat. A learner that needs
+ * an entry sooner asks the leader for it (seek.ts). Batching only delays messages, so no guarantee depends on
+ * it.
  */
 import type { CoreState } from './core-state.ts';
 
 /**
- * A batch of this many entries does not wait. It is well below what compaction keeps for members that lag.
+ * A batch of this many entries is sent without waiting for a heartbeat. It is well below the number of
+ * entries that compaction keeps for members that lag.
  */
 const full_batch = 128;
 

@@ -12,8 +12,8 @@ import type { Configuration, MemberId } from '../types.ts';
 const ticks_apart = 2;
 
 /**
- * How many ticks `id` waits before it campaigns, now that `leader` is lost. The first of the others does not
- * wait.
+ * Returns how many ticks `id` waits before it campaigns after `leader` is lost. The remaining voter with the
+ * lowest number does not wait.
  */
 export function campaignDelay(configuration: Configuration, id: MemberId, leader: MemberId): number {
   const { voters, voters_outgoing } = configuration;

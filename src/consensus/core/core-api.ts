@@ -54,7 +54,10 @@ export interface CoreInitial {
   readonly hard_state: HardState;
   readonly snapshot: SnapshotMeta;
   readonly entries: readonly Entry[];
-  /** The state machine's durable index (>= snapshot.index): entries up to here are not handed out again. */
+  /**
+   * The index up to which the state machine is durable, which is at least `snapshot.index`. These entries are
+   * not returned for applying again.
+   */
   readonly applied: number;
   /**
    * Describes the damage if this member's storage is unreliable. The member then receives entries, but never
@@ -74,8 +77,8 @@ export type ProposeResult =
 export interface Core {
   tick(): void;
   /**
-   * The caller may sleep for this many ticks, if it delivers those that are due before anything else. At
-   * least 1.
+   * Returns how many ticks the caller may sleep, which is at least 1. On waking, the caller must deliver the
+   * ticks that are due before any other input.
    */
   idleTicks(): number;
   /** Returns the leader if timing is adaptive, this member votes and a heartbeat is late, and otherwise 0. */
@@ -83,8 +86,8 @@ export interface Core {
   /** The leader's host does not answer: forget the leader, and start a pre-vote in `delay_ticks`. */
   leaderUnreachable(delay_ticks: number): void;
   /**
-   * Only for a leader: for how long its voters had had no contact with an earlier leader when they elected
-   * it.
+   * Only on a leader: returns how long its voters had been without contact to an earlier leader when they
+   * elected it.
    */
   electedAfter(): Silence;
   step(message: Message): void;
@@ -93,7 +96,10 @@ export interface Core {
    * message breaks an invariant in {@link step}, unless {@link markFaulty} is called first.
    */
   provenLoss(message: Message): string | null;
-  /** From now on this member neither leads, votes nor counts. The caller must make that durable. */
+  /**
+   * From now on, this member does not lead, vote or count towards a quorum. The caller must record that
+   * durably.
+   */
   markFaulty(reason: string): void;
   propose(payloads: readonly Uint8Array[]): ProposeResult;
   /**
@@ -108,8 +114,8 @@ export interface Core {
    */
   requestRead(context: number): boolean;
   /**
-   * The connection to the leader closed: forget it and start a pre-vote in `delay_ticks` (0: now). No effect
-   * when `id` does not lead.
+   * Reports that the connection to member `id` has closed. If `id` is the leader, this member forgets it and
+   * starts a pre-vote after `delay_ticks` (at once if 0).
    */
   leaderLost(id: MemberId, delay_ticks: number): void;
   /** Flow control: the connection to a peer came up (probe it at once) or went down. */
@@ -120,7 +126,7 @@ export interface Core {
    * lacks.
    */
   awaitIndex(index: number): void;
-  /** Without a leader, asks that member once for the committed entries that this one lacks. */
+  /** If this member has no leader, it asks the member `id` once for the committed entries that it lacks. */
   seekFrom(id: MemberId): void;
   /**
    * On a leader, returns the commit index if a member has entries that it was not told are committed.

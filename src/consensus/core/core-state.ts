@@ -63,11 +63,11 @@ export class CoreState {
    * heartbeat counts, but forwarded entries and pre-votes do not.
    */
   silent_ticks = 0;
-  /** Answers of the campaign under way. */
+  /** The answers received in the current campaign. */
   votes = new Map<MemberId, boolean>();
   /**
-   * For how long this member, and each that voted for it in its last campaign, had been without a leader.
-   * Pre-votes do not report that.
+   * How long this member, and each member that voted for it in its last campaign, had been without a leader.
+   * Replies to pre-votes do not report that.
    */
   silences = new Map<MemberId, Silence>();
   leadership: Leadership | null = null;

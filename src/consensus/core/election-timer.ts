@@ -6,7 +6,7 @@
  */
 
 /**
- * The first repetition comes after this many ticks at least, and fewer than
+ * The first retry of a campaign comes after at least this many ticks, and after fewer than
  * `first_retry_ticks + retry_spread_ticks`.
  */
 const first_retry_ticks = 3;

@@ -35,8 +35,8 @@ export function campaign(s: CoreState, transfer: boolean): void {
 }
 
 /**
- * A campaign may begin: this member is no leader, may campaign, and its last vote for itself is not still
- * being written.
+ * Returns whether a campaign may begin: this member is not the leader, is eligible, and is not still writing
+ * its last vote for itself.
  */
 export function mayCampaign(s: CoreState): boolean {
   return s.role !== 'leader' && s.promotable && !(s.role === 'candidate' && !ownVoteIsDurable(s));

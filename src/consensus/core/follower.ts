@@ -72,7 +72,10 @@ export function provenLoss(s: CoreState, m: Heartbeat): string | null {
   return null;
 }
 
-/** A snapshot of a prefix of the log only says that this prefix is committed (thesis, figure 5.3, step 6). */
+/**
+ * Commits up to a snapshot and returns true if the log already contains the snapshot's last entry. Such a
+ * snapshot only shows that this prefix of the log is committed (thesis, figure 5.3, step 6).
+ */
 export function fastForward(s: CoreState, meta: SnapshotMeta): boolean {
   if (meta.index <= s.commit) return true;
   if (!s.log.matches(meta.index, meta.term)) return false;
@@ -82,7 +85,7 @@ export function fastForward(s: CoreState, meta: SnapshotMeta): boolean {
   return true;
 }
 
-/** Log store and state machine have been replaced by a snapshot. */
+/** Call it after the log store and the state machine have been replaced by a snapshot. */
 export function onInstalled(s: CoreState, meta: SnapshotMeta): void {
   if (meta.index <= s.commit) return;
   // Snapshot chunks do not pass through step(), so this member may not have entered the snapshot's term yet.

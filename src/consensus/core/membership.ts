@@ -1,7 +1,7 @@
 /**
- * Which configuration follows from which changes (thesis, chapter 4). Pure: a refused change leaves
- * everything as it was. Three transitions: a simple one that changes at most one voter, into a joint
- * configuration, and out of it.
+ * Computes the Raft configuration that results from membership changes (Ongaro's thesis, chapter 4). The
+ * functions are pure, so a refused change has no effect. There are three transitions: a simple one that
+ * changes at most one voter, entering a joint configuration, and leaving it.
  */
 
 import type { Configuration, MemberChange, MemberId } from '../types.ts';
@@ -31,7 +31,10 @@ export function simpleChange(from: Configuration, changes: readonly MemberChange
   return accepted(draft, from.auto_leave);
 }
 
-/** Any number of changes; from now on both the old and the new voters must agree, each by majority. */
+/**
+ * Enters a joint configuration, which allows any number of changes. Decisions then need a majority of both
+ * the old and the new voters.
+ */
 export function enterJoint(
   from: Configuration,
   changes: readonly MemberChange[],
@@ -60,8 +63,8 @@ export function leaveJoint(from: Configuration): ChangeResult {
 }
 
 /**
- * The smallest transition that makes all `changes`: a simple one if it will do, otherwise a joint one that
- * ends itself.
+ * Returns the simplest transition that makes all `changes`. That is a simple change if possible, and
+ * otherwise a joint configuration that is left automatically.
  */
 export function planChange(from: Configuration, changes: readonly MemberChange[]): ChangeResult {
   const simple = simpleChange(from, changes);

@@ -24,8 +24,8 @@ export function propose(s: CoreState, payloads: readonly Uint8Array[]): ProposeR
 }
 
 /**
- * One change of the configuration at a time, and none before an entry of the own term is committed (thesis,
- * section 4.1).
+ * Proposes a membership change. Only one may be in progress, and none is allowed before an entry of the
+ * leader's own term is committed (thesis, section 4.1).
  */
 export function proposeChange(s: CoreState, changes: readonly MemberChange[]): ProposeResult {
   const barred = notNow(s);

@@ -23,7 +23,7 @@ type RelayedProgress = Omit<MemberProgress, 'learner' | 'faulty'>;
 
 /**
  * A learner that the leader feeds directly loses its place in the tree after this many heartbeat intervals
- * without an answer. `patience` lengthens that under adaptive timing.
+ * without an answer. The function `patience` lengthens that timeout under adaptive timing.
  */
 const direct_heartbeats = 3;
 /**
@@ -203,7 +203,10 @@ function matchHeard(s: CoreState, id: MemberId): number {
   return s.lead.relays.relayed.get(id)?.match ?? s.lead.progress.get(id)?.match ?? 0;
 }
 
-/** Puts a tree into force. */
+/**
+ * Makes `tree` the current relay tree, and updates the progress tracking and the relays' assignments to
+ * match.
+ */
 function follow(s: CoreState, tree: Map<MemberId, MemberId>): void {
   const { relays, progress, rounds } = s.lead;
   const before = relays.tree;

@@ -44,7 +44,7 @@ export function mayBeFed(s: CoreState, m: Message): boolean {
   return m.term > s.term || m.round > s.relayed_round;
 }
 
-/** Takes the duty that came with a heartbeat, and passes the heartbeat on. */
+/** Accepts the relay assignment that came with a heartbeat, and forwards the heartbeat to the children. */
 export function takeDuty(s: CoreState, m: Heartbeat): void {
   if (m.relay === undefined || m.relay.below.length === 0) s.relaying = null;
   if (m.relay === undefined) return;
@@ -64,7 +64,7 @@ export function takeDuty(s: CoreState, m: Heartbeat): void {
   s.relaying = { term: s.term, leader, until, children };
 }
 
-/** What this relay knows of those below it, for its next answer upward. */
+/** Returns the progress of the learners below this relay, for its next heartbeat reply. */
 export function reportsOf(s: CoreState): readonly RelayReport[] {
   const reports: RelayReport[] = [];
   for (const { progress, round, reports: below, lost } of s.relaying?.children.values() ?? []) {

@@ -16,7 +16,7 @@ import { usesRelays } from './relay-plan.ts';
 /** A member seeks after this many election timeouts without a leader. Most elections end sooner. */
 const patience_timeouts = 2;
 
-/** Besides the voters, a member asks this many of those before and after it by number. */
+/** Besides the voters, a member asks this many members on each side of it in the order of member numbers. */
 const neighbours = 2;
 
 /**

@@ -30,7 +30,7 @@ export class LeaderContact {
   #heard_at = 0;
   /** Whether the last leader is taken to be gone, because it gave up its role or its connection closed. */
   #has_left = false;
-  /** Until when leaders before that one may rely on their last quorum round. */
+  /** The tick until which the leaders before the last one may rely on their last quorum round. */
   #earlier_until = 0;
 
   constructor(election_ticks: number) {

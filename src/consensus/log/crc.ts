@@ -1,6 +1,6 @@
 /**
- * Checksums of what is written to disk. CRC32 finds torn and rotted bytes; the chain hash ties each record to
- * all that came before it, so that a record that is missing, old or in the wrong place is found too.
+ * Checksums for the Raft log on disk. CRC32 detects torn writes and corrupted bytes. The chain hash links
+ * each record to all earlier records, so that a missing, stale or misplaced record is detected too.
  */
 import { hash } from 'node:crypto';
 import { crc32 as zlibCrc32 } from 'node:zlib';
@@ -15,7 +15,8 @@ export function crc32(bytes: Uint8Array): number {
 
 /** The chain hash of a record whose bytes include its predecessor's chain hash. */
 export function chainHash(record: Uint8Array): Uint8Array {
-  // As text: a buffer from Node costs twice as much as the hash in it.
+  // The digest is requested as a string, because Node's allocation of a buffer costs twice as much as the
+  // hash itself.
   const digest = hash('sha256', record, 'binary');
   const chain = new Uint8Array(chain_bytes);
   for (let at = 0; at < chain_bytes; at += 1) chain[at] = digest.charCodeAt(at);
@@ -23,8 +24,8 @@ export function chainHash(record: Uint8Array): Uint8Array {
 }
 
 /**
- * Whether two byte strings are equal. For hashes: of so few bytes a loop is over before a call of Node's has
- * begun.
+ * Returns whether two byte strings are equal. It is meant for hashes, which are so short that a loop is
+ * faster than a call into Node's native code.
  */
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;

@@ -1,6 +1,6 @@
 /**
- * Begins an empty log where none is. Nothing is promised on it before this has resolved; what a crash leaves
- * of it may be overwritten.
+ * Creates an empty Raft log in a directory that has none. Nothing relies on the log before this has resolved,
+ * so files that a crash leaves behind may be overwritten.
  */
 
 import { writeBoundary } from '../snapshot/snapshot-file.ts';

@@ -1,10 +1,11 @@
 /**
- * What the log store says of what it finds. None of these changes anything on disk by itself.
+ * The errors that the Raft log store reports about the files that it finds. None of them changes anything on
+ * disk.
  */
 
 /**
- * A record that had been promised is damaged or missing: the member must not vote or count until it is added
- * anew.
+ * A record that had been reported as durable is damaged or missing. The member must not vote or count towards
+ * a quorum until it has rejoined as a new member.
  */
 export class LogCorruptError extends Error {
   readonly file: string;
@@ -23,7 +24,7 @@ export class LogCorruptError extends Error {
   }
 }
 
-/** The directory holds no log. A member that had one must not begin again with an empty one. */
+/** The directory holds no Raft log. A member that once had a log must not start again with an empty one. */
 export class LogMissingError extends Error {
   constructor() {
     super('no Raft log was found in the data directory');

@@ -1,7 +1,10 @@
 /**
- * Reads a log directory and says what is in it. It changes nothing: damage is a {@link LogCorruptError},
- * found before anything is written, and what a crash left behind (a torn tail, files no longer needed) is
- * listed for the store to clear away.
+ * Reads a Raft log directory and reports its contents, without changing anything. Damage is thrown as a
+ * {@link LogCorruptError}, before anything is written. The leftovers of a crash (a torn last write, files
+ * that are no longer needed) are listed, so that the store can remove them.
+ *
+ * The log consists of segment files (segment.ts). A "slot" is a segment's header, which holds the term and
+ * the vote. The "boundary" records up to which index the log has been compacted.
  */
 
 import { type Boundary, readBoundary, snapshot_files } from '../snapshot/snapshot-file.ts';
@@ -40,20 +43,20 @@ export interface RecoveredLog {
   readonly boundary: Boundary;
   readonly boundary_whole: boolean;
   readonly hard_state: HardState;
-  /** After the boundary, without gaps. */
+  /** The entries after the boundary, without gaps. */
   readonly entries: readonly Entry[];
   readonly segments: readonly RecoveredSegment[];
-  /** The last segment, where appending goes on. */
+  /** The last segment, to which new entries are appended. */
   readonly active: {
     readonly number: number;
     readonly slot: Slot;
     readonly which: 0 | 1;
     readonly end: number;
     readonly point: ChainPoint;
-    /** Bytes beyond `end` that a crash left. */
+    /** The number of bytes after `end` that an incomplete write has left. */
     readonly torn_bytes: number;
   };
-  /** Segments before the boundary, or begun and never used. */
+  /** The file names of the segments that lie before the boundary, or that were created but never used. */
   readonly leftover: readonly string[];
 }
 
@@ -92,8 +95,9 @@ export async function recoverLog(disk: LogDisk): Promise<RecoveredLog> {
   const point = sealed?.end ?? slot.base;
   const last_index = entries.at(-1)?.index ?? boundary.meta.index;
   const newest = sealed !== undefined && sealed.end.batch > slot.batch ? sealed.hard_state : slot.hard_state;
-  // A slot may outlive its batch. Term and vote count then, but its commit index was for entries that are
-  // gone: at the same index another leader's may stand, which were never committed.
+  // A crash can leave a slot on disk without the batch that was written with it. The slot's term and vote are
+  // then still valid, but its commit index refers to entries that were lost. The log may have another
+  // leader's uncommitted entries at those indexes, so the commit index of the last complete batch is used.
   const kept = slot.batch > point.batch ? lastSealed(scanned)?.hard_state.commit : newest.commit;
   const commit = Math.min(Math.max(kept ?? 0, boundary.meta.index), last_index);
   return {
@@ -118,7 +122,7 @@ function lastSealed(scanned: readonly Scanned[]): ScannedBatch | undefined {
   return scanned.findLast(({ scan }) => scan.batches.length > 0)?.scan.batches.at(-1);
 }
 
-/** A sector that cannot be read is damage like any other. */
+/** Reads a file, and reports an I/O error (EIO) as damage to the log. */
 async function readWhole(disk: LogDisk, name: string): Promise<Uint8Array> {
   try {
     return await disk.read(name);
@@ -130,8 +134,8 @@ async function readWhole(disk: LogDisk, name: string): Promise<Uint8Array> {
 }
 
 /**
- * What is left of a damaged log, for the report: where its longest good prefix ends, and term and vote. Each
- * segment counts as far as it follows the one before.
+ * Inspects a damaged log for the damage report. It returns the last index of the longest intact prefix, and
+ * the term and vote if they are readable. A segment counts only if it continues the intact segment before it.
  */
 export async function assessDamage(
   disk: LogDisk,
@@ -157,8 +161,8 @@ export async function assessDamage(
 }
 
 /**
- * A crash while the log moved on to a new segment leaves one that nothing was written to and that the segment
- * before does not know of. Takes it off the list; returns its name.
+ * Removes the last segment from `scanned` if it is unused, and returns its name, or else null. A crash during
+ * the switch to a new segment can leave an empty segment whose predecessor is not yet sealed.
  */
 function dropUnused(scanned: Scanned[]): string | null {
   const last = scanned.at(-1);
@@ -170,7 +174,10 @@ function dropUnused(scanned: Scanned[]): string | null {
   return last.name;
 }
 
-/** Each segment is whole and continues the one before; only the last may have a torn tail. */
+/**
+ * Throws unless each segment is intact and continues the previous one. Only the last segment may end in a
+ * torn write.
+ */
 function checkSegments(scanned: readonly Scanned[]): void {
   let previous: ChainPoint | null = null;
   for (const [i, { number, name, scan }] of scanned.entries()) {

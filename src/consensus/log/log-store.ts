@@ -1,9 +1,14 @@
 /**
- * The durable log. What `append` resolved for survives a crash at any moment; what it did not is there in
- * full or not at all. Overlapping appends share one write and one fdatasync. It must never drop or alter a
- * record that was promised: a log found damaged at opening is set aside whole, and a new one that says so
- * takes its place (set-aside.ts). After a failed write or sync the store refuses everything (what the kernel
- * holds is unknown then; asking again would lie).
+ * The durable Raft log. Once `append` has resolved, its data survives any crash. An append that has not
+ * resolved is stored either completely or not at all. Concurrent appends share one write and one fdatasync.
+ *
+ * The store must never drop or alter a record that it has reported as durable. A log that is found damaged on
+ * opening is set aside as a whole, and is replaced by an empty log that is marked as faulty (set-aside.ts).
+ * After a failed write or sync, the store rejects every call, because the state of the page cache is then
+ * unknown and a second sync could falsely report success.
+ *
+ * A "slot" is a segment's header, which holds the term and the vote (segment.ts). The "boundary" records up
+ * to which index the log has been compacted.
  */
 import { empty_configuration } from '../core/configuration.ts';
 import { type Boundary, readBoundary, snapshot_files, writeBoundary } from '../snapshot/snapshot-file.ts';
@@ -29,26 +34,41 @@ import type { WriteGuard } from './write-guard.ts';
 export interface LogStoreOptions {
   /** A segment that reached this size is followed by a new one. Default 4 MiB. */
   readonly segment_bytes?: number;
-  /** Space set aside for a full disk: one segment and one compaction. 0: none. Default 16 MiB. */
+  /**
+   * The size of the reserve file, which is deleted when the disk is full so that one more segment and one
+   * compaction fit. 0 disables it. The default is 16 MiB.
+   */
   readonly reserve_bytes?: number;
-  /** Room made at the end of a segment at a time, which makes syncs cheaper. Default 0: none. */
+  /**
+   * How much space is preallocated at the end of a segment at a time, which makes syncs cheaper. The default
+   * is 0, which disables preallocation.
+   */
   readonly room_bytes?: number;
-  /** A timer. With it, the slot is written only once in {@link burst_ms}; without it, with every batch. */
+  /**
+   * A timer function. If it is given, the slot is written at most once in {@link burst_ms}, and otherwise
+   * with every batch.
+   */
   readonly after?: ReplicaEnv['after'] | undefined;
   readonly warn?: (message: string, fields: Record<string, unknown>) => void;
 }
 
-/** For {@link LogStoreOptions.room_bytes} on a file system: of 4 MiB some nine syncs pay for growth. */
+/**
+ * The value of {@link LogStoreOptions.room_bytes} for a real file system. With it, only about nine syncs of a
+ * 4 MiB segment have to grow the file.
+ */
 export const log_room_bytes = 512 * 1024;
 
-/** For this long after a batch that synced the slot, further batches leave the slot alone. */
+/**
+ * For this long after a batch has synced the slot, further batches skip writing the slot. This period is
+ * called a burst.
+ */
 const burst_ms = 20;
 
 /** A {@link LogStore} that says when its disk is full. */
 export interface DiskLogStore extends LogStore {
   /**
-   * True from when the reserve had to be given up until a compaction made it anew: compact now, take on
-   * little.
+   * Returns true from when the disk became full and the reserve file was deleted, until a compaction has
+   * re-created the reserve. Meanwhile the caller should compact promptly and accept little new data.
    */
   underPressure(): boolean;
 }
@@ -68,12 +88,12 @@ interface Exclusive {
   readonly reject: (error: unknown) => void;
 }
 
-/** One write takes at most about this much; the rest waits for the next. */
+/** The approximate maximum size of one write. Further appends wait for the next write. */
 const max_batch_bytes = 8 * 1024 * 1024;
 
 /**
- * Begins a new log: of a new group, when `configuration` has this member as its one voter; of a member that
- * waits to be added, when it is empty.
+ * Creates a new log. For a new Raft group, `configuration` has this member as its only voter. For a member
+ * that waits to be added to a group, it is empty.
  * @throws {@link LogExistsError} if there is a log already.
  */
 export async function bootstrapLog(
@@ -86,8 +106,9 @@ export async function bootstrapLog(
 }
 
 /**
- * The name of a file that a bootstrap must not touch; null: there is none. What a bootstrap that died leaves
- * is an empty first segment and at most a torn first copy of the boundary: nothing was promised on it.
+ * Returns the name of a file that shows that a log exists, which a bootstrap must not overwrite, or null if
+ * there is none. An interrupted bootstrap leaves only an empty first segment and at most a torn first copy of
+ * the boundary. Those may be overwritten, because nothing has relied on them.
  */
 async function foundByBootstrap(disk: LogDisk): Promise<string | null> {
   const names = await disk.list();
@@ -111,9 +132,10 @@ async function foundByBootstrap(disk: LogDisk): Promise<string | null> {
 }
 
 /**
- * Opens a log. One that is damaged is set aside, and an empty one opened that carries the fault in `initial`:
- * it is for a member that listens and neither votes nor counts.
- * @throws {@link LogMissingError}; {@link LogCorruptError} when even the new log cannot be read back
+ * Opens a log. A damaged log is set aside, and an empty one is opened that reports the fault in `initial`.
+ * Such a member receives entries, but neither votes nor counts towards a quorum.
+ * @throws {@link LogMissingError} if there is no log
+ * @throws {@link LogCorruptError} if even the new log cannot be read back
  */
 export async function openLogStore(disk: LogDisk, options: LogStoreOptions = {}): Promise<DiskLogStore> {
   const known = await readFault(disk);
@@ -171,11 +193,14 @@ class Store implements DiskLogStore {
   readonly #options: Required<LogStoreOptions>;
   readonly #queue: (Append | Exclusive)[] = [];
   #boundary: Boundary;
-  /** Oldest first; the last is being written. `min_index`: the lowest index written into it. */
+  /**
+   * The segments, oldest first. The last one is being written. `min_index` is the lowest index written into a
+   * segment.
+   */
   #segments: { readonly number: number; min_index: number | null }[];
   #writer: SegmentWriter;
   #reserved: boolean;
-  /** Null outside a burst. */
+  /** Cancels the timer that ends the current burst (see `burst_ms`). Null outside a burst. */
   #cancelBurst: (() => void) | null = null;
   #pressure = false;
   #failure: Error | null = null;
@@ -242,10 +267,11 @@ class Store implements DiskLogStore {
   }
 
   /**
-   * Takes the queue down to nothing. Never rejects: who waits is told, and the store is of no use afterwards.
+   * Processes the queue until it is empty. It never rejects. On an error, all queued calls are rejected, and
+   * the store is unusable afterwards.
    */
   async #work(): Promise<void> {
-    // Calls of the same turn belong to the same write.
+    // Yield once, so that calls from the same event-loop turn are combined into one write.
     await null;
     while (this.#queue.length > 0) {
       const taken = this.#take();
@@ -319,8 +345,8 @@ class Store implements DiskLogStore {
   }
 
   /**
-   * The new segment is durable before the old one is sealed, and that before anything is written to the new
-   * one.
+   * Switches to a new segment. The order matters: the new segment is made durable, then the old one is
+   * sealed, and only then is anything written to the new one.
    */
   async #roll(): Promise<void> {
     const { hard_state, point, number } = this.#writer;
@@ -354,7 +380,7 @@ class Store implements DiskLogStore {
     await this.#moveBoundary(meta, next.number);
   }
 
-  /** First the boundary, durably; then what lies before it goes. */
+  /** Writes the new boundary durably, and only then deletes the segments before it. */
   async #moveBoundary(meta: SnapshotMeta, first_segment: number): Promise<void> {
     const boundary = { sequence: this.#boundary.sequence + 1, first_segment, meta };
     await writeBoundary(this.#disk, boundary, this.#withReserve);
@@ -370,8 +396,8 @@ class Store implements DiskLogStore {
   }
 
   /**
-   * Does `write`; on a full disk gives the reserve up and does it once more. Only for writes that are whole
-   * again when repeated, never for a sync.
+   * Runs `write`. If the disk is full, it deletes the reserve file and runs `write` once more. Use it only
+   * for writes that are safe to repeat, and never for a sync.
    */
   readonly #withReserve: WriteGuard = async (write) => {
     try {

@@ -1,9 +1,11 @@
 /**
- * Rewrites the configuration of a log to one voter, offline, after a majority was lost for good. It breaks
- * what Raft promises (what only the lost voters had is gone), so nothing but an operator's explicit order may
- * lead here. It guarantees that the log is either as it was or recovered, whatever moment it is cut off at,
- * and that a second call changes nothing. It must never drop or alter an entry that is in the log. The thesis
- * has no such operation; the configuration takes effect by being the last in the log (section 4.1).
+ * Rewrites the configuration in a Raft log to a single voter, offline, after a majority has been lost
+ * permanently. This breaks Raft's guarantees, because entries that only the lost voters had are gone. It must
+ * therefore run only on an administrator's explicit command.
+ *
+ * If it is interrupted at any point, the log is either unchanged or fully recovered, and a second call
+ * changes nothing. It must never drop or alter an existing entry. Ongaro's thesis has no such operation. The
+ * new configuration takes effect because it is the last one in the log (section 4.1).
  */
 import {
   configurationOf,
@@ -14,14 +16,20 @@ import {
 import type { Configuration, Entry, LogStore, MemberId } from '../types.ts';
 import { describeFault } from './set-aside.ts';
 
-/** Beyond any term that the lost voters may reach among themselves: an election takes a second at least. */
+/**
+ * A recovery raises the term by this much. The lost voters cannot reach such a term among themselves, because
+ * an election takes at least a second.
+ */
 export const term_step = 1_000_000;
 
-/** Where the recovered log goes on: decided once, kept, and then carried out as often as it takes. */
+/**
+ * The plan of a recovery. It is computed once and stored, so that an interrupted recovery can be repeated
+ * with the same values.
+ */
 export interface LogRecovery {
-  /** The member that alone will vote. */
+  /** The member that becomes the only voter. */
   readonly self: MemberId;
-  /** Of the configuration entry; the application's entry follows it. */
+  /** The index of the new configuration entry. The application's command entry follows it. */
   readonly index: number;
   readonly term: number;
 }
@@ -50,11 +58,11 @@ export function planLogRecovery(found: LogStore['initial'], self: MemberId): Log
 }
 
 /**
- * Appends, in one synced write, the configuration with one voter (all other members stay as learners) and
- * `command`. Entries before them that were never committed become so: none of the lost voters can say
- * otherwise any more.
- * @returns false when the log was recovered so already
- * @throws Error when the log is not the one that was planned for
+ * Appends two entries in one synced write: a configuration with `self` as the only voter and all other
+ * members as learners, and `command`. Earlier uncommitted entries will thereby be committed, because the lost
+ * voters can no longer replace them.
+ * @returns false if this recovery has already been applied to the log
+ * @throws Error if the log does not match the plan
  */
 export async function recoverLogTo(
   log: LogStore,
@@ -66,7 +74,8 @@ export async function recoverLogTo(
   const there = entries.find((entry) => entry.index === index);
   const compacted = snapshot.index >= index && hard_state.term >= term;
   if (there?.term === term || compacted) return false;
-  // The term alone may be there already: it also stands outside the write that a crash tore.
+  // The planned term may already be stored without the entries. The term is also written to the segment's
+  // header, which can survive a crash that tears the write of the entries.
   if (log.initial.fault !== undefined || last.index !== index - 1 || hard_state.term > term) {
     throw new Error(
       `the log ends at index ${last.index} in term ${hard_state.term}: expected ${index - 1} and no term above ${term}`,

@@ -1,6 +1,7 @@
 /**
- * Space set aside on disk: given up when the disk is full, so that one segment and one compaction still fit
- * and the cluster survives a full disk. It is complete or it has another name.
+ * Reserves disk space in a file. The file is deleted when the disk is full, so that one more segment and one
+ * compaction still fit, and the cluster survives. It is written under another name, and renamed only when it
+ * is complete.
  */
 import type { LogDisk } from '../types.ts';
 
@@ -13,7 +14,9 @@ export function isDiskFull(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT');
 }
 
-/** Makes the reserve if it is missing. False: there is no room for it now. */
+/**
+ * Creates the reserve file if it is missing. Returns false if `size` is 0 or there is not enough free space.
+ */
 export async function makeReserve(disk: LogDisk, names: readonly string[], size: number): Promise<boolean> {
   if (names.includes(building_file)) await disk.remove(building_file);
   if (names.includes(reserve_file)) return true;
@@ -39,7 +42,7 @@ export async function makeReserve(disk: LogDisk, names: readonly string[], size:
   }
 }
 
-/** Gives the space back to the disk. */
+/** Deletes the reserve file, to free its space. */
 export async function releaseReserve(disk: LogDisk): Promise<void> {
   await disk.remove(reserve_file);
   await disk.syncDirectory();

@@ -1,6 +1,7 @@
 /**
- * Writes one segment. After a failed call the writer is in an unknown state and must not be used again,
- * except to close it; only a failed write of a record may be repeated, through the `guard`.
+ * Writes one segment file of the Raft log. The format, including its two header copies ("slots"), is
+ * described in segment.ts. After a failed call, the writer is in an unknown state, and may only be closed.
+ * Only a failed write of a record may be repeated, through the `guard`.
  */
 
 import type { Entry, HardState, LogDisk, LogFile } from '../types.ts';
@@ -20,10 +21,10 @@ export class SegmentWriter {
   readonly number: number;
   readonly #file: LogFile;
   #slot: Slot;
-  /** Where the last *synced* slot is; only the other one may be written. */
+  /** Which of the two slots was synced last. Only the other one may be overwritten. */
   #synced_at: 0 | 1;
   #end: number;
-  /** Up to here the file has room that was written once, with zeros: see {@link append}. */
+  /** The end of the preallocated space, which has been filled with zeros. See {@link append}. */
   #room_end: number;
   #point: ChainPoint;
 
@@ -37,7 +38,7 @@ export class SegmentWriter {
     this.#point = point;
   }
 
-  /** A new segment, durable under its name when this resolves. */
+  /** Creates a segment. Both its content and its directory entry are durable when this resolves. */
   static async create(
     disk: LogDisk,
     number: number,
@@ -61,7 +62,7 @@ export class SegmentWriter {
       await guard(async () => {
         await file.truncate(0);
         await file.write(slotOffset(0), encodeSlot(slot));
-        // Term and vote are stored twice from the first moment on.
+        // Write both slots, so that the term and the vote are stored twice from the start.
         await file.write(slotOffset(1), encodeSlot({ ...slot, sequence: 1 }));
         await file.truncate(end);
       });
@@ -75,8 +76,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Goes on with a segment that was read: drops its torn tail and makes durable what is relied on from here
-   * on.
+   * Reopens an existing segment for appending. It truncates a torn last write, and syncs the rest, because
+   * the member relies on it from now on.
    */
   static async resume(
     disk: LogDisk,
@@ -94,7 +95,7 @@ export class SegmentWriter {
     const writer = new SegmentWriter(file, slot, found.which, found.end, found.point);
     try {
       if (found.torn_bytes > 0) await file.truncate(found.end);
-      // What was read may so far be in the page cache only.
+      // The data that was read may exist only in the page cache so far.
       await file.sync();
       await writer.markDurable(true);
     } catch (error) {
@@ -128,13 +129,13 @@ export class SegmentWriter {
   }
 
   /**
-   * One batch: durable when it resolves. The slot goes out under the same sync and says only what was durable
-   * before.
-   * @param room_bytes how much room to make behind a batch that needs more than there is; at most as much as
-   * the segment has by then. A sync after a write into such room takes one write of the disk; where the file
-   * grows, the file system has to record that as well.
-   * @param slot_is_recent whether the slot was synced a moment ago. If so, a batch that fits the room and
-   * keeps the term and the vote is stored with one system call instead of three.
+   * Writes one batch, which is durable when this resolves. The slot is written under the same sync, so its
+   * `durable_end` covers only the earlier batches.
+   * @param room_bytes how much space to preallocate after a batch that exceeds the preallocated space. It is
+   * capped at the segment's size by then. A sync after a write into preallocated space needs only one disk
+   * write, whereas growing the file also needs a metadata update.
+   * @param slot_is_recent whether the slot was synced a moment ago. If so, a batch that fits into the
+   * preallocated space and keeps the term and the vote is stored with one system call instead of three.
    */
   async append(
     entries: readonly Entry[],
@@ -161,15 +162,16 @@ export class SegmentWriter {
   }
 
   /**
-   * Notes in the slot that everything written is durable, so that damage to the last batch can be told from a
-   * torn write. Without `sync` it reaches the disk some time later, which is soon enough.
+   * Records in the slot that everything written so far is durable, so that later damage to the last batch can
+   * be distinguished from a torn write. Without `sync`, the slot reaches the disk some time later, which is
+   * sufficient.
    */
   async markDurable(sync: boolean): Promise<void> {
     await this.#writeSlot({ batch: this.#point.batch, durable_end: this.#end });
     if (sync) await this.#sync();
   }
 
-  /** Notes that a successor exists, and gives back the room that was not used. */
+  /** Records that the next segment exists, and releases the unused preallocated space. */
   async seal(): Promise<void> {
     if (this.#room_end > this.#end) await this.#file.truncate(this.#end);
     await this.#writeSlot({ batch: this.#point.batch, durable_end: this.#end, sealed: true });
@@ -181,8 +183,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Zeros from `end` on, if it is beyond what there is. For want of space there is none: the batch itself
-   * fits.
+   * Preallocates zeros after `end`, if `end` is beyond the preallocated space. A full disk is not an error
+   * here, because the batch itself has already been written.
    */
   async #makeRoom(end: number, room_bytes: number): Promise<void> {
     if (end <= this.#room_end) return;

@@ -1,19 +1,25 @@
 /**
- * The bytes of one log segment. Pure: it encodes, decodes and scans, and does no I/O.
+ * The file format of one segment of the Raft log. This module encodes, decodes and scans it, and does no I/O.
  *
- *     0        slot A  \  hard state and how far the file is known to be durable, written alternately
- *     4,096    slot B  /
- *     8,192    records: the entries of a batch, closed by the batch's seal; then the next batch …
+ *     0        slot A   Two header copies, written alternately. Each holds the hard state (term, vote
+ *     4,096    slot B   and commit index), and the offset up to which the file is known to be durable.
+ *     8,192    records  The entries of a batch, then that batch's seal, then the next batch …
  *
- * A *batch* is what one write and one sync made durable. All of it counts or nothing. The next batch is
- * written only after the sync of the one before, hence: a bad record that the slot calls durable, or that a
- * later batch follows, is corruption. In the last batch it is a torn write, which nobody was promised, if a
- * part of the write is missing: whole sectors, or the end. Where all of it is there, and some of it wrong,
- * that is corruption too. A sector that is missing reads as zeros, and so may one that was written. Hence the
- * seal says how many of its batch are blank by themselves, and no sector that holds part of the seal is: it
- * begins and ends with a byte that is not zero. The hard state is in the seal and, a page or more away, in
- * the slot; both go out under the same sync. Zeros at the end of a file are room that was made for later
- * batches: nothing that was written ends with one.
+ * A batch is the data that one write and one sync made durable. It counts either completely or not at all,
+ * and ends with a record called the seal. The next batch is written only after the previous one has been
+ * synced. A bad record is therefore corruption if the slot says that it was durable, or if a later batch
+ * follows it.
+ *
+ * In the last batch, a bad record is a torn write if whole sectors or the end of the write are missing. Such
+ * a write was never reported as durable. If the whole write is present but some of it is wrong, that is
+ * corruption too.
+ *
+ * A missing sector reads as zeros, but a written sector may also be all zeros. The seal therefore records how
+ * many sectors of its batch were blank when written. A sector that holds part of the seal is never blank,
+ * because the seal begins and ends with a non-zero byte.
+ *
+ * The hard state is stored in the seal and, at least a page away, in the slot. Both are written under the
+ * same sync. Zeros at the end of a file are preallocated space, because no batch ends with a zero.
  */
 
 import type { Entry, EntryKind, HardState } from '../types.ts';
@@ -26,23 +32,22 @@ const record_magic = 0x4c4e4b53;
 const slot_magic = 0x544f4c53;
 const format_version = 1;
 /**
- * The unit in which a disk writes: of a torn write whole ones are missing, the first and last as far as it
- * goes.
+ * The unit in which a disk writes. A torn write lacks whole sectors, or its part of its first or last sector.
  */
 const sector_bytes = 512;
 const header_bytes = 56;
-/** Numbers are written as 64 bits: this is what the upper 32 count. */
+/** Numbers are stored as two 32-bit halves. This is the weight of the upper half. */
 const half = 2 ** 32;
 const seal_bytes = 20;
 const seal_record_bytes = header_bytes + seal_bytes;
 const slot_bytes = 128;
-/** No record is larger; a length beyond it is damage, not data. */
+/** The maximum size of a record. A larger length field indicates damage. */
 export const max_record_bytes = 64 * 1024 * 1024;
 
 const kind_codes: Readonly<Record<EntryKind | 'seal', number>> = { empty: 1, command: 2, config: 3, seal: 4 };
 const kinds = new Map(Object.entries(kind_codes).map(([name, code]) => [code, name as EntryKind | 'seal']));
 
-/** What chains a batch to what was written before it. */
+/** The position after a batch, which links the next batch to everything written before it. */
 export interface ChainPoint {
   readonly chain: Uint8Array;
   /** Number of the last sealed batch; counts up over all segments. */
@@ -54,13 +59,13 @@ export interface Slot {
   readonly segment: number;
   readonly sequence: number;
   readonly hard_state: HardState;
-  /** The batch this hard state goes with. */
+  /** The number of the batch to which this hard state belongs. */
   readonly batch: number;
   /** Everything before this offset was synced when the slot was written. */
   readonly durable_end: number;
   /** The segment is full and its successor exists. */
   readonly sealed: boolean;
-  /** What the first record of the segment follows. */
+  /** The end of the previous segment, which the first record of this segment follows. */
   readonly base: ChainPoint;
 }
 
@@ -116,7 +121,10 @@ function decodeSlot(file: Buffer, which: 0 | 1): Slot | null {
   };
 }
 
-/** The bytes of one batch that begins at `offset` of the file, and what the next one follows. */
+/**
+ * Encodes a batch that will be written at `offset` of the file. Returns its bytes, and the chain point for
+ * the next batch.
+ */
 export function encodeBatch(
   entries: readonly Entry[],
   hard_state: HardState,
@@ -126,7 +134,7 @@ export function encodeBatch(
   const batch = after.batch + 1;
   const last_index = entries.at(-1)?.index ?? after.last_index;
   const size = entries.reduce((sum, e) => sum + header_bytes + e.data.length, seal_record_bytes);
-  // Every byte is written below.
+  // An uninitialized buffer is safe, because every byte is written below.
   const bytes = Buffer.allocUnsafe(size);
   const view = new DataView(bytes.buffer, bytes.byteOffset, size);
   // Not `subarray`, which is several times slower for a Buffer.
@@ -154,7 +162,8 @@ export function encodeBatch(
   const seal = new DataView(seal_data.buffer, seal_data.byteOffset, seal_bytes);
   writeNumber(seal, 0, hard_state.vote);
   writeNumber(seal, 8, hard_state.commit);
-  // The sector in which the seal begins is not blank. Inverted, so that the last byte is not zero.
+  // Count the blank sectors before the one in which the seal begins, which is never blank. The count is
+  // stored inverted, so that the seal's last byte is not zero.
   const before_seal = Math.max(offset, sectorStart(offset + at));
   seal.setUint32(16, ~blankSectors(part(0, before_seal - offset), offset) >>> 0, true);
   put('seal', last_index, hard_state.term, seal_data);
@@ -170,12 +179,12 @@ export interface ScannedBatch {
 export interface ScannedSegment {
   /** The newest readable slot; null when neither is. */
   readonly slot: Slot | null;
-  /** Which of the two it is. */
+  /** The number of that slot. */
   readonly which: 0 | 1;
   readonly batches: readonly ScannedBatch[];
   /** Where the last sealed batch ends. */
   readonly end: number;
-  /** What lies beyond `end`. `corrupt` names the first bad byte's record. */
+  /** The state of the bytes after `end`. For `corrupt`, `offset` is the start of the first bad record. */
   readonly tail:
     | { readonly type: 'clean' }
     | { readonly type: 'torn'; readonly offset: number; readonly bytes: number }
@@ -221,7 +230,7 @@ export function scanSegment(content: Uint8Array): ScannedSegment {
       open.push({ index: record.index, term: record.term, kind: record.kind, data: record.data });
       continue;
     }
-    // Its chain hash says that all entries of the batch came before it.
+    // This record is a seal. Its matching chain hash proves that all entries of the batch came before it.
     if (record.data.length !== seal_bytes) {
       reason = 'the end marker has the wrong length';
       at -= record.bytes.length;
@@ -258,7 +267,7 @@ export function scanSegment(content: Uint8Array): ScannedSegment {
   return { ...found, tail: { type: 'torn', offset: at, bytes: written_end - sealed_end } };
 }
 
-/** Where the room at the end of a segment begins. */
+/** Returns the offset at which the preallocated zeros at the end of a segment begin. */
 function endOfWritten(file: Buffer): number {
   let end = file.length;
   while (end > records_offset && file[end - 1] === 0) end--;
@@ -266,11 +275,13 @@ function endOfWritten(file: Buffer): number {
 }
 
 /**
- * Whether the last batch, `batch` from `start` on, reached the disk in full although the record at `bad` is
- * wrong. What is missing of it is a blank sector that was not blank when written, or the end.
+ * Returns whether the last batch reached the disk completely, although the record at `bad` is invalid. The
+ * batch has the number `batch` and begins at `start`. It is incomplete if its end is missing, or if a sector
+ * is blank that was not blank when written.
  */
 function isAllThere(file: Buffer, written_end: number, start: number, bad: number, batch: number): boolean {
-  // If it is the end of the seal that is wrong, it may be zeros now, and look like room.
+  // If the end of the seal is the damaged part, it may now be zeros and look like preallocated space. So both
+  // possible ends are tried.
   const ends = [written_end, Math.max(written_end, bad + seal_record_bytes)];
   return ends.some((end) => isWholeUpTo(file.subarray(0, end), start, bad, batch));
 }
@@ -282,15 +293,16 @@ function isWholeUpTo(file: Buffer, start: number, bad: number, batch: number): b
   if (seal?.kind === 'seal' && seal.batch === batch) {
     return blankSectors(file.subarray(start), start) <= ~Buffer.from(seal.data).readUInt32LE(16) >>> 0;
   }
-  // Blank sectors before the bad record are data: the checksums of theirs are right.
+  // Blank sectors before the bad record are real data, because their records passed their checksums.
   const from = Math.max(start, sectorStart(bad));
   if (blankSectors(file.subarray(from), from) > 0) return false;
-  // Is it the seal that is wrong, or was an entry cut off at just this length?
+  // Check whether the bad record is the seal itself, rather than an entry that was cut off at exactly a
+  // seal's length.
   const is_seal = (file.readUInt32LE(bad + 12) & 0xff) === kind_codes.seal;
   return bad === seal_at && (is_seal || file.readUInt32LE(bad + 8) === seal_bytes);
 }
 
-/** How many sectors of the file hold nothing but zeros of `bytes`, which begin at its `offset`. */
+/** Counts the sectors in which `bytes` has only zeros. `offset` is the position of `bytes` in the file. */
 function blankSectors(bytes: Uint8Array, offset: number): number {
   let blank = 0;
   for (let from = 0; from < bytes.length; ) {
@@ -307,8 +319,8 @@ function sectorStart(offset: number): number {
 }
 
 /**
- * The newest term and vote that can be read from a segment, whatever else of it is damaged. null when no slot
- * is whole: a seal alone may be an old one.
+ * Returns the newest term and vote that can be read from a segment, even if the rest is damaged. Returns null
+ * if neither slot is intact, because a seal alone may be out of date.
  */
 export function readHardState(content: Uint8Array): HardState | null {
   const file = Buffer.from(content.buffer, content.byteOffset, content.byteLength);
@@ -329,7 +341,10 @@ function sealedState(record: RawRecord): HardState {
   return { term: record.term, vote: readNumber(seal, 0), commit: readNumber(seal, 8) };
 }
 
-/** A record of a later batch proves that the torn-looking one had been synced. */
+/**
+ * Returns whether a record of a later batch follows. That proves that the batch that looks torn had been
+ * synced.
+ */
 function laterBatchFollows(file: Buffer, from: number, torn_batch: number): boolean {
   return recordsAfter(file, from).some((record) => record.batch > torn_batch);
 }
@@ -369,7 +384,7 @@ function readRecord(file: Buffer, at: number): RawRecord | null {
 function writeNumber(view: DataView, at: number, value: number): void {
   if (!Number.isSafeInteger(value) || value < 0)
     throw new RangeError(`log store: ${value} is no non-negative integer`);
-  // Two halves: as a BigInt it would cost several times as much, for each number of each record.
+  // Write two 32-bit halves. A BigInt would cost several times as much, for each number of each record.
   view.setUint32(at, value % half, true);
   view.setUint32(at + 4, Math.floor(value / half), true);
 }

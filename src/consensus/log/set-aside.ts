@@ -1,14 +1,16 @@
 /**
- * Sets a damaged log aside and begins a new one beside it, marked for good: as long as the mark is there the
- * member neither votes nor counts. Not a byte of the damaged files is changed, they only get other names.
+ * Sets a damaged Raft log aside and starts a new, empty one. A marker file records the damage permanently.
+ * While it exists, the member neither votes nor counts towards a quorum. The damaged files are only renamed,
+ * and never modified. The files are created in this order:
  *
- *     faulty-N.new         the report; setting aside has begun
- *     damaged-N-NAME       what was NAME
+ *     faulty-N.new         the damage report, which shows that the procedure has begun
+ *     damaged-N-NAME       the former file NAME
  *     segment-…, snapshot  the new log
- *     faulty-N             the report again: done, the new log may be used
+ *     faulty-N             the renamed report, which shows that the new log may be used
  *
- * A crash in between is made good at the next start: nothing is promised on the new log before the last step.
- * There is no way back from here; the mark goes with the directory, when the host joins as a new member.
+ * After a crash in between, the next start completes the procedure. Nothing relies on the new log before the
+ * last step. The procedure cannot be undone. The marker is removed only with the whole directory, when the
+ * host joins as a new member.
  */
 import { empty_configuration } from '../core/configuration.ts';
 import { snapshot_files } from '../snapshot/snapshot-file.ts';
@@ -22,12 +24,15 @@ const longest_report_bytes = 65_536;
 
 export type Damage = Pick<StorageFault, 'file' | 'offset' | 'index' | 'reason'>;
 
-/** Whether `name` tells of damage: no log may be begun as if nothing had been. */
+/**
+ * Returns whether the file name shows that a log was damaged. No fresh log may be bootstrapped in such a
+ * directory.
+ */
 export function tellsOfDamage(name: string): boolean {
   return mark_pattern.test(name) || damaged_pattern.test(name);
 }
 
-/** One line for people. */
+/** Describes the damage in one human-readable line. */
 export function describeFault({ file, offset, index, reason }: Damage): string {
   const where = offset > 0 ? ` at offset ${offset}` : '';
   const which = index > 0 ? ` (log index ${index})` : '';
@@ -35,8 +40,8 @@ export function describeFault({ file, offset, index, reason }: Damage): string {
 }
 
 /**
- * Marks the member as faulty, durably, and leaves it with an empty log. Also where there is no log: then it
- * was lost.
+ * Durably marks the member as faulty, and leaves it with an empty log. It also works if the log is missing
+ * because it was lost.
  */
 export async function setLogAside(disk: LogDisk, damage: Damage): Promise<StorageFault> {
   const fault = { ...damage, ...(await assessDamage(disk)) };
@@ -55,7 +60,8 @@ export async function setLogAside(disk: LogDisk, damage: Damage): Promise<Storag
 }
 
 /**
- * The newest report of damage, after finishing what a crash interrupted; null when this log was always sound.
+ * Returns the newest damage report, or null if this log has never been damaged. It first completes a
+ * set-aside that a crash has interrupted.
  */
 export async function readFault(disk: LogDisk): Promise<StorageFault | null> {
   const names = await disk.list();
@@ -64,8 +70,8 @@ export async function readFault(disk: LogDisk): Promise<StorageFault | null> {
   if (!names.includes(newMark(n))) return (await readReport(disk, mark(n), names)) ?? lostReport(mark(n));
   const fault = await readReport(disk, newMark(n), names);
   if (fault === null && !names.some((name) => name.startsWith(`damaged-${n}-`))) {
-    // A crash before the report was durable: nothing was set aside yet, and the damage is still there to be
-    // found.
+    // The crash came before the report was durable. Nothing has been set aside yet, so opening the log will
+    // find the damage again.
     await disk.remove(newMark(n));
     await disk.syncDirectory();
     return readFault(disk);
@@ -82,7 +88,8 @@ async function finish(disk: LogDisk, n: number, fault: StorageFault): Promise<vo
   });
   for (const name of log_files) {
     const aside = `damaged-${n}-${name}`;
-    // Under both names: an earlier try has begun the new log already, and nobody has used it.
+    // If the file exists under both names, an earlier attempt has already begun the new log. That log was
+    // never used, so it can be deleted.
     if (names.includes(aside)) await disk.remove(name);
     else await disk.rename(name, aside);
   }
@@ -92,13 +99,16 @@ async function finish(disk: LogDisk, n: number, fault: StorageFault): Promise<vo
   await disk.syncDirectory();
 }
 
-/** The mark counts, whatever is in it. */
+/**
+ * Returns a substitute for an unreadable report. The marker file makes the member faulty, whatever its
+ * content.
+ */
 function lostReport(file: string): StorageFault {
   const reason = 'the Raft log was found damaged earlier, and the damage report cannot be read';
   return { file, offset: 0, index: 0, good_to: 0, hard_state: null, reason };
 }
 
-/** null: there is none that can be read. */
+/** Returns the report in this file, or null if the file is missing or unreadable. */
 async function readReport(
   disk: LogDisk,
   name: string,

@@ -1,11 +1,11 @@
 /**
- * Around writes that may be done a second time, when a full disk was given some room. Never around a sync:
- * after a failed one nobody knows what the kernel still holds, and a second one would succeed without having
- * written it.
+ * A wrapper for writes that may be repeated after space was freed on a full disk. Never use it for a sync.
+ * After a failed sync, the state of the page cache is unknown, and a second sync could succeed without having
+ * written the data.
  */
 
 /** Runs a write; may run it a second time. */
 export type WriteGuard = <T>(write: () => Promise<T>) => Promise<T>;
 
-/** Runs it once. */
+/** Runs the write once, without a retry. */
 export const unguarded: WriteGuard = (write) => write();

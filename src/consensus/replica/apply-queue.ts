@@ -1,12 +1,15 @@
 /**
- * Applies committed entries in order, in slices, so that a long tail does not hold up heartbeats. Every index
- * reaches the state machine exactly once; what a restored snapshot covers already is passed over.
+ * Applies committed entries in order. It works in slices, so that a long backlog does not delay heartbeats.
+ * Every index reaches the state machine exactly once. Entries that a restored snapshot already covers are
+ * skipped.
  */
 import { decodeConfiguration } from '../core/configuration.ts';
 import { invariant } from '../invariant.ts';
 import type { Configuration, Entry, StateMachine } from '../types.ts';
 
-/** One slice: about a millisecond or a few of work, then the event loop gets its turn. */
+/**
+ * The limits of one slice, which takes about one to a few milliseconds. The event loop runs between slices.
+ */
 export const apply_slice = { entries: 256, bytes: 32 * 1024 } as const;
 /**
  * No commit waits for a learner, so it leaves more time to the other work of its host, such as renewing the
@@ -60,12 +63,15 @@ export class ApplyQueue {
     for (const entry of entries) this.#queue.push(entry);
   }
 
-  /** While the state machine is being replaced. */
+  /** Stops applying entries while the state machine is being replaced by a snapshot. */
   pause(): void {
     this.#paused = true;
   }
 
-  /** The state machine stands at `index` now: it was restored to it. */
+  /**
+   * Continues applying entries. If the state machine was restored to a later `index`, it continues after
+   * that.
+   */
   resume(index: number, term: number): void {
     this.#paused = false;
     if (index > this.#index) {
@@ -107,8 +113,8 @@ export class ApplyQueue {
   }
 
   /**
-   * Up to a slice's limits; a config entry ends it, so that the machine's image never mixes two
-   * configurations.
+   * Removes the next slice from the queue. A configuration entry ends a slice, so that the state machine's
+   * image never mixes two configurations.
    */
   #takeSlice(most_bytes: number): readonly Entry[] {
     let bytes = 0;

@@ -1,7 +1,7 @@
 /**
- * Between core and log store: writes go out one after the other without waiting, and are reported back in
- * order. A message that depends on a write is handed on only after that write *and all before it* are
- * durable.
+ * Connects the Raft core to the log store. Writes are started in order without waiting for each other, and
+ * their completion is reported in order. A message that depends on a write is released only after that write
+ * *and all earlier writes* are durable.
  */
 import type { HardState, LogStore, Message, Ready } from '../types.ts';
 

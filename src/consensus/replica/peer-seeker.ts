@@ -37,8 +37,8 @@ export class PeerSeeker {
   }
 
   /**
-   * The question is repeated, because the peer learns of a commit after the leader, and does not answer
-   * before.
+   * The request is repeated on each tick. The peer learns of a commit later than the leader, and sends
+   * nothing until then.
    */
   #ask(): void {
     if (this.#is_timer_set || this.#env.now_ms() >= this.#until_ms) return;

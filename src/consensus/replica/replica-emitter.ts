@@ -1,6 +1,6 @@
 /**
- * Who listens to a replica. A handler that throws harms neither the replica nor the other handlers; it is
- * logged.
+ * The event emitter of a replica. If a handler throws, the error is logged, and affects neither the replica
+ * nor the other handlers.
  */
 import type { ReplicaEvents } from '../api.ts';
 import type { ReplicaEnv } from '../types.ts';
@@ -17,7 +17,7 @@ export class ReplicaEmitter {
     this.#env = env;
   }
 
-  /** Returns a function that takes the handler off. */
+  /** Adds a handler, and returns a function that removes it. */
   on<K extends keyof ReplicaEvents>(event: K, handler: ReplicaEvents[K]): () => void {
     this.#handlers[event].add(handler);
     return () => {

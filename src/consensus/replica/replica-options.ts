@@ -1,6 +1,4 @@
-/**
- * What a replica is made of, and the limits it keeps.
- */
+/** The options, dependencies and limits of a Raft replica. */
 import type { Timing } from '../api.ts';
 import { relay_limits } from '../core/relay-plan.ts';
 import type { RelayLimits } from '../core/relay-types.ts';
@@ -15,25 +13,25 @@ export interface ReplicaOptions {
   readonly timing: Timing;
   readonly limits?: Partial<ReplicaLimits>;
   /**
-   * Whether to use adaptive timing: an unreachable leader is replaced early, learners of a quiet group get
-   * fewer heartbeats, and votes report the voter's silence. It may be true only while every member's version
-   * supports it.
+   * Whether to use adaptive timing. An unreachable leader is then replaced early, the learners of a quiet
+   * group get fewer heartbeats, and votes report how long the voter has been without a leader. It may be true
+   * only while every member's version supports it.
    */
   readonly adaptive?: () => boolean;
   /**
-   * Multiplies the time for which a silent or lagging learner keeps its place in the relay tree. The default
-   * is 1.
+   * Multiplies the time for which an unresponsive or lagging learner keeps its place in the relay tree. The
+   * default is 1.
    */
   readonly relayTimeoutFactor?: () => number;
 }
 
 export interface ReplicaLimits {
-  /** These four: see CoreOptions. */
+  /** This limit and the next three are described in `CoreOptions`. */
   readonly max_append_bytes: number;
   readonly max_inflight: number;
   readonly max_inflight_bytes: number;
   readonly max_uncommitted_bytes: number;
-  /** A leader whose disk takes longer than this for a write gives up the lead. */
+  /** A leader steps down if a write to its disk takes longer than this. */
   readonly slow_append_ms: number;
   readonly relays: RelayLimits;
   readonly compaction: Partial<CompactorLimits>;
@@ -45,11 +43,11 @@ export interface ReplicaDeps {
   readonly machine: StateMachine;
   readonly transport: Transport;
   readonly env: ReplicaEnv;
-  /** Where a snapshot waits while it arrives; absent: in memory. */
+  /** Stores a snapshot while it is being received. By default it is kept in memory. */
   readonly spool?: SnapshotSpool;
   /**
-   * Is told when a message proves that the log has lost acknowledged entries, and must call `markFaulty` at
-   * once. Without it, such a loss is a broken invariant.
+   * Called when a message proves that the log has lost acknowledged entries. It must call `markFaulty` at
+   * once. Without this callback, such a loss is a broken invariant.
    */
   readonly onLoss?: (proof: string) => void;
 }
@@ -73,8 +71,8 @@ export function limitsOf(given: Partial<ReplicaLimits> = {}): Omit<
   readonly compaction: CompactorLimits;
   readonly transfer: TransferLimits;
 } {
-  // Appends wait during a compaction, so a burst must not cause many. A caller's own number of entries is
-  // kept exactly.
+  // Appends wait during a compaction, so a burst of entries must not cause many compactions. If the caller
+  // sets `every_entries`, no minimum interval applies by default.
   const min_interval_ms = given.compaction?.every_entries === undefined ? 1000 : 0;
   return {
     ...default_limits,

@@ -1,6 +1,6 @@
 /**
- * Whether log and state machine fit together at the start, and what to do if a crash left one ahead of the
- * other.
+ * Checks at start-up that the Raft log and the state machine's saved image fit together, and decides what to
+ * do if a crash has left one ahead of the other.
  */
 import { decodeConfiguration } from '../core/configuration.ts';
 import type { CoreInitial } from '../core/core-api.ts';
@@ -11,7 +11,7 @@ export type StartState =
   | {
       readonly type: 'start';
       readonly initial: CoreInitial;
-      /** Where the state machine stands, with the configuration in effect there. */
+      /** The index and term that the state machine has reached, with the configuration in effect there. */
       readonly applied: SnapshotMeta;
       /** The log store must first be reset to `initial.snapshot`. */
       readonly reset: boolean;
@@ -19,13 +19,15 @@ export type StartState =
   | { readonly type: 'unfit'; readonly reason: string };
 
 /**
- * - The image ends before the log begins: entries are missing that were applied once. Nothing can mend that
- *   here.
- * - The image ends within the log: the usual case, the rest is applied again.
- * - The image ends after the log, or contradicts it: only an installed snapshot does that, when a crash came
- *   after the image was replaced and before the log was (applied entries are always durable in the log
- *   first). The image stands for committed entries; what the log has behind or besides it never was: the log
- *   is reset to the image.
+ * Compares the log with the state machine's image (`durable`). There are three cases:
+ *
+ * - The image ends before the log begins. Entries that were once applied are then missing, which cannot be
+ *   repaired here.
+ * - The image ends within the log. This is the usual case, and the later entries are applied again.
+ * - The image ends after the log, or contradicts it. Applied entries are always durable in the log first, so
+ *   this happens only if a crash interrupted the installation of a snapshot, after the image was replaced and
+ *   before the log was. The image holds committed entries, and any conflicting entries of the log were never
+ *   committed. The log is therefore reset to the image.
  */
 export function startState(found: LogStore['initial'], durable: SnapshotMeta): StartState {
   const { hard_state, snapshot, entries } = found;

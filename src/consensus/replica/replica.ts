@@ -1,9 +1,11 @@
 /**
- * Runs one member: joins core, log store, state machine and transport. It does what the core's Readys say, in
- * their order: a promise leaves only after what it promises is durable, an entry is applied only when it is
- * committed and durable here. It must never let the core act on a moment that is over: after standing still a
- * leader steps down before it does anything else. A failed disk or a broken invariant ends the process
- * through `env.fatal`.
+ * Runs one Raft member by connecting the core, the log store, the state machine and the transport. It carries
+ * out the core's batches of work (`Ready`) in order. A vote or an acknowledgement is sent only after its data
+ * is durable, and an entry is applied only when it is committed and locally durable.
+ *
+ * The core must never act on an outdated view of the time. After the process has hung, a leader therefore
+ * steps down before it does anything else. A failed disk or a broken invariant ends the process through
+ * `env.fatal`.
  */
 import {
   ConsensusError,
@@ -45,13 +47,14 @@ import { proposal_limits, WaitingProposals } from './waiting-proposals.ts';
 import { Waits } from './waits.ts';
 
 /**
- * A commit index waits this long for something to travel with. Whoever waits for it elsewhere waits as long.
+ * A new commit index waits this long for another message to carry it, before it is sent by itself. Callers
+ * that wait for the entry on other members are delayed as long.
  */
 const commit_wait_ms = 2;
 
 /**
- * Opens the member; it takes part from now on. It owns the log store and closes it.
- * @throws Error when state machine and log do not fit together
+ * Opens the member, which takes part in the group from now on. It owns the log store and closes it.
+ * @throws Error if the state machine and the log do not fit together
  */
 export function openReplica(options: ReplicaOptions, deps: ReplicaDeps): ReplicaApi {
   return new Replica(options, deps);
@@ -78,13 +81,13 @@ class Replica implements ReplicaApi {
   #pump_due = false;
   #apply_due = false;
   #tell_due = false;
-  /** Somebody asked to read since the reads were last handed to the core. */
+  /** Whether a read was requested since reads were last passed to the core. */
   #reads_wait = false;
   /** The one timer, which is set for the next tick that may have an effect. */
   #alarm: { readonly at_ms: number; readonly cancel: () => void } | null = null;
   #planned_ticks = 0;
   #predecessors: (Predecessors & { readonly term: number }) | null = null;
-  /** While the log store is being reset: the core must neither move nor be asked. */
+  /** It is set while the log store is being reset. The core must then be neither advanced nor queried. */
   #held: Promise<void> | null = null;
   #installing: Promise<boolean> | null = null;
   #closed = false;
@@ -266,7 +269,8 @@ class Replica implements ReplicaApi {
       this.#deps.env.log('warn', 'frame dropped', { from, error: String(error) });
       return;
     }
-    // The transport may lose frames: while the core is held, these are.
+    // Frames are dropped while the log store is being reset. That is safe, because the transport may lose
+    // frames anyway.
     if (frame.to !== this.#id || this.#held !== null) return;
     switch (frame.type) {
       case 'snapshot-offer':
@@ -344,8 +348,8 @@ class Replica implements ReplicaApi {
   }
 
   /**
-   * A leader that stood still for an election timeout may have a successor: it goes before it does anything
-   * else.
+   * Makes a leader step down if its process has hung for an election timeout, because another leader may have
+   * been elected meanwhile. This must happen before it does anything else.
    */
   #noticeStandstill(): void {
     if (this.#clock.stoodStill(this.#deps.env.now_ms()) && this.#core.status().role === 'leader')
@@ -358,7 +362,10 @@ class Replica implements ReplicaApi {
     this.#core.stepDown();
   }
 
-  /** The election was before the first call, which makes both moments later and therefore safer. */
+  /**
+   * Both times are computed at the first call, which is after the election. That makes them later than the
+   * true times, which is the safe direction.
+   */
   #predecessorsOf(term: number): Predecessors {
     if (this.#predecessors?.term !== term) {
       const { ticks, wait_ticks } = this.#core.electedAfter();
@@ -384,7 +391,10 @@ class Replica implements ReplicaApi {
     });
   }
 
-  /** Everything of one turn is handed to the core, then its Readys are taken once. */
+  /**
+   * Schedules the processing of the core's output as a microtask, so that all input of one event-loop turn is
+   * handled together.
+   */
   #schedulePump(): void {
     if (this.#pump_due || this.#closed) return;
     this.#pump_due = true;
@@ -408,8 +418,8 @@ class Replica implements ReplicaApi {
   }
 
   /**
-   * Most of the time the next append is there first and carries it; whoever proposed has its answer from here
-   * anyway.
+   * Sends a new commit index to the other members after a short delay. Usually the next append carries it
+   * first. A proposer gets its result from this member anyway.
    */
   #tellCommitSoon(): void {
     const upto = this.#tell_due ? 0 : this.#core.untoldCommit();
@@ -553,7 +563,7 @@ class Replica implements ReplicaApi {
     this.#emitter.emit('configuration', meta.configuration);
   }
 
-  /** Keeps the core still until `work` is done. */
+  /** Suspends the core until `work` is done. */
   async #hold(work: Promise<void>): Promise<void> {
     const held = work.then(
       () => undefined,
@@ -572,7 +582,9 @@ class Replica implements ReplicaApi {
     return this.#timing.election_ticks * this.#timing.tick_ms;
   }
 
-  /** Why nothing can be asked of this member now; null: it leads. */
+  /**
+   * Returns the error for a request that needs the leader, or null if this member is the leader and is open.
+   */
   #barred(): ConsensusError | null {
     if (this.#closed) return closedError();
     this.#noticeStandstill();
@@ -580,7 +592,7 @@ class Replica implements ReplicaApi {
     return role === 'leader' ? null : notLeader(leader);
   }
 
-  /** Asks the core for something that a leader does. */
+  /** Makes a request to the core that only a leader may make, and converts a refusal into an error. */
   #ask(
     ask: () => ProposeResult,
   ): { readonly error: ConsensusError } | { readonly error: null; readonly index: number } {
@@ -596,7 +608,10 @@ class Replica implements ReplicaApi {
     return { error: null, index: result.first_index };
   }
 
-  /** Whatever the core or the state machine throws is a broken invariant. */
+  /**
+   * Runs `act`, and treats any exception from the core or the state machine as a broken invariant, which is
+   * fatal.
+   */
   #guard(act: () => void): void {
     if (this.#closed) return;
     try {

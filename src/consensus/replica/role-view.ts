@@ -1,13 +1,14 @@
-/**
- * What others are told about a member's role, and when it changed.
- */
+/** The role of a member as it is reported to listeners, and comparisons that detect its changes. */
 import type { CoreStatus, MemberId, Role } from '../types.ts';
 
 export interface RoleView {
   readonly role: Role;
   readonly leader: MemberId;
   readonly term: number;
-  /** Leads, and has applied an entry of its own term: all that came before is applied, too. */
+  /**
+   * Whether this member is the leader and has applied an entry of its own term. All earlier entries are then
+   * applied too.
+   */
   readonly established: boolean;
 }
 
@@ -20,7 +21,7 @@ export function sameView(a: RoleView, b: RoleView): boolean {
   return a.role === b.role && a.leader === b.leader && a.term === b.term && a.established === b.established;
 }
 
-/** Whether `now` is the lead that `before` was, without a break. */
+/** Returns whether the member has been the leader, in the same term, from `before` to `now`. */
 export function sameLead(before: RoleView, now: RoleView): boolean {
   return before.role === 'leader' && now.role === 'leader' && before.term === now.term;
 }

@@ -1,7 +1,8 @@
 /**
- * Turns the passing of time into ticks. A process that stood still for long gets few ticks for it, never all
- * it missed: its peers' messages wait in the sockets and deserve to be read before anybody is declared
- * silent. Remembers when each tick was, so that an age in ticks becomes a moment that is never too late.
+ * Converts elapsed time into ticks. A process that has hung for long gets only a limited number of ticks, and
+ * not all that it missed. Its peers' messages are waiting in the sockets, and must be read before any peer is
+ * considered unreachable. The clock also records the time of each recent tick, so that an age in ticks can be
+ * converted into a time that is never too late.
  */
 import type { Timing } from '../api.ts';
 
@@ -15,7 +16,7 @@ export class TickClock {
   #base_ms: number;
   #last_seen_ms: number;
   #count = 0;
-  /** The moments of the last ticks, in a ring; index 0 is the beginning. */
+  /** The times of the recent ticks, in a ring buffer. Initially, index 0 holds the start time. */
   readonly #moments: number[];
 
   constructor(timing: Timing, now_ms: number) {
@@ -28,7 +29,10 @@ export class TickClock {
     this.#moments[0] = now_ms;
   }
 
-  /** Whether more than an election timeout passed since the last {@link advance}: others may lead by now. */
+  /**
+   * Returns whether more than an election timeout has passed since the last {@link advance}. Another member
+   * may be the leader by then.
+   */
   stoodStill(now_ms: number): boolean {
     return now_ms - this.#last_seen_ms > this.#election_ms;
   }
@@ -39,8 +43,8 @@ export class TickClock {
   }
 
   /**
-   * How many ticks are due; they count as made.
-   * @param planned_ticks for how long the process meant to sleep, which is no stall
+   * Returns the number of ticks that are due, and records them as delivered.
+   * @param planned_ticks how long the process intended to sleep. That time does not count as a stall.
    */
   advance(now_ms: number, planned_ticks = 0): number {
     const due = Math.max(0, Math.floor((now_ms - this.#base_ms + rounding_ms) / this.#tick_ms));
@@ -54,13 +58,16 @@ export class TickClock {
     return ticks;
   }
 
-  /** Time that is not to be counted: the core stood still on purpose. */
+  /** Discards the time since the last tick, during which the core was suspended on purpose. */
   skip(now_ms: number): void {
     this.#base_ms = now_ms;
     this.#last_seen_ms = now_ms;
   }
 
-  /** When the tick `age_ticks` before the last one was; 0 if that is too long ago to be known. */
+  /**
+   * Returns the time of the tick that was `age_ticks` before the last one, or 0 if that is too long ago to be
+   * known.
+   */
   momentOf(age_ticks: number): number {
     if (age_ticks >= this.#moments.length || age_ticks > this.#count) return 0;
     return this.#moments[(this.#count - age_ticks) % this.#moments.length] ?? 0;

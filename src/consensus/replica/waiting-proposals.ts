@@ -1,6 +1,7 @@
 /**
- * Proposals whose answer somebody waits for. Each is answered once: with its result when the entry at its
- * index *and term* is applied; as lost when the lead is, because nobody here can know then.
+ * Tracks the proposals whose callers wait for a result. Each is answered once. It gets its result when the
+ * entry with its index *and term* is applied. It is rejected as lost if leadership is lost first, because
+ * this member can then no longer know its outcome.
  */
 import { ConsensusError } from '../api.ts';
 import { closedError, lostError, notLeader } from '../consensus-errors.ts';
@@ -12,7 +13,10 @@ export const proposal_limits = {
   bytes: 16 * 1024 * 1024,
   entry_bytes: 2 * 1024 * 1024,
 } as const;
-/** No proposal waits longer: check-quorum ends a lead without a majority long before. */
+/**
+ * The longest time that a proposal waits. A leader without a majority steps down long before that
+ * (check-quorum).
+ */
 export const proposal_timeout_ms = 30_000;
 
 export interface Waiter {
@@ -27,7 +31,7 @@ export class WaitingProposals {
   readonly #waiting = new Map<number, Waiter & { readonly term: number }>();
   #bytes = 0;
 
-  /** Whether `bytes` more may wait. */
+  /** Returns whether another proposal of this size fits within the limits. */
   admits(bytes: number): boolean {
     const count = this.#unproposed.length + this.#waiting.size;
     return count < proposal_limits.count && this.#bytes + bytes <= proposal_limits.bytes;
@@ -38,19 +42,19 @@ export class WaitingProposals {
     this.#bytes += waiter.data.length;
   }
 
-  /** Those that came since the last call, to be proposed together. */
+  /** Removes and returns the proposals added since the last call, so that they are proposed together. */
   takeUnproposed(): readonly Waiter[] {
     return this.#unproposed.splice(0);
   }
 
-  /** They are in the log from `first_index` on. */
+  /** Records that these proposals were appended to the Raft log, starting at `first_index`. */
   proposed(waiters: readonly Waiter[], first_index: number, term: number): void {
     waiters.forEach(({ data, begun_ms, resolve, reject }, i) => {
       this.#waiting.set(first_index + i, { data, begun_ms, resolve, reject, term });
     });
   }
 
-  /** They are not in the log. */
+  /** Rejects proposals that were not appended to the Raft log. */
   refused(waiters: readonly Waiter[], error: ConsensusError): void {
     for (const waiter of waiters) {
       this.#bytes -= waiter.data.length;
@@ -65,7 +69,10 @@ export class WaitingProposals {
     else waiter.reject(lostError('a new leader replaced the entry', 'not-proposed'));
   }
 
-  /** The lead is lost. Those up to the commit index will still get their result. */
+  /**
+   * Call it when leadership is lost. Proposals up to the commit index will still get their result, and the
+   * others are rejected.
+   */
   leadLost(committed: number, leader: MemberId): void {
     this.refused(this.takeUnproposed(), notLeader(leader));
     this.#rejectWhere(
@@ -76,7 +83,7 @@ export class WaitingProposals {
 
   expire(now_ms: number): void {
     const late = (waiter: Waiter) => now_ms - waiter.begun_ms > proposal_timeout_ms;
-    // Called at each tick: an error has a stack, and is not made for nothing.
+    // This runs on each tick, so the error is created only if it is needed. Capturing its stack is expensive.
     if (!this.#waiting.values().some(late)) return;
     const error = new ConsensusError(
       'timeout',

@@ -1,12 +1,12 @@
 /**
- * What callers of the replica wait for, other than their proposals: reads, an index applied, a membership
- * change, a transfer of the lead. Each has a timeout and is answered once.
+ * Tracks what the replica's callers wait for, other than proposals: reads, the application of an index,
+ * membership changes and leadership transfers. Each wait has a timeout and is answered once.
  */
 import { ConsensusError } from '../api.ts';
 import { closedError, lostError } from '../consensus-errors.ts';
 import type { MemberId, ReplicaEnv } from '../types.ts';
 
-/** More may not wait at a time. */
+/** The maximum number of waits at a time. */
 const max_waits = 65_536;
 
 interface Wait<T> {
@@ -22,7 +22,10 @@ interface Read {
 
 export class Waits {
   readonly #env: ReplicaEnv;
-  /** Reads of this turn: they will share one context. */
+  /**
+   * The reads requested in this event-loop turn. They will share one context number, under which the core
+   * confirms them.
+   */
   #new_reads = new Set<Wait<{ index: number; term: number }>>();
   readonly #reads = new Map<number, Read>();
   #context = 0;
@@ -41,7 +44,10 @@ export class Waits {
     return this.#wait(timeout_ms, late, 'not-proposed', group, (wait) => wait);
   }
 
-  /** The context under which to ask for the reads that came since; null: none came. */
+  /**
+   * Groups the reads requested since the last call under a new context number, and returns it. Returns null
+   * if there are none.
+   */
   takeReads(term: number): number | null {
     if (this.#new_reads.size === 0) return null;
     this.#context += 1;
@@ -90,7 +96,10 @@ export class Waits {
     return this.#wait(timeout_ms, late, 'unknown', this.#transfers, (wait) => wait);
   }
 
-  /** Changes up to `committed` will still come about. */
+  /**
+   * Call it when leadership is lost. Membership changes up to `committed` will still take effect, later ones
+   * are rejected, and transfers are complete.
+   */
   leadLost(committed: number, leader: MemberId): void {
     const lost = lostError(
       'leadership changed before the membership change was committed',
@@ -109,7 +118,10 @@ export class Waits {
     for (const wait of [...this.#changes, ...this.#transfers]) wait.reject(unknown);
   }
 
-  /** Registers in `set` what `make` makes of it, until it is answered or late. */
+  /**
+   * Creates a wait, and keeps `make(wait)` in `set` until it is answered or times out.
+   * @param late the message of the timeout error
+   */
   #wait<T, W extends Wait<T>>(
     timeout_ms: number,
     late: string,

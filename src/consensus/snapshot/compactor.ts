@@ -1,6 +1,7 @@
 /**
- * Makes the state machine's image durable every so often and lets go of the log before it. It knows which
- * configuration held at which index, so that no boundary is ever written with another one.
+ * Compacts the Raft log. It periodically makes the state machine's image durable, and then discards the
+ * entries that the image covers. It tracks which configuration was in effect at which index, so that a
+ * compaction always records the right one.
  */
 import { invariant } from '../invariant.ts';
 import type { Configuration, LogStore, SnapshotMeta, StateMachine } from '../types.ts';
@@ -9,7 +10,10 @@ export interface CompactorLimits {
   /** Applied entries, or their bytes, after which the image is made durable. */
   readonly every_entries: number;
   readonly every_bytes: number;
-  /** Entries kept behind the image, so that a member that lags a little needs no snapshot. */
+  /**
+   * The number of entries that are kept although the image covers them, so that a member that lags a little
+   * needs no snapshot.
+   */
   readonly keep_entries: number;
   /**
    * The number of entries alone does not start a compaction sooner than this after the last one. Default 0.
@@ -22,7 +26,9 @@ export const compactor_limits: CompactorLimits = {
   every_bytes: 4 * 1024 * 1024,
   keep_entries: 500,
 };
-/** With a full disk compactions are more frequent, but not endless. */
+/**
+ * While the disk is full, a compaction is due after this many entries. That is often, but not continuously.
+ */
 const pressing_entries = 50;
 /** However long a snapshot takes to send, no more entries than this are kept for its receiver. */
 const max_keep_entries = 50_000;
@@ -55,7 +61,7 @@ export class Compactor {
     return { ...meta, configuration: at.configuration };
   }
 
-  /** The state machine and the log were replaced. */
+  /** Call it after the state machine and the log were replaced by a snapshot. */
   restored(meta: SnapshotMeta): void {
     this.#history = [meta];
     this.#entries = 0;
@@ -78,7 +84,9 @@ export class Compactor {
   }
 
   /**
-   * Resolves to what is durable now. `needed_from`: entries after this index are still wanted by somebody.
+   * Runs a compaction. Resolves with the position of the durable image, and the number of covered entries
+   * that were kept.
+   * @param needed_from the entries after this index are still needed, and are kept if the limits allow it
    */
   run(needed_from: number, pressure: boolean, now_ms = 0): Promise<{ meta: SnapshotMeta; keep: number }> {
     this.#started_ms = now_ms;
@@ -103,7 +111,7 @@ export class Compactor {
     return result;
   }
 
-  /** Resolves when none is under way. */
+  /** Resolves when no compaction is running. */
   async idle(): Promise<void> {
     await this.#running;
   }

@@ -1,7 +1,7 @@
 /**
- * The log store's boundary: up to where the log lives only in the state machine's image, and which segment is
- * the first that counts. Two copies, written and synced one after the other, so that one of them is whole at
- * any moment.
+ * Stores the boundary of the Raft log. It records the index up to which the log has been compacted into the
+ * state machine's image, and the first segment that is still in use. There are two copies, which are written
+ * and synced one after the other, so that one of them is always intact.
  */
 import { crc32 } from '../log/crc.ts';
 import { LogCorruptError, LogMissingError } from '../log/log-errors.ts';
@@ -43,7 +43,7 @@ export async function writeBoundary(
   }
 }
 
-/** The newest copy that is whole, and whether both copies say the same. */
+/** Returns the newest intact copy of the boundary, and whether both copies agree. */
 export async function readBoundary(
   disk: LogDisk,
   names: readonly string[],
@@ -58,7 +58,7 @@ export async function readBoundary(
   return { boundary: newest, both };
 }
 
-/** A copy that cannot be read is no copy. */
+/** Returns no bytes on an I/O error (EIO), so that an unreadable copy counts as damaged. */
 async function readOrNothing(disk: LogDisk, name: string): Promise<Uint8Array> {
   try {
     return await disk.read(name);

@@ -1,8 +1,8 @@
 /**
- * Puts a received snapshot in the place of state machine and log. First the state machine, durably, then the
- * log: after a crash in between the log is behind the image, which the next start sees and sets right
- * (replica-start.ts). The other way round there would be a hole. The caller keeps the core still while the
- * log is replaced.
+ * Replaces the state machine and the Raft log with a received snapshot. The state machine is replaced first,
+ * durably, and then the log. After a crash in between, the log is behind the image, which the next start
+ * detects and repairs (replica-start.ts). The opposite order would leave a gap. The caller suspends the core
+ * while the log is replaced.
  */
 
 import type { Core } from '../core/core-api.ts';
@@ -19,7 +19,7 @@ export interface InstallerDeps {
   readonly pipeline: LogPipeline;
   readonly apply: ApplyQueue;
   readonly compactor: Compactor;
-  /** Keeps the core still until `work` is done. */
+  /** Suspends the core until `work` is done. */
   readonly hold: (work: Promise<void>) => Promise<void>;
   readonly closed: () => boolean;
   readonly installed: (meta: SnapshotMeta) => void;
@@ -39,7 +39,8 @@ export async function installSnapshot(
     try {
       await machine.restore(meta, chunks);
     } catch (error) {
-      // A failed disk is no bad snapshot: another try would be a second sync after one that failed.
+      // A disk error is rethrown instead of being treated as a bad snapshot. A retry would sync again after a
+      // failed sync, which is unsafe.
       if (error instanceof Error && 'code' in error) throw error;
       env.log('error', 'the snapshot was refused by the state machine', {
         index: meta.index,
@@ -60,8 +61,8 @@ async function replaceLog(deps: InstallerDeps, meta: SnapshotMeta): Promise<void
   if (deps.closed()) return;
   apply.resume(meta.index, meta.term);
   compactor.restored(meta);
-  // If the log reached it meanwhile, it stays: the entries are the same, and those up to here are passed
-  // over.
+  // If the log has reached the snapshot's index meanwhile, it is kept. Its entries match the snapshot, and
+  // those up to that index are not applied again.
   if (!core.fastForward(meta)) {
     const { term, vote } = pipeline.hard_state;
     await log.reset(meta, { term, vote, commit: meta.index });

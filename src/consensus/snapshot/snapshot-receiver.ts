@@ -1,9 +1,11 @@
 /**
- * The follower's side of a snapshot: takes chunks in order into a spool, acknowledges each that is there,
- * checks the hash over all of them, and only then has it installed. One at a time. A transfer that broke off
- * goes on where it stood when the same leader offers the same snapshot again; another offer takes its place
- * and begins anew. Nothing of the state machine is touched before the last byte is there and proven. A full
- * disk ends the transfer, any other error of the disk rejects, and is fatal.
+ * Receives a snapshot on a follower, one transfer at a time. It stores the chunks in order in a spool,
+ * acknowledges each stored chunk, verifies the hash over all of them, and only then installs the snapshot.
+ * The state machine is not touched before that.
+ *
+ * An interrupted transfer resumes if the same leader offers the same snapshot again. Any other offer replaces
+ * it and starts from the beginning. A full disk ends the transfer. Any other disk error causes a rejection,
+ * which is fatal.
  */
 import { sameBytes } from '../log/crc.ts';
 import { isDiskFull } from '../log/reserve-file.ts';
@@ -17,14 +19,17 @@ export interface ReceiverDeps {
   readonly id: MemberId;
   readonly env: ReplicaEnv;
   readonly limits: TransferLimits;
-  /** Absent: it waits in memory. */
+  /** Stores the snapshot while it arrives. By default it is kept in memory. */
   readonly spool?: SnapshotSpool | undefined;
   readonly send: (frame: TransferFrame) => void;
-  /** Whether this sender leads, in the term that is current here. */
+  /** Returns whether the sender is the leader of this member's current term. */
   readonly accepts: (from: MemberId, term: number) => boolean;
-  /** Up to where this member needs nothing. */
+  /** Returns this member's commit index. A snapshot that ends at or before it is not needed. */
   readonly commit: () => number;
-  /** Puts it into state machine and log store. False: it was refused, nothing changed. */
+  /**
+   * Installs the snapshot in the state machine and the log store. Resolves with false if it was refused, in
+   * which case nothing has changed.
+   */
   readonly install: (meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>) => Promise<boolean>;
 }
 
@@ -35,7 +40,7 @@ type AckState = Extract<TransferFrame, { type: 'snapshot-ack' }>['state'];
 interface Incoming {
   readonly offer: Offer;
   readonly hash: ReturnType<typeof snapshotHash>;
-  /** Chunks that came, and how many of them the spool has. */
+  /** `taken` counts the chunks that were received, and `spooled` those that the spool has stored. */
   taken: number;
   spooled: number;
   bytes: number;
@@ -47,9 +52,11 @@ export class SnapshotReceiver {
   readonly #deps: ReceiverDeps;
   readonly #spool: SnapshotSpool;
   #incoming: Incoming | null = null;
-  /** The last one installed, in case its `done` was lost. */
+  /**
+   * The ID of the last transfer that was installed, so that its `done` reply can be repeated if it was lost.
+   */
   #done = 0;
-  /** What is done with the spool: one after the other. */
+  /** A promise chain that runs the operations on the spool one at a time. */
   #turns: Promise<void> = Promise.resolve();
 
   constructor(deps: ReceiverDeps) {
@@ -57,7 +64,7 @@ export class SnapshotReceiver {
     this.#spool = deps.spool ?? memorySpool();
   }
 
-  /** Removes what a former life left. */
+  /** Removes the spool files that an earlier process has left. */
   begin(): Promise<void> {
     return this.#inTurn(() => this.#spool.clear());
   }
@@ -96,7 +103,7 @@ export class SnapshotReceiver {
     await this.#inTurn(() => this.#take(current, chunk));
   }
 
-  /** Frees the room of a transfer that nobody goes on with. */
+  /** Discards a transfer that has been idle for `keep_ms`, to free its space. */
   async expire(): Promise<void> {
     const current = this.#incoming;
     if (current === null || current.installing) return;
@@ -105,7 +112,7 @@ export class SnapshotReceiver {
     await this.#inTurn(() => this.#spool.clear());
   }
 
-  /** Resolves when nothing is done with the spool any more. */
+  /** Resolves when the pending operations on the spool have ended. */
   idle(): Promise<void> {
     return this.#turns;
   }
@@ -133,7 +140,7 @@ export class SnapshotReceiver {
     }
   }
 
-  /** False: the disk is full. */
+  /** Appends to the spool. Returns false if the disk is full. */
   async #append(bytes: Uint8Array): Promise<boolean> {
     try {
       if (bytes.length > 0) await this.#spool.append(bytes);
@@ -163,7 +170,7 @@ export class SnapshotReceiver {
 
   async #inTurn(act: () => Promise<void>): Promise<void> {
     const turn = this.#turns.then(act);
-    // Whoever asked for it is told; the next one has its turn all the same.
+    // The caller gets the error, and the next operation still runs.
     this.#turns = turn.catch(() => undefined);
     await turn;
   }
@@ -182,7 +189,10 @@ export class SnapshotReceiver {
   }
 }
 
-/** The number is the sender's for this snapshot; the rest guards against a number that is drawn twice. */
+/**
+ * Returns whether two offers are for the same snapshot. `transfer` is the sender's random ID for it. The
+ * other fields guard against the same ID being drawn twice.
+ */
 function isSame(a: Offer, b: Offer): boolean {
   return (
     a.transfer === b.transfer &&

@@ -1,27 +1,29 @@
 /**
- * Where a snapshot waits while it arrives. What is read is what was appended, byte for byte, or an error. It
- * outlives a broken connection and no process: nothing is synced, since nothing is promised on it; what a
- * former life left is removed by the first `clear`. It must never touch any other file of its directory.
+ * A spool stores a snapshot while it is being received. Reading it returns exactly the bytes that were
+ * appended, or throws. It survives a broken connection, but not a restart of the process. Nothing is synced,
+ * because nothing relies on it, and the first `clear` removes the files of an earlier process. It must never
+ * touch any other file in its directory.
  */
 import { crc32 } from '../log/crc.ts';
 import type { LogDisk, SnapshotSpool } from '../types.ts';
 
 const part_pattern = /^incoming-\d+$/;
 /**
- * So much of a snapshot is in memory at a time. A smaller one needs no room on the disk, which may be full.
+ * The amount of a snapshot that is held in memory at a time. A smaller snapshot needs no space on the disk,
+ * which may be full.
  */
 const default_part_bytes = 4 * 1024 * 1024;
 
 interface Part {
   readonly name: string;
   readonly bytes: number;
-  /** A disk that gives back other bytes is found out. */
+  /** The CRC32 of the file, which detects a disk that returns wrong bytes. */
   readonly crc: number;
 }
 
 /**
- * On a disk, beside whatever else is there: files `incoming-N`, each of `part_bytes` or a little more; what
- * is less than that is held in memory. Errors are the disk's.
+ * Returns a spool that writes files named `incoming-N`, each of `part_bytes` or a little more, into a
+ * directory that may hold other files. The remainder is held in memory. Disk errors are passed on.
  */
 export function diskSpool(disk: LogDisk, part_bytes: number = default_part_bytes): SnapshotSpool {
   let parts: Part[] = [];
@@ -66,7 +68,7 @@ export function diskSpool(disk: LogDisk, part_bytes: number = default_part_bytes
   };
 }
 
-/** In memory: for those who have no disk, and for tests. */
+/** Returns a spool in memory, for callers without a disk and for tests. */
 export function memorySpool(): SnapshotSpool {
   let chunks: Uint8Array[] = [];
   return {

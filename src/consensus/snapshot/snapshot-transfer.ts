@@ -1,9 +1,11 @@
 /**
- * The leader's side of a snapshot: an offer, then chunks within a window from where the receiver says, each
- * acknowledged; what is not acknowledged is sent again, a transfer without progress is given up and tried
- * again after a pause that grows. At most a few run at a time. The chunks are one consistent copy of the
- * state machine, which is kept for a while so that the next attempt can go on with it; a transfer never mixes
- * two.
+ * Sends snapshots from the leader. A transfer begins with an offer, and the receiver replies with the first
+ * chunk that it needs. The chunks are then sent within a window, and unacknowledged chunks are sent again. A
+ * transfer without progress is abandoned, and retried after a growing pause. Only a few transfers run at a
+ * time.
+ *
+ * The chunks are one consistent copy of the state machine. It is kept for a while, so that the next attempt
+ * can resume with it. A transfer never mixes two copies.
  */
 
 import type { MemberId, ReplicaEnv, SnapshotMeta } from '../types.ts';
@@ -17,11 +19,11 @@ export interface TransferLimits {
   readonly max_parallel: number;
   readonly resend_ms: number;
   readonly give_up_ms: number;
-  /** A longer pause than this is not made between two attempts. */
+  /** The longest pause between two attempts. */
   readonly max_pause_ms: number;
   /**
-   * So long after they last heard of each other both ends keep what they have, for an attempt that goes on
-   * with it.
+   * How long both ends keep their data after their last contact, so that a later attempt can resume the
+   * transfer.
    */
   readonly keep_ms: number;
   /** A receiver takes no larger snapshot. */
@@ -50,17 +52,17 @@ export interface SenderDeps {
 
 type Chunk = Extract<TransferFrame, { type: 'snapshot-chunk' }>;
 
-/** What all attempts at sending it share. */
+/** A copy of the state machine, which all attempts to send it share. */
 interface Snapshot {
-  /** The number that its frames carry: of these bytes and no others. */
+  /** The random ID that the snapshot's frames carry. It identifies exactly these bytes. */
   readonly id: number;
   readonly meta: SnapshotMeta;
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** Those who have begun to take it, and are not done. */
+  /** The members that have begun to receive this snapshot and have not finished. */
   readonly receivers: Set<MemberId>;
   /**
-   * When it was made, or a receiver of it last heard: one that is gone for good must not hold the log for
-   * ever.
+   * When the snapshot was created, or a receiver last acknowledged something. It expires after that, so that
+   * a receiver that is gone for good does not block the compaction of the log forever.
    */
   used_ms: number;
 }
@@ -71,9 +73,9 @@ interface Transfer {
   readonly snapshot: Snapshot;
   readonly chunks: AsyncIterator<Uint8Array>;
   readonly hash: ReturnType<typeof snapshotHash>;
-  /** The first chunk that the receiver does not have; null: it has not said yet. */
+  /** The first chunk that the receiver lacks, or null until the receiver has answered the offer. */
   begin: number | null;
-  /** From the first unacknowledged one. */
+  /** The chunks that were sent but are not yet acknowledged, in order. */
   unacked: Chunk[];
   read: number;
   ended: boolean;
@@ -86,7 +88,7 @@ export class SnapshotSender {
   readonly #deps: SenderDeps;
   readonly #running = new Map<MemberId, Transfer>();
   #waiting: { readonly to: MemberId; readonly term: number }[] = [];
-  /** The newest one. */
+  /** The newest snapshot, which is kept for further transfers. */
   #kept: Snapshot | null = null;
   readonly #failures = new Map<MemberId, number>();
   readonly #pauses = new Map<MemberId, () => void>();
@@ -96,8 +98,8 @@ export class SnapshotSender {
   }
 
   /**
-   * The lowest index that a snapshot in use stands at: entries after it are still needed. Infinity: there is
-   * none.
+   * The lowest index of any snapshot in use, or Infinity if there is none. The entries after it are still
+   * needed.
    */
   get lowest_index(): number {
     const used = [...this.#running.values()].map((t) => t.snapshot);
@@ -112,12 +114,15 @@ export class SnapshotSender {
     this.#startNext();
   }
 
-  /** The log begins after `index` now: whoever took an older snapshot would need another one. */
+  /**
+   * Call it when the Raft log has been compacted up to `index`. An older snapshot is dropped, because its
+   * receiver would need another snapshot afterwards.
+   */
   compacted(index: number): void {
     if (this.#kept !== null && this.#kept.meta.index < index) this.#kept = null;
   }
 
-  /** Lets go of a snapshot that nobody goes on with. */
+  /** Drops the kept snapshot if it has been unused for `keep_ms`. */
   expire(): void {
     const { env, limits } = this.#deps;
     if (this.#kept !== null && env.now_ms() - this.#kept.used_ms > limits.keep_ms) this.#kept = null;
@@ -155,7 +160,7 @@ export class SnapshotSender {
     }
   }
 
-  /** The lead is lost or the replica closes: nothing more is sent or reported. */
+  /** Call it when leadership is lost or the replica closes. Nothing more is sent or reported afterwards. */
   abort(): void {
     this.#waiting = [];
     for (const t of [...this.#running.values()]) this.#end(t);
@@ -206,7 +211,7 @@ export class SnapshotSender {
       });
   }
 
-  /** The one that is kept, or a new one. */
+  /** Returns the kept snapshot, or creates a new one. */
   #snapshot(): Snapshot {
     const { env, limits } = this.#deps;
     if (this.#kept === null) {
@@ -243,7 +248,10 @@ export class SnapshotSender {
     });
   }
 
-  /** Reads, and sends from where the receiver wants it, as far as the window reaches. */
+  /**
+   * Reads chunks and sends them until the window is full. Chunks that the receiver already has are only
+   * hashed.
+   */
   async #fill(t: Transfer): Promise<void> {
     if (t.filling || t.begin === null) return;
     t.filling = true;
@@ -273,7 +281,9 @@ export class SnapshotSender {
     }
   }
 
-  /** What the receiver has already is only hashed, which must not hold up the rest of the process. */
+  /**
+   * Yields to the event loop after every few skipped chunks, so that hashing them does not block the process.
+   */
   #breathe(sequence: number): Promise<void> {
     const { env, limits } = this.#deps;
     if (sequence % limits.window !== 0) return Promise.resolve();

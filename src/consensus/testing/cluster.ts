@@ -1,8 +1,8 @@
 /**
- * For tests: several cores in one process, with a network that loses, repeats and reorders, disks that sync
- * late and forget what was not synced, and the four properties of Raft checked after every step (thesis,
- * figure 3.2). A run is a function of its seed. Cores are driven as a replica drives them, and snapshots are
- * moved in one piece.
+ * A test harness that runs several Raft cores in one process. Its network loses, duplicates and reorders
+ * messages. Its disks sync late, and lose unsynced data in a crash. It checks four of Raft's safety
+ * properties (Ongaro's thesis, figure 3.2) as it runs. The same seed always gives the same run. The cores are
+ * driven as a real replica drives them, except that snapshots are transferred in one piece.
  */
 import assert from 'node:assert/strict';
 import { configurationOf, decodeConfiguration, empty_configuration } from '../core/configuration.ts';
@@ -60,12 +60,12 @@ export const no_faults: Faults = { drop: 0, duplicate: 0, reorder: 0, sync_steps
 export interface Member {
   core: Core;
   up: boolean;
-  /** Its storage was damaged; '' while it is sound. */
+  /** The description of the damage to the member's storage, or '' if there is none. */
   fault: string;
   hard_state: HardState;
   snapshot: SnapshotMeta;
   disk: Entry[];
-  /** The state machine's image; volatile beyond `snapshot`. */
+  /** The state machine, as the list of applied entries. Those after `snapshot` are lost in a crash. */
   applied: Entry[];
   configuration: Configuration;
   syncing: {
@@ -91,7 +91,7 @@ export class TestCluster {
   readonly stalled = new Set<MemberId>();
   /** Messages for which this is true never arrive. */
   cut: (m: Message) => boolean = () => false;
-  /** Every message handed out, for tests that look at them. */
+  /** Called for every message that is sent, so that tests can inspect it. */
   onSend: (m: Message) => void = () => undefined;
   readonly #leaders = new Map<number, MemberId>();
   readonly #committed: Entry[] = [];
@@ -113,7 +113,7 @@ export class TestCluster {
     }
   }
 
-  /** A member with an empty log. */
+  /** Adds a member with an empty log. */
   add(id: MemberId, configuration: Configuration = empty_configuration): Member {
     const snapshot: SnapshotMeta = { index: 0, term: 0, configuration };
     const blank = {
@@ -155,7 +155,10 @@ export class TestCluster {
     return leading[0]?.[0] ?? 0;
   }
 
-  /** Loses everything that is not on disk. Part of what was being written may be there. */
+  /**
+   * Crashes a member, which loses everything that is not on disk. Some of its pending writes may have reached
+   * the disk.
+   */
   crash(id: MemberId): void {
     const member = this.member(id);
     member.up = false;
@@ -179,8 +182,8 @@ export class TestCluster {
   }
 
   /**
-   * While it is down: its log is damaged and begun anew, term and vote are lost; its image too, unless
-   * `keeps_image`.
+   * Damages the storage of a member that is down. It gets an empty log, and loses its term and vote. It also
+   * loses its state machine's image, unless `keeps_image` is set.
    */
   damage(id: MemberId, keeps_image: boolean): void {
     const member = this.member(id);
@@ -195,7 +198,10 @@ export class TestCluster {
     member.hard_state = { term, vote: 0, commit };
   }
 
-  /** Everything applied becomes an image; the log keeps `keep` entries behind it. */
+  /**
+   * Takes a snapshot of everything applied, and compacts the log except for the last `keep` entries that the
+   * snapshot covers.
+   */
   compact(id: MemberId, keep: number): void {
     const member = this.member(id);
     const last = member.applied.at(-1);
@@ -206,7 +212,10 @@ export class TestCluster {
     member.disk = member.disk.filter((entry) => entry.index > meta.index - keep);
   }
 
-  /** Takes what the member's core wants done and does it; syncs are only begun. */
+  /**
+   * Carries out the pending work of the member's core. Writes are started, and complete at once only if no
+   * sync delay is configured.
+   */
   pump(id: MemberId): void {
     const member = this.member(id);
     if (!member.up) return;
@@ -223,7 +232,7 @@ export class TestCluster {
     this.#checkLeader(id, member);
   }
 
-  /** Ends the oldest write that is under way, and no other. */
+  /** Completes the member's oldest pending write, and no other. */
   syncOne(id: MemberId): void {
     const member = this.member(id);
     const write = member.syncing.shift();
@@ -233,7 +242,7 @@ export class TestCluster {
     this.#send(write.after);
   }
 
-  /** Ends the syncs that are due (all, when `force`). */
+  /** Completes the pending writes that are due, or all of them if `force` is set. */
   sync(id: MemberId, force = true): void {
     const member = this.member(id);
     while (member.syncing[0] !== undefined && (force || member.syncing[0].left-- <= 0)) this.syncOne(id);
@@ -243,7 +252,10 @@ export class TestCluster {
     if (this.member(id).up) this.core(id).tick();
   }
 
-  /** Delivers one message, the oldest or any. False when there is none. */
+  /**
+   * Delivers one message: the oldest, or a random one if the network reorders. Returns false if there is
+   * none.
+   */
   deliver(): boolean {
     const at = this.random() < this.faults.reorder ? Math.floor(this.random() * this.queue.length) : 0;
     const [m] = this.queue.splice(at, 1);
@@ -264,7 +276,7 @@ export class TestCluster {
     while (this.queue.length > keep) this.#lost(this.queue.shift()!);
   }
 
-  /** Until nothing moves without a tick. */
+  /** Runs the cluster until nothing more happens without a tick. */
   settle(limit = 10_000): void {
     for (let step = 0; step < limit; step++) {
       for (const [id] of this.members) {
@@ -277,7 +289,7 @@ export class TestCluster {
     assert.fail(`${limit} steps and no rest; ${this.queue.length} messages queued`);
   }
 
-  /** A tick of everybody, then rest; until `done`. */
+  /** Ticks all members and lets the cluster settle, repeatedly, until `done` returns true. */
   ticksUntil(done: () => boolean, what: string, limit = 400): void {
     this.settle();
     for (let tick = 0; !done(); tick++) {
@@ -294,7 +306,7 @@ export class TestCluster {
     }
   }
 
-  /** Makes `id` lead. */
+  /** Makes `id` the leader. */
   elect(id: MemberId): void {
     this.settle();
     while (this.status(id).role !== 'leader') {
@@ -306,7 +318,7 @@ export class TestCluster {
     }
   }
 
-  /** Proposes at the leader; the index, or 0 when refused. */
+  /** Proposes a command at member `id`. Returns its index, or 0 if it was refused. */
   propose(id: MemberId, text: string): number {
     const result = this.core(id).propose([new TextEncoder().encode(text)]);
     return result.ok ? result.first_index : 0;
@@ -329,7 +341,10 @@ export class TestCluster {
     });
   }
 
-  /** A replica always hears how a snapshot ended. */
+  /**
+   * Handles a lost message. A real replica always learns that a snapshot transfer has failed, so that is
+   * reported to the sender.
+   */
   #lost(m: Message): void {
     if (m.type === 'snapshot' && this.member(m.from).up) this.core(m.from).snapshotSent(m.to, false);
   }
@@ -410,7 +425,8 @@ export class TestCluster {
     const target = this.member(to);
     const meta = source.snapshot;
     if (source.up && !target.core.fastForward(meta)) {
-      // As a replica: what is being written is awaited, then the store and the state machine are replaced.
+      // Do what a replica does: wait for the pending writes, and then replace the log store and the state
+      // machine.
       this.sync(to);
       target.snapshot = meta;
       target.applied = source.applied.filter((entry) => entry.index <= meta.index);

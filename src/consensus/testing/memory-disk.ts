@@ -1,8 +1,8 @@
 /**
- * A {@link LogDisk} in memory that fails on purpose: for tests and for the simulator. It keeps apart what is
- * durable and what a crash may lose, in part or torn, and it never behaves better than a real disk is allowed
- * to: names need `syncDirectory`, contents need `sync`. No clock and no chance of its own; both come through
- * the {@link DiskFaults}.
+ * An in-memory {@link LogDisk} with fault injection, for tests and the simulator. It distinguishes durable
+ * data from data that a crash may lose or tear. It never gives more guarantees than a real disk: file names
+ * need `syncDirectory`, and contents need `sync`. It has no clock or randomness of its own. Both come through
+ * {@link DiskFaults}.
  */
 import type { LogDisk, LogFile } from '../types.ts';
 
@@ -24,7 +24,7 @@ export interface DiskFaults {
    * or call {@link MemoryDisk.powerOff}.
    */
   before?: (operation: DiskOperation, name: string, count: number) => Promise<void> | void;
-  /** Bytes that fit; more is ENOSPC. */
+  /** The disk's capacity. A write beyond it fails with ENOSPC. */
   capacity_bytes?: number;
 }
 
@@ -97,15 +97,18 @@ export class MemoryDisk implements LogDisk {
     this.#durable_names = new Map(this.#names);
   }
 
-  /** From now on every call fails, also those under way; go on with {@link afterCrash}. */
+  /**
+   * Makes every call fail from now on, including those in progress. Continue with the disk that
+   * {@link afterCrash} returns.
+   */
   powerOff(): void {
     this.#off = true;
   }
 
   /**
-   * What is found after a crash. Of what was not synced `keep` decides, write by write: how much of it
-   * reached the disk, from 0 (nothing) to 1 (all); in between it is torn. `keep` is asked for names (0 or 1)
-   * as well.
+   * Returns the disk as it is found after a crash. For each unsynced write, `keep` returns the share that
+   * reached the disk, from 0 (nothing) to 1 (all). A value in between tears the write. `keep` also decides
+   * whether unsynced changes of file names survive.
    */
   afterCrash(keep: () => number, faults: DiskFaults = {}): MemoryDisk {
     this.#off = true;
@@ -125,8 +128,8 @@ export class MemoryDisk implements LogDisk {
   }
 
   /**
-   * The same disk after the process ended but the machine did not: all that was written is there, nothing
-   * more is synced.
+   * Returns the disk as it is after the process was killed while the machine kept running. All written data
+   * is visible, but unsynced data is still not durable.
    */
   afterKill(faults: DiskFaults = {}): MemoryDisk {
     this.#off = true;
@@ -146,7 +149,7 @@ export class MemoryDisk implements LogDisk {
     return next;
   }
 
-  /** Rot: flips one bit of what is stored. */
+  /** Simulates bit rot by flipping one stored bit. */
   flipBit(name: string, offset: number, bit: number): void {
     const inode = this.#find(name);
     for (const bytes of [inode.current, inode.durable]) {
@@ -161,7 +164,7 @@ export class MemoryDisk implements LogDisk {
     this.#durable_names.delete(name);
   }
 
-  /** What all files take. */
+  /** The total size of all files. */
   get used_bytes(): number {
     let used = 0;
     for (const inode of this.#names.values()) used += inode.current.length;

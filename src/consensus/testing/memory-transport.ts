@@ -1,7 +1,7 @@
 /**
- * A network in memory, in virtual time: what a {@link Transport} may do, it does when told to. A *cut* link
- * swallows frames silently, as a pulled cable does; a *closed* one tells both ends at once, as a dead process
- * does.
+ * An in-memory network in virtual time, for tests. It produces the faults that a {@link Transport} may have,
+ * on request. A *cut* link drops frames without notice, like a pulled cable. A *closed* connection is
+ * reported to both ends at once, as when a process dies.
  */
 import type { MemberId, Transport } from '../types.ts';
 import type { VirtualClock, VirtualNode } from './virtual-env.ts';
@@ -16,11 +16,11 @@ interface Endpoint {
 export class MemoryNetwork {
   readonly #clock: VirtualClock;
   readonly #endpoints = new Map<MemberId, Endpoint>();
-  /** `from>to` of links that swallow everything. */
+  /** The links that drop all frames, as `from>to`. */
   readonly #cut = new Set<string>();
-  /** `a-b` of connections that are up. */
+  /** The connections that are up, as `a-b`. */
   readonly #up = new Set<string>();
-  /** One way. May be changed at any time; order is kept. */
+  /** The one-way latency. It may be changed at any time, and frames still arrive in order. */
   latency_ms = 1;
   /** Share of frames lost. */
   loss = 0;
@@ -59,13 +59,13 @@ export class MemoryNetwork {
     for (const other of this.#endpoints.keys()) this.#disconnect(id, other);
   }
 
-  /** Both connections' ends learn that it closed; it comes up again after `again_ms`. */
+  /** Closes the connection between two members and notifies both. It comes up again after `again_ms`. */
   reset(a: MemberId, b: MemberId, again_ms: number): void {
     this.#disconnect(a, b);
     this.#clock.after(again_ms, () => this.#connect(a, b));
   }
 
-  /** Frames from `from` to `to` vanish; nobody is told. */
+  /** Drops all frames from `from` to `to`, without notifying either. */
   cut(from: MemberId, to: MemberId): void {
     this.#cut.add(`${from}>${to}`);
   }

@@ -1,7 +1,7 @@
 /**
- * For relay.test.ts: five voters and many learners in virtual time, over a network that closes and cuts. Each
- * scene runs in a thread of its own: the test runner follows every promise, which makes a million of them
- * twenty times as slow.
+ * Scenarios for relay.test.ts, with five voters and many learners in virtual time, on a network whose links
+ * can be closed and cut. Each scenario runs in a worker thread, because the test runner tracks every promise,
+ * which makes a million of them twenty times as slow.
  */
 import assert from 'node:assert/strict';
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
@@ -12,7 +12,10 @@ import { bytes, Cluster, timing } from './replicas.ts';
 
 const voters = [1, 2, 3, 4, 5];
 const heartbeat_ms = timing.tick_ms * timing.heartbeat_ticks;
-/** Detection of a silent relay, the move, and what was missed. */
+/**
+ * The time allowed to detect an unresponsive relay, move its learners elsewhere, and send them the entries
+ * that they missed.
+ */
 const bounded_ms = 20 * heartbeat_ms;
 
 const upTo = (first: number, count: number) => Array.from({ length: count }, (_, i) => first + i);
@@ -22,7 +25,7 @@ interface Cost {
   bytes: number;
 }
 
-/** A group of five voters and `learners` learners, from 6 on. */
+/** Creates a group of five voters and `learners` learners, which are numbered from 6. */
 async function groupOf(learners: number, seed = 1, limits: ConstructorParameters<typeof Cluster>[1] = {}) {
   const cluster = await Cluster.of(voters.length, seed, limits);
   const ids = upTo(voters.length + 1, learners);
@@ -34,7 +37,10 @@ async function groupOf(learners: number, seed = 1, limits: ConstructorParameters
 }
 const empty = { voters: [], voters_outgoing: [], learners: [], learners_next: [], auto_leave: false };
 
-/** Looks every tick only: to ask sixty members after every event would cost more than they do. */
+/**
+ * Waits until `holds` is true, and checks it only once per tick. Querying sixty members after every event
+ * would cost more than running them.
+ */
 async function until(cluster: Cluster, holds: () => boolean, limit_ms: number, what: string): Promise<void> {
   const end_ms = cluster.clock.now_ms() + limit_ms;
   while (!holds()) {
@@ -49,7 +55,7 @@ const relaysOf = (cluster: Cluster) => [
   ...new Set(progressOf(cluster).flatMap(({ via }) => (via === undefined ? [] : [via]))),
 ];
 
-/** Until relays feed all learners but those that the leader feeds itself. */
+/** Waits until relays feed all `live` learners, except the 16 that the leader feeds itself. */
 async function planted(cluster: Cluster, live: number): Promise<void> {
   const relayed = () => progressOf(cluster).filter(({ via }) => via !== undefined).length;
   await until(cluster, () => relayed() >= live - 16, bounded_ms, `relays feed ${live - 16} learners`);
@@ -159,7 +165,8 @@ async function deaths(_say: unknown, seed: number): Promise<void> {
   for (let round = 0; round < 12; round++) {
     const relays = relaysOf(cluster).filter((id) => cluster.members.has(id));
     const victim = relays[Math.floor(random() * relays.length)]!;
-    // A process that dies is noticed by its connections, a host that falls silent is not.
+    // Either kill the process, which closes its connections, or cut its host off, which gives the peers no
+    // notice.
     if (random() < 0.5) cluster.kill(victim);
     else {
       cluster.network.isolate(victim);
@@ -204,7 +211,7 @@ async function cutFromLeader(): Promise<void> {
   assert.ok(below.length > 0);
   cluster.network.cut(1, relay);
   cluster.network.cut(relay, 1);
-  // Sooner than by their own silence.
+  // The relay's learners must be moved sooner than their own timeouts would cause.
   const moved = () => below.every((id) => parentOf(cluster, id) !== relay);
   await until(cluster, moved, 5 * heartbeat_ms, 'those below get other parents');
   await cluster.clock.run(1000);
@@ -220,7 +227,7 @@ async function cutFromLeader(): Promise<void> {
   await cluster.end();
 }
 
-/** It answers every heartbeat, and its entries are lost on the way. */
+/** A scenario in which a relay answers every heartbeat, but all entries sent to it are lost. */
 async function behind(): Promise<void> {
   const { cluster } = await groupOf(60);
   await planted(cluster, 60);
@@ -268,7 +275,8 @@ async function promotion(): Promise<void> {
   const seen = new Set<boolean>();
   cluster.network.filter = (from, to, frame) => {
     const m = decodeFrame(frame);
-    // From the change on no relay may send it entries: the leader's own term says when that is.
+    // Once the leader's configuration has a chosen learner as a voter, the leader must send it entries
+    // directly.
     if (m.type === 'append' && chosen.includes(to)) {
       const { voters: now } = cluster.replica(1).status().configuration;
       if (now.includes(to)) seen.add(m.relayed === true);
@@ -282,7 +290,7 @@ async function promotion(): Promise<void> {
   assert.ok(seen.has(false));
   const { configuration } = cluster.replica(1).status();
   for (const id of chosen) assert.ok(configuration.voters.includes(id));
-  // Five of seven: two of the five old ones go, and it goes on.
+  // Kill two of the five original voters. Five of the seven voters remain, so proposals must still commit.
   cluster.kill(4);
   cluster.kill(5);
   assert.ok(await cluster.propose(1, 'x'));

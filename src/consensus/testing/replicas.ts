@@ -1,6 +1,6 @@
 /**
- * For tests: replicas in one process and virtual time, over disks and a network in memory that fail when told
- * to. A run is a function of its seed.
+ * A test harness that runs whole replicas in one process and in virtual time, on in-memory disks and an
+ * in-memory network with fault injection. The same seed always gives the same run.
  */
 import assert from 'node:assert/strict';
 import type { ReplicaApi, Timing } from '../api.ts';
@@ -24,7 +24,10 @@ export interface Image {
   readonly values: readonly string[];
 }
 
-/** Remembers every command in order. Its image survives like a file that is renamed into place. */
+/**
+ * A state machine that records every command in order. Its saved image survives a crash and is replaced
+ * atomically.
+ */
 export class ListMachine implements StateMachine {
   readonly durable: SnapshotMeta;
   readonly stable: { image: Image };
@@ -93,7 +96,7 @@ export class Cluster {
   readonly all: VirtualNode[] = [];
   adaptive = false;
   relay_timeout_factor = 1;
-  /** For the logs that are opened from now on. */
+  /** The options for the log stores that are opened from now on. */
   store = { segment_bytes: 16_384, reserve_bytes: 0 };
 
   constructor(seed = 1, limits: Partial<ReplicaLimits> = {}) {
@@ -102,7 +105,7 @@ export class Cluster {
     this.limits = limits;
   }
 
-  /** A group of `count` voters, made as the first one alone and then the others added. */
+  /** Creates a group of `count` voters. It starts with member 1 alone, and then adds the others. */
   static async of(count: number, seed = 1, limits: Partial<ReplicaLimits> = {}): Promise<Cluster> {
     const cluster = new Cluster(seed, limits);
     await cluster.found(1);
@@ -156,7 +159,7 @@ export class Cluster {
     return member;
   }
 
-  /** kill -9; what was not synced is gone. */
+  /** Kills a member as a power loss would. Data that was not synced is lost. */
   kill(id: MemberId): Member {
     const member = this.member(id);
     member.node.stop();
@@ -178,7 +181,7 @@ export class Cluster {
     return [...this.members.values()].filter((m) => m.replica.status().established);
   }
 
-  /** Waits for a leader (that one, if named) that may act. */
+  /** Waits for an established leader, which must be `id` unless that is 0. */
   async settled(id: MemberId = 0, limit_ms = 20_000): Promise<Member> {
     const found = () => this.leaders().find((m) => id === 0 || m.id === id);
     assert.ok(await this.clock.until(() => found() !== undefined, limit_ms), this.trace('no leader'));

@@ -1,16 +1,16 @@
 /**
- * For the interaction tests: what members say to each other as lines to compare, logs to begin with, and a
- * network in which every message takes a hop. All of it on top of {@link TestCluster}, which checks Raft's
- * safety all along. It must never reach into a core: whatever is set up here is something that a disk or a
- * network may do.
+ * Helpers for the tests of how Raft members interact. They format messages as lines to compare, set up
+ * initial logs, and provide a network with a fixed delay. They build on {@link TestCluster}, which checks
+ * Raft's safety throughout. They must never modify a core's internals, so every state that they set up is one
+ * that a real disk or network could cause.
  */
 import assert from 'node:assert/strict';
 import type { Entry, MemberId, Message } from '../types.ts';
 import type { TestCluster } from './cluster.ts';
 
 /**
- * A message as a line: who to whom in which term, and what it says. Entries are `index/term`, `c` marks a
- * config entry.
+ * Formats a message as a line with its sender, receiver, term and content. Entries are shown as `index/term`,
+ * with `c` before a configuration entry.
  */
 export function line(m: Message): string {
   const head = `${m.from}>${m.to} t${m.term}`;
@@ -41,7 +41,10 @@ export function line(m: Message): string {
   }
 }
 
-/** Everything said from now on, as lines; `about` leaves out what a test is not about. */
+/**
+ * Returns a list that collects all messages sent from now on, as lines. Only the messages that `about`
+ * accepts are recorded.
+ */
 export function recorded(cluster: TestCluster, about: (m: Message) => boolean = () => true): string[] {
   const lines: string[] = [];
   cluster.onSend = (m) => {
@@ -50,17 +53,20 @@ export function recorded(cluster: TestCluster, about: (m: Message) => boolean = 
   return lines;
 }
 
-/** Neither a heartbeat nor its answer. */
+/** Returns whether the message is neither a heartbeat nor a reply to one. */
 export function noHeartbeat(m: Message): boolean {
   return m.type !== 'heartbeat' && m.type !== 'heartbeat-reply';
 }
 
-/** Severs two members, in both directions. */
+/**
+ * Returns whether the message travels between `a` and `b`, in either direction. Tests use it to cut that
+ * link.
+ */
 export function between(m: Message, a: MemberId, b: MemberId): boolean {
   return (m.from === a && m.to === b) || (m.from === b && m.to === a);
 }
 
-/** Commands of these terms, from index 1 on. */
+/** Returns a log of command entries with these terms, starting at index 1. */
 export function logOf(terms: readonly number[]): Entry[] {
   return terms.map((term, i) => ({
     index: i + 1,
@@ -86,7 +92,7 @@ export function diskOf(cluster: TestCluster, id: MemberId): string[] {
   return cluster.member(id).disk.map((entry) => `${entry.index}/${entry.term}`);
 }
 
-/** Only `id`'s time passes, until it asks for votes. */
+/** Ticks only member `id`, until it starts a campaign. */
 export function campaign(cluster: TestCluster, id: MemberId): void {
   for (let tick = 0; cluster.status(id).role === 'follower'; tick++) {
     assert.ok(tick < 100, `member ${id} does not campaign`);
@@ -106,7 +112,7 @@ export class Site {
     this.#hop_ticks = hop_ticks;
   }
 
-  /** What is due arrives, and what follows from it at once is said. */
+  /** Delivers the messages that are due, and sends the messages that they cause. */
   arrive(): void {
     for (;;) {
       for (const [id] of this.#cluster.members) this.#cluster.pump(id);
@@ -120,14 +126,14 @@ export class Site {
     }
   }
 
-  /** A tick of everybody. */
+  /** Advances all members by one tick. */
   tick(): void {
     this.now++;
     for (const [id] of this.#cluster.members) this.#cluster.tick(id);
   }
 }
 
-/** The leader's view of `id`: `probe 4`, state and match. */
+/** Returns the leader's replication state and match index for member `id`, such as `probe 4`. */
 export function flow(cluster: TestCluster, leader: MemberId, id: MemberId): string {
   const of = cluster.progress(leader).find((progress) => progress.id === id);
   return of === undefined ? 'none' : `${of.state} ${of.match}`;

@@ -1,7 +1,7 @@
 /**
- * Virtual time: a clock that moves only when told to, timers in a fixed order, chance from a seed. A run with
- * the same seed and the same calls is the same run. Nodes can be frozen (their timers wait) and stopped
- * (their timers are gone).
+ * Virtual time for tests. The clock advances only on request, timers fire in a fixed order, and randomness
+ * comes from a seed. The same seed and the same calls give the same run. A node can be frozen, which delays
+ * its timers, or stopped, which drops them.
  */
 import type { ReplicaEnv } from '../types.ts';
 
@@ -12,7 +12,10 @@ interface Timer {
   readonly fn: () => void;
 }
 
-/** How often promises get their turn between two timers. Nothing in a virtual run waits for anything else. */
+/**
+ * The number of microtask turns that run between two timers. That is enough, because a virtual run waits for
+ * nothing but promises and these timers.
+ */
 const turns_per_event = 64;
 
 /** mulberry32: 32 bits of state, enough for schedules. */
@@ -99,7 +102,7 @@ async function settle(): Promise<void> {
 export class VirtualNode implements ReplicaEnv {
   readonly name: string;
   readonly #clock: VirtualClock;
-  /** Why it ended itself; null while it did not. */
+  /** The reason for the node's fatal error, or null if it has had none. */
   fatal_reason: string | null = null;
   readonly lines: string[] = [];
   #state: 'running' | 'frozen' | 'stopped' = 'running';
@@ -137,7 +140,7 @@ export class VirtualNode implements ReplicaEnv {
     this.stop();
   }
 
-  /** As SIGSTOP: what comes in, and the timers, wait. */
+  /** Suspends the node, like SIGSTOP. Its incoming messages and timers wait. */
   freeze(): void {
     if (this.#state === 'running') this.#state = 'frozen';
   }
@@ -148,13 +151,16 @@ export class VirtualNode implements ReplicaEnv {
     for (const fn of this.#held.splice(0)) fn();
   }
 
-  /** As SIGKILL: nothing of it happens any more. */
+  /** Stops the node for good, like SIGKILL. */
   stop(): void {
     this.#state = 'stopped';
     this.#held = [];
   }
 
-  /** True when `fn` must not run now: it waits for the thaw, or is dropped. */
+  /**
+   * Returns true if `fn` must not run now. It is then queued until the thaw if the node is frozen, or dropped
+   * if the node is stopped.
+   */
   hold(fn: () => void): boolean {
     if (this.#state === 'frozen') this.#held.push(fn);
     return this.#state !== 'running';

@@ -1,6 +1,6 @@
 /**
- * Self-signed certificates for tests, written as DER by hand: Node makes keys but no certificates (RFC 5280,
- * RFC 8410).
+ * Creates self-signed certificates for tests. They are encoded as DER by hand, because Node can generate keys
+ * but not certificates (RFC 5280, RFC 8410).
  */
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { type TlsIdentity, tlsIdentity } from '../tls-identity.ts';
@@ -34,7 +34,7 @@ export function testCertificate(type: keyof typeof algorithms = 'ed25519'): { ce
     bytes('020101'),
     algorithms[type],
     name,
-    // Long past: dates are not looked at.
+    // The validity period is long past, because the gate does not check the dates.
     sequence(year('20'), year('21')),
     name,
     publicKey.export({ type: 'spki', format: 'der' }),

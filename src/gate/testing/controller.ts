@@ -1,4 +1,4 @@
-/** A controller of a gate, for tests. */
+/** A client of the disk gate's control socket, for tests. */
 import { connect, type Socket } from 'node:net';
 import { waitFor } from '../../drivers/testing/wait-for.ts';
 import { encodeLine, LineReader } from '../../runtime/json-lines.ts';
@@ -23,7 +23,7 @@ export class Controller {
     socket.on('data', (chunk: Buffer) => reader.push(chunk)).on('error', () => undefined);
   }
 
-  /** Waits until something answers there. */
+  /** Connects to the control socket, and retries until a gate listens there. */
   static connect(path: string): Promise<Controller> {
     return waitFor(`a gate at ${path}`, timeout_ms, async () => {
       const socket = connect(path);
@@ -38,7 +38,7 @@ export class Controller {
     return this.#socket.closed;
   }
 
-  /** Rejects with the error of the reply. */
+  /** Sends a command and resolves with its result. Rejects with the reply's error if it fails. */
   async ask(type: string, fields: Fields = {}): Promise<Fields> {
     const id = this.#next_id++;
     this.send(encodeLine({ type, id, ...fields }));
@@ -55,7 +55,7 @@ export class Controller {
     return waitFor(`reply ${id}`, timeout_ms, () => this.#replies.find((reply) => reply.id === id));
   }
 
-  /** What `status` says of the disk in that role. */
+  /** Returns the entry of the `status` reply for the first disk in this role. */
   async disk(role: 'primary' | 'replica' = 'primary'): Promise<Fields> {
     const { disks } = await this.ask('status');
     const found = (disks as Fields[]).find((disk) => disk['role'] === role);
@@ -63,7 +63,7 @@ export class Controller {
     return found;
   }
 
-  /** The next event of that type that was not waited for before. */
+  /** Waits for an event of this type that no earlier call has returned. */
   event(type: Event['type'], wait_ms = timeout_ms): Promise<Event> {
     return waitFor(`event ${type}`, wait_ms, () => {
       const at = this.events.findIndex((event) => event.type === type);

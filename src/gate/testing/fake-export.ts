@@ -1,6 +1,6 @@
 /**
- * An NBD export in memory that does as it is told, where tests need what qemu-storage-daemon does not do at
- * will.
+ * An in-memory NBD export for tests. It can delay or fail requests on demand, which qemu-storage-daemon
+ * cannot.
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { HeaderScanner } from '../../drivers/mirror/gate/header-scanner.ts';
@@ -18,7 +18,7 @@ export interface Held {
   readonly handle: bigint;
   readonly offset: number;
   readonly length: number;
-  /** Answers, with an error if it is not 0. */
+  /** Sends the reply. A non-zero `error` is sent as the NBD error code. */
   answer(error?: number): void;
 }
 
@@ -26,11 +26,14 @@ export class FakeExport {
   readonly #server: Server;
   readonly content: Buffer;
   readonly sockets = new Set<Socket>();
-  /** Connections that passed the handshake. */
+  /** The number of connections that have completed the handshake. */
   sessions = 0;
-  /** `hold`: requests wait in `held`. A number: that error. */
+  /**
+   * How requests are handled. With `hold`, they wait in `held`. With a number, they fail with that error
+   * code.
+   */
   behaviour: 'answer' | 'hold' | number = 'answer';
-  /** Reads nothing. */
+  /** If true, the export does not read from its sockets. */
   deaf = false;
   readonly held: Held[] = [];
 
@@ -74,7 +77,10 @@ export class FakeExport {
     });
   }
 
-  /** Data is written where the scanner, which keeps none, says that it passed. */
+  /**
+   * Returns the handler for a connection's requests. The scanner keeps no payload, so the data of writes is
+   * collected here.
+   */
   #transmission(socket: Socket): (chunk: Buffer) => void {
     let last: Held | null = null;
     let data: Buffer[] = [];
@@ -93,7 +99,8 @@ export class FakeExport {
       onEnd: () => undefined,
     });
     return (chunk) => {
-      // One byte at a time is slow and simple: the end of each request's data is then the end of a chunk.
+      // Headers are scanned one byte at a time. That is slow but simple, because each request then ends at
+      // the end of a piece.
       for (let at = 0; at < chunk.length; ) {
         const step = scanner.inData && last !== null ? last.length - lengthOf(data) : 1;
         const piece = chunk.subarray(at, at + step);

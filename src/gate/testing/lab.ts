@@ -1,4 +1,7 @@
-/** Real processes for tests of the gate: two gates, qemu-storage-daemon, QEMU with the writing guest. */
+/**
+ * A test setup for the disk gate with real processes: two gates, qemu-storage-daemon, and QEMU with a guest
+ * that keeps writing.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { linkSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -21,7 +24,7 @@ export const disk = '11111111-2222-3333-4444-555555555555';
 const instance = '6f1d3ad4-9b0e-4a6e-8a53-1f0a3c1d2b11';
 const gate_main = fileURLToPath(new URL('../main.ts', import.meta.url));
 
-/** Why the lab cannot be; false when it can. */
+/** Returns the reason to skip a test if one of the programs is missing, and otherwise false. */
 export async function missingForLab(...programs: readonly string[]): Promise<string | false> {
   for (const program of programs) {
     if ((await findProgram(program)) === null)
@@ -37,12 +40,12 @@ export class Lab {
   #supervisor: ChildProcess | null = null;
   primary!: Controller;
   replica!: Controller;
-  /** Of the primary's gate. */
+  /** The PID of the primary's gate. */
   gate_pid = 0;
   #port = 0;
   #exports = 0;
   qemu!: QmpClient;
-  /** BLOCK_JOB_ERROR events. */
+  /** The number of BLOCK_JOB_ERROR events from QEMU. */
   job_errors = 0;
 
   private constructor(dir: string) {
@@ -80,17 +83,19 @@ export class Lab {
     const stdio = ['pipe', 'inherit', 'pipe', ...(fd === undefined ? [] : [fd])] as const;
     const child = spawn(program, argv, { stdio: [...stdio] });
     this.#children.push(child);
-    // A log that nobody reads would stop its writer.
+    // Drain standard error, because the child would block once the pipe is full.
     child.stderr?.resume();
     child.on('error', (error) => child.emit('exit', null, error.message));
     return child;
   }
 
-  /** A shell that holds the listening socket of the disk and starts a gate for every line it is sent. */
+  /**
+   * Starts a shell that holds the disk's listening socket, and starts a new gate for every line on its input.
+   */
   async #startSupervisor(): Promise<void> {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(this.path('made'), resolve));
-    // Closing the server here takes its own name away, and not this one.
+    // Link the socket to a second path, because closing the server below removes the original path.
     linkSync(this.path('made'), this.path('disk'));
     const { fd } = (server as unknown as { readonly _handle: { readonly fd: number } })._handle;
     const gate = this.#gateArguments('primary', '--fd', `3=${this.path('disk')}`);
@@ -152,7 +157,7 @@ export class Lab {
     return this.replica.ask('close-door', { disk, epoch, export_gone: false });
   }
 
-  /** Exports b.img, each time on a socket of its own; resolves when it listens. */
+  /** Exports b.img on a new socket, and resolves when the export listens. */
   async startExport(blkdebug: Fields | null = null): Promise<{ socket: string; process: ChildProcess }> {
     this.#exports += 1;
     const socket = this.path(`export-${this.#exports}`);
@@ -180,7 +185,8 @@ export class Lab {
   }
 
   /**
-   * The guest, mirrored through the gates; resolves when the mirror has said `event` and the guest writes.
+   * Starts the guest with its disk mirrored through the gates. Resolves when the mirror job has emitted
+   * `event` and the guest is writing.
    */
   async startGuest(event = 'BLOCK_JOB_READY'): Promise<void> {
     const d0 = { driver: 'raw', 'node-name': 'd0', file: 'f0' };
@@ -235,7 +241,7 @@ export class Lab {
     await this.moreAcks();
   }
 
-  /** Writes that the guest knows to be done, and writes that failed before its eyes. */
+  /** Returns how many writes the guest has seen succeed, and how many it has seen fail. */
   async acks(): Promise<{ readonly done: number; readonly failed: number }> {
     const text = await readFile(this.path('serial'), 'latin1');
     return { done: text.split('+').length - 1, failed: text.split('!').length - 1 };
@@ -254,7 +260,8 @@ export class Lab {
   }
 
   /**
-   * The guest waits with one write that only its own disk has; resolves once that is so and it has been told.
+   * Waits until the gate reports a stall, and checks that the guest is waiting for one write that has reached
+   * the primary replica. Returns the number of acknowledged writes.
    */
   async stalled(): Promise<number> {
     await this.primary.event('stalled');
@@ -267,7 +274,10 @@ export class Lab {
     return done;
   }
 
-  /** The test of being in sync of QEMU 7.2, which has no word for it. */
+  /**
+   * Returns whether the mirror job is in sync. QEMU 7.2 has no field for that, so it is derived from the
+   * job's state and the dirty bitmap.
+   */
   async inSync(): Promise<boolean> {
     const nodes = (await this.qemu.execute('query-named-block-nodes')) as Fields[];
     const bitmaps = nodes.find((node) => node['node-name'] === 'd0')?.['dirty-bitmaps'] as
@@ -283,7 +293,9 @@ export class Lab {
     );
   }
 
-  /** Both disks are the same while the guest stands still, and it goes on afterwards. */
+  /**
+   * Pauses the guest, compares both disk images, and resumes the guest. Returns whether the images are equal.
+   */
   async sameImages(): Promise<boolean> {
     await this.qemu.execute('stop');
     const [a, b] = await this.images();

@@ -1,6 +1,6 @@
 /**
- * Stands in for QEMU's NBD client: connects again by itself, for ever, and then asks again for what is
- * unanswered.
+ * A stand-in for QEMU's NBD client in tests. Like QEMU, it reconnects indefinitely, and then repeats its
+ * unanswered requests.
  */
 import { connect, type Socket } from 'node:net';
 import { ClientHandshake } from '../../drivers/mirror/gate/client-handshake.ts';
@@ -22,7 +22,7 @@ export class NbdClient {
   #ready = false;
   #next_handle = 1n;
   #closed = false;
-  /** Times that a server greeted it. */
+  /** The number of NBD greetings that it has received. */
   greetings = 0;
   connections = 0;
 
@@ -36,7 +36,7 @@ export class NbdClient {
     return this.#ready;
   }
 
-  /** Resolves with the error that it was answered with; 0: none. */
+  /** Resolves with the NBD error code of the reply, which is 0 on success. */
   async write(offset: number, data: Buffer): Promise<number> {
     return (await this.#ask({ type: 'write', handle: this.#take(), offset, data })).error;
   }
@@ -58,7 +58,7 @@ export class NbdClient {
     this.#socket?.destroy();
   }
 
-  /** Anything at all. */
+  /** Sends arbitrary bytes, such as an invalid request. */
   raw(bytes: Buffer): void {
     this.#socket?.write(bytes);
   }

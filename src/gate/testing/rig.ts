@@ -1,6 +1,6 @@
 /**
- * Two gates in this process, real sockets and TLS between them, a stand-in for QEMU before them and an export
- * behind.
+ * A test setup with two gates in this process, connected by real sockets and TLS. A stand-in for QEMU talks
+ * to the primary's gate, and a fake export is behind the secondary's gate.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -52,7 +52,7 @@ export class Rig {
     });
   }
 
-  /** Both gates, told of nothing. */
+  /** Starts both gates, without configuring any disk. */
   static async start(t: TestContext): Promise<Rig> {
     const rig = new Rig(t, await mkdtemp(join(tmpdir(), 'gate-')));
     rig.storage = await FakeExport.start(rig.path('export'), size_bytes);
@@ -61,7 +61,7 @@ export class Rig {
     return rig;
   }
 
-  /** Both gates, told of the disk. */
+  /** Starts both gates, and configures the disk on each. */
   static async joined(t: TestContext): Promise<Rig> {
     const rig = await Rig.start(t);
     await rig.tellReplica();
@@ -82,7 +82,7 @@ export class Rig {
     return Controller.connect(this.path(`${name}.control`));
   }
 
-  /** The new gate is told of nothing. */
+  /** Replaces the primary's gate with a new one that has no disk configured. */
   async restartPrimary(): Promise<void> {
     this.primary.close();
     await this.#gates.pop()?.close();
@@ -132,7 +132,7 @@ export class Rig {
     return client;
   }
 
-  /** A write that the export has got and holds back. */
+  /** Starts a write, and waits until the export has received it and is holding back the reply. */
   async heldWrite(qemu: NbdClient): Promise<{ readonly written: Promise<number> }> {
     this.storage.behaviour = 'hold';
     const written = qemu.write(0, block(7));
@@ -141,7 +141,7 @@ export class Rig {
   }
 }
 
-/** Whether a promise has not settled although a round trip through the whole of a gate was made meanwhile. */
+/** Returns whether a promise is still pending after a status request to both gates has been answered. */
 export async function isPending(rig: Rig, promise: Promise<unknown>): Promise<boolean> {
   const nothing = Symbol('pending');
   await Promise.all([rig.primary.ask('status'), rig.replica.ask('status')]);

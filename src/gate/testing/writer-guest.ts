@@ -1,7 +1,8 @@
 /**
- * A guest of 512 bytes that witnesses acknowledgements: at every timer interrupt (18 a second) it writes a
- * rising number to the second sector of its disk and, when the firmware says that this succeeded, a `+` to
- * the first serial port; else a `!`. So the number of `+` never exceeds what was acknowledged.
+ * A 512-byte guest for tests that reports which of its writes were acknowledged. On every timer interrupt (18
+ * per second), it writes an increasing number to the second sector of its disk. It then sends `+` to the
+ * first serial port if the firmware reported success, and `!` otherwise. The number of `+` characters
+ * therefore never exceeds the number of acknowledged writes.
  */
 
 const load_address = 0x7c00;

@@ -1,6 +1,6 @@
 /**
- * For tests: a real keeper process whose agent is a relay to this process, so that the test plays the agent
- * through the real client and may still kill the process that the keeper believes to be it.
+ * A test harness with a real keeper process, whose agent is only a relay to the test's process. The test acts
+ * as the agent through the real client, and can still kill the process that the keeper considers its agent.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +13,10 @@ import { detectFreezer, removeFreezer } from '../freezer.ts';
 import { connectKeeper, type KeeperClient } from '../keeper-client.ts';
 import { procStat } from '../proc-stat.ts';
 
-/** Copies bytes both ways between descriptor 3 and a unix socket; first tells its pid on a line. */
+/**
+ * The source of the relay process. It sends its PID on one line, and then copies bytes both ways between
+ * descriptor 3 and a Unix socket.
+ */
 export const relay = `
 const net = require('node:net');
 const keeper = new net.Socket({ fd: 3, readable: true, writable: true });
@@ -90,7 +93,7 @@ export class KeeperHarness {
     });
   }
 
-  /** The next agent that the keeper starts. */
+  /** Waits for the next agent that the keeper starts. */
   agent(timeout_ms = 10_000): Promise<AgentLife> {
     const life = this.#lives.shift();
     if (life !== undefined) return Promise.resolve(life);
@@ -116,7 +119,7 @@ export class KeeperHarness {
     };
   }
 
-  /** Ends the keeper, takes everything away. */
+  /** Stops the keeper and removes its cgroups. It also deletes the directory, unless `remove` is false. */
   async close(remove = true): Promise<void> {
     if (this.keeper.exitCode === null && this.keeper.signalCode === null) {
       const ended = new Promise((resolve) => this.keeper.once('exit', resolve));
@@ -135,7 +138,7 @@ export class KeeperHarness {
   }
 }
 
-/** Waits for a condition, never for a time. */
+/** Polls until the condition holds, and throws after the timeout. */
 export async function until(
   what: string,
   holds: () => boolean | Promise<boolean>,
@@ -148,7 +151,7 @@ export async function until(
   }
 }
 
-/** Executes nothing any more: gone or a zombie. */
+/** Returns whether the process is gone or a zombie. */
 export function isDead(pid: number): boolean {
   const state = procStat(pid)?.state;
   return state === undefined || state === 'Z' || state === 'X';

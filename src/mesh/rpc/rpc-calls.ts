@@ -112,7 +112,7 @@ export class RpcCalls {
     try {
       pending.onNote(note);
     } catch (error) {
-      // The listener's fault must not cost the connection.
+      // An error in the listener must not end the connection.
       this.#env.log('error', 'a note listener failed', { method: pending.method, error: errorText(error) });
     }
   }
@@ -133,7 +133,8 @@ export class RpcCalls {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     pending.settle(new RpcError(code, `${pending.method} on ${this.#peer}: ${why}`), undefined);
-    // If the queue is full the handler goes on to its end; its answer will be dropped.
+    // If the queue is full, the cancellation is lost. The handler then runs to its end, and its answer is
+    // dropped.
     this.#send(encodeRpcFrame({ kind: 'cancel', id }));
   }
 }

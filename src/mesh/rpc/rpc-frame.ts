@@ -1,6 +1,6 @@
 /**
- * The frames of `/skein/rpc/1`: arrays, the kind first. Parsing checks every field; what does not parse is
- * the peer's breach of protocol and ends its connection.
+ * Encodes and decodes the frames of `/skein/rpc/1`. A frame is an array whose first element is its kind.
+ * Decoding checks every field. An invalid frame is a protocol violation, and ends the connection to the peer.
  */
 import type { ClusterGeneration, HostGreeting } from '../mesh-types.ts';
 import { decodeWire, encodeWire, errorText } from '../wire.ts';
@@ -35,8 +35,8 @@ export type RpcFrame =
   | { readonly kind: 'release' }
   | { readonly kind: 'keep' }
   /**
-   * Only between hosts with two connections: the other one is silent, so the receiver should use this one
-   * too.
+   * Sent only between hosts with two connections. The other connection does not answer, so the receiver
+   * should switch to this one too.
    */
   | { readonly kind: 'prefer' };
 
@@ -44,7 +44,7 @@ export class RpcFrameError extends Error {
   override readonly name = 'RpcFrameError';
 }
 
-/** Of a cluster that was never recovered. */
+/** The generation of a cluster that was never recovered. */
 export const first_generation: ClusterGeneration = { generation: 1, recovered_s: 0, recovered_by: '' };
 
 const tag = {
@@ -152,7 +152,7 @@ export function decodeRpcFrame(bytes: Uint8Array): RpcFrame {
   }
 }
 
-/** Who says nothing is of the first generation. */
+/** Reads the cluster generation from a hello. A hello without one counts as the first generation. */
 function clusterIn(at: readonly unknown[]): ClusterGeneration {
   if (at.length <= 3) return first_generation;
   return { generation: number(at, 3), recovered_s: number(at, 4), recovered_by: text(at, 5).slice(0, 255) };

@@ -1,7 +1,7 @@
 /**
- * The serving half of the rpc layer on one connection: runs handlers side by side, tells them when their
- * caller gave up or went away, and answers. A slow handler holds up nobody; a peer cannot have more than a
- * bounded number running.
+ * The serving half of the RPC layer on one connection. It runs handlers concurrently, aborts their signals
+ * when the caller cancels or disconnects, and sends their answers. A slow handler does not delay other calls.
+ * The number of running calls is limited for each peer.
  */
 
 import { because, type ErrorInfo, infoOf } from '../../errors/error-info.ts';
@@ -12,8 +12,8 @@ import { errorText } from '../wire.ts';
 import { encodeRpcFrame, type RpcFrame, RpcFrameError } from './rpc-frame.ts';
 
 /**
- * Says of a call that it was not sent or not begun; from a handler it would be a lie about the call it
- * serves.
+ * These codes tell a caller that its call was not sent or not started. That would be false if a handler threw
+ * them, so they then get the prefix `remote-`.
  */
 const reserved_codes: ReadonlySet<string> = new Set(['unreachable', 'busy']);
 
@@ -26,7 +26,10 @@ export class RpcServe {
   readonly #running = new Map<number, AbortController>();
   #ended = false;
 
-  /** `answer` must not lose frames while the connection lives; `note` may (returns false). */
+  /**
+   * `answer` must not lose frames while the connection is open. `note` may drop a frame, and then returns
+   * false.
+   */
   constructor(
     env: MeshEnv,
     from: () => number,
@@ -72,7 +75,10 @@ export class RpcServe {
     this.#running.get(id)?.abort('canceled by the caller');
   }
 
-  /** The caller is gone: handlers are told, their answers dropped. */
+  /**
+   * Call it when the caller has disconnected. It aborts the signals of the running handlers, and their
+   * answers are dropped.
+   */
   end(): void {
     this.#ended = true;
     for (const controller of [...this.#running.values()]) controller.abort('the caller disconnected');

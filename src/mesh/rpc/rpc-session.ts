@@ -1,6 +1,6 @@
 /**
- * Both halves of the rpc layer on one connection, and the pings between them. Ends with its connection, so
- * that an answer can never meet a call of an earlier life.
+ * The calling and the serving half of the RPC layer on one connection, and the pings between the two ends. A
+ * session ends with its connection, so an answer can never be matched to a call from an earlier connection.
  */
 
 import type { MeshEnv } from '../carrier.ts';
@@ -11,15 +11,18 @@ import { RpcServe } from './rpc-serve.ts';
 
 export interface RpcSessionParts {
   readonly env: MeshEnv;
-  /** The other end: its member number (a joining host learns its own late), and its name in errors. */
+  /**
+   * The member number of the other end, and its name in errors. `member` is a function because a joining host
+   * learns its own number late.
+   */
   readonly member: () => number;
   readonly peer: string;
   readonly handlers: ReadonlyMap<string, RpcHandler>;
-  /** Requests and notes: false when the queue is full. */
+  /** Sends a request or a note. Returns false if the queue is full. */
   readonly send: (frame: Uint8Array) => boolean;
-  /** Answers: cuts the peer off rather than losing one. */
+  /** Sends an answer. It disconnects the peer rather than drop the answer. */
   readonly answer: (frame: Uint8Array) => void;
-  /** Frames about the link itself, which do not count as a use of it. */
+  /** Sends a frame about the link itself, which does not count as a use of the link. */
   readonly control: (frame: Uint8Array) => void;
   /** A request, `release`, `keep` or `prefer` has arrived. */
   readonly onSignal: (kind: 'request' | 'release' | 'keep' | 'prefer') => void;

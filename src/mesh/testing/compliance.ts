@@ -1,6 +1,7 @@
 /**
- * What every implementation of {@link RawMesh} must do, as tests. A file per implementation calls
- * {@link testMeshCompliance} with a way to make meshes of it. Waits are for conditions, never for time.
+ * The tests that every implementation of {@link RawMesh} must pass. Each implementation has a test file that
+ * calls {@link testMeshCompliance} with a factory for its meshes. The tests wait for conditions, and use
+ * fixed delays only to check that something does not happen or to let the event loop run.
  */
 
 import assert from 'node:assert/strict';
@@ -13,9 +14,9 @@ import { type ByteStream, type RawMesh, RpcError } from '../mesh-types.ts';
 import { connectAll, peerOf, until } from './env.ts';
 
 export interface ComplianceWorld {
-  /** A mesh that has heard of nobody; `member` is its number. */
+  /** Creates a mesh with the given member number and no peers. */
   make(member: number): Promise<RawMesh>;
-  /** Everything made is closed. */
+  /** Closes all meshes that were created. */
   end(): Promise<void>;
 }
 
@@ -320,7 +321,8 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
       await connectAll(meshes);
       a.setPeers([peerOf(1, a), peerOf(2, b)]);
       await until('both see the end', () => !a.isUp(3) && !c.isUp(1));
-      // c knows no better and tries again; it must not get in, and the others must not suffer.
+      // c does not know that it was removed, and dials again. It must be refused without disturbing the other
+      // links.
       b.handle('hi', async () => 'hi');
       assert.equal(await a.call(2, 'hi', null, { timeout_ms: 5000 }), 'hi');
       await sleep(300);
@@ -407,7 +409,7 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
       let sent = 0;
       let drained = 0;
       writer.onDrain(() => drained++);
-      // Not within one turn: the queue must be seen to stay full.
+      // The writes are spread over several turns of the event loop, to show that the queue stays full.
       for (let held = false; !held; await sleep(1)) {
         held = !writer.write(chunk);
         sent += chunk.byteLength;
@@ -452,7 +454,8 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
       open = false;
       await assert.rejects(join('s3cret'), rpcCode('refused'));
       assert.equal(seen.length, 2);
-      // Made a member, and asking again because the answer was lost: still answered.
+      // A host that is already a member may ask again because the answer was lost. It must still get an
+      // answer.
       open = true;
       a.setPeers([peerOf(1, a), peerOf(2, b)]);
       assert.deepEqual(await join('s3cret'), { member: 2 });

@@ -1,10 +1,10 @@
-/** What the tests of the mesh share: real time, and waiting for conditions. */
+/** Helpers for the tests of the mesh: an environment with the real clock, and waiting for conditions. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeshEnv } from '../carrier.ts';
 import type { MeshPeer, RawMesh } from '../mesh-types.ts';
 
-/** `logs` collects what is said at warn and error. */
+/** `logs` collects the messages that are logged at the levels warn and error. */
 export function testEnv(logs: string[] = []): MeshEnv {
   return {
     now_ms: () => performance.now(),
@@ -33,7 +33,7 @@ export function peerOf(member: number, mesh: RawMesh): MeshPeer {
   return { member, peer_id: mesh.peer_id, addresses: mesh.addresses };
 }
 
-/** Tells all of them about all of them, and waits until everyone sees everyone. */
+/** Gives every mesh the full list of peers, and waits until all of them are connected to each other. */
 export async function connectAll(meshes: readonly RawMesh[]): Promise<void> {
   const peers = meshes.map((mesh, at) => peerOf(at + 1, mesh));
   for (const mesh of meshes) mesh.setPeers(peers);

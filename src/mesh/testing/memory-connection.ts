@@ -1,23 +1,25 @@
 /**
- * Connections and streams of the in-memory network: what TCP, noise and yamux do, without bytes on a wire.
+ * The connections and streams of the in-memory network. They imitate TCP, Noise and yamux without any real
+ * I/O.
  */
 import { type CarrierConnection, type CarrierStream, DialError } from '../carrier.ts';
 import type { MeshProtocol } from '../limits.ts';
 import type { MemoryPipe } from './memory-pipe.ts';
 
-/** Unread bytes in one direction of a stream before the sender is held back; as yamux's window. */
-const window_bytes = 256 * 1024;
 /**
- * The receiver says that it has read when it has read half a window, as yamux does, and not at each packet.
+ * How many bytes may be unread in one direction of a stream before the sender is held back, like yamux's
+ * window.
  */
+const window_bytes = 256 * 1024;
+/** As in yamux, the receiver sends a window update after reading half a window, and not after each packet. */
 const credit_bytes = window_bytes / 2;
 
 export class MemoryStream implements CarrierStream {
-  // Set by `pair`, the only way to make one.
+  // The other end of the stream. It is set by `pair`, which is the only way to create a stream.
   #other: MemoryStream = this;
   readonly #pipe: MemoryPipe;
   #in_flight = 0;
-  /** Read here, and the sender was not told yet. */
+  /** The bytes that this end has read since its last window update. */
   #uncredited = 0;
   #onData: ((chunk: Uint8Array) => void) | null = null;
   #onDrain: (() => void) | null = null;
@@ -107,7 +109,9 @@ export class MemoryStream implements CarrierStream {
     if (this.#remote_ended && this.#unread.length === 0) this.end();
   }
 
-  /** The window update takes the way back; what is held there holds the sender. */
+  /**
+   * The window update travels in the opposite direction, so a cut in that direction also blocks the sender.
+   */
   #creditSender(): void {
     const bytes = this.#uncredited;
     this.#uncredited = 0;
@@ -177,7 +181,7 @@ export class MemoryConnection implements CarrierConnection {
         if (other.#closed !== null) return;
         const [near, far] = MemoryStream.pair(this.#pipe, other.#pipe);
         other.#track(far);
-        // Answered before it is used, as a negotiation is.
+        // The answer is sent before the remote end can use the stream, as in a real protocol negotiation.
         other.#pipe.send(() => {
           signal.removeEventListener('abort', onAbort);
           if (this.#closed !== null) return;
@@ -205,7 +209,7 @@ export class MemoryConnection implements CarrierConnection {
     this.vanish(reason);
   }
 
-  /** Gone on this side, without a word to the other. */
+  /** Closes this side without notifying the other side. */
   vanish(reason: string): void {
     if (this.#closed !== null) return;
     this.#closed = reason;

@@ -1,8 +1,7 @@
 /**
- * An in-memory network of meshes for simulation and tests: the same mesh code as in production over
- * connections that exist only here, in the time that is handed in. Deterministic: it has no clock, timer or
- * chance of its own. Hosts are named by their peer ids, except for a copy of a host, which has a name of its
- * own.
+ * An in-memory network of meshes, for the simulator and for tests. It runs the production mesh code over
+ * simulated connections. It is deterministic, because the caller supplies the clock, the timers and the
+ * random numbers. Hosts are named by their peer IDs, except that a cloned host has a name of its own.
  */
 
 import {
@@ -21,7 +20,7 @@ export type CutDirection = 'both' | 'a-to-b' | 'b-to-a';
 
 export interface MemoryMeshOptions {
   readonly peer_id: string;
-  /** Its name in cuts and kills; its peer id if not given. */
+  /** The host's name for `cut` and `kill`. The default is its peer ID. */
   readonly name?: string;
   readonly self_member: number;
   /** Where others dial it; `/memory/PEER` if not given. */
@@ -30,13 +29,13 @@ export interface MemoryMeshOptions {
   readonly secondary_address?: string;
   readonly generation: number;
   readonly cluster?: MeshCluster;
-  /** This host's own clock and chance; the network's if not given. */
+  /** This host's own clock and random numbers. The default is those of the network. */
   readonly env?: MeshEnv;
 }
 
 export interface MemoryNetwork {
   createMesh(options: MemoryMeshOptions): MeshCore;
-  /** Holds back everything in that direction. Standing connections stay until somebody gives them up. */
+  /** Holds back all packets in that direction. Open connections stay open until one end closes them. */
   cut(a: string, b: string, direction: CutDirection): void;
   /** Undoes all cuts between the two; what was held back arrives. */
   heal(a: string, b: string): void;
@@ -46,14 +45,17 @@ export interface MemoryNetwork {
    * both networks.
    */
   setUnplugged(name: string, network: MeshNetwork, is_unplugged: boolean): void;
-  /** One-way delay between two hosts, asked for each packet. Without it: the network's default. */
+  /**
+   * Sets the one-way delay between two hosts, in place of the network's default. The function is called for
+   * each packet.
+   */
   setDelay(a: string, b: string, delay_ms: () => number): void;
   /**
-   * The host's process is gone. `silent`: with it the power, so that nobody is told; otherwise its kernel
-   * resets its connections.
+   * Kills the host's process. With `silent` the host also loses power, so its peers are not notified.
+   * Otherwise its kernel resets its connections.
    */
   kill(peer_id: string, options: { readonly silent: boolean }): void;
-  /** Open connections of `a`: to `b`, or to anybody. */
+  /** Counts the open connections from `a` to `b`, or to all hosts if `b` is omitted. */
   connections(a: string, b?: string): number;
 }
 
@@ -65,8 +67,8 @@ interface Host {
   readonly addresses: readonly string[];
   readonly secondary_address: string | undefined;
   /**
-   * Of a host that is dead: {@link nobody}, so that connections that others still have do not keep all of its
-   * life.
+   * For a dead host this is {@link nobody}, so that the connections that other hosts still hold do not keep
+   * its mesh in memory.
    */
   events: CarrierEvents;
   readonly connections: Set<MemoryConnection>;
@@ -87,12 +89,12 @@ class Network implements MemoryNetwork {
   readonly #env: MeshEnv;
   readonly #default_delay_ms: () => number;
   readonly #hosts = new Map<string, Host>();
-  /** By address, the newest last. */
+  /** The hosts that listen at each address, the newest last. */
   readonly #listening = new Map<string, Host[]>();
   readonly #cuts = new Set<string>();
   readonly #unplugged = { primary: new Set<string>(), secondary: new Set<string>() };
   readonly #delays = new Map<string, () => number>();
-  /** By direction, see {@link pairKey}. */
+  /** The pipes of each direction, keyed by {@link pairKey}. */
   readonly #pipes = new Map<string, Set<MemoryPipe>>();
 
   readonly #isStall: IsStall;
@@ -137,8 +139,9 @@ class Network implements MemoryNetwork {
   }
 
   /**
-   * In the place of the host's former life. Apart from `createMesh`: its closures live as long as the mesh
-   * does, and would hold the former life, which holds the one before.
+   * Registers the host in place of an earlier host of the same name. This is separate from `createMesh`,
+   * whose closures live as long as the mesh. They would keep the earlier host in memory, and through it all
+   * hosts before that.
    */
   #listen(host: Host): void {
     const { name } = host;
@@ -231,7 +234,8 @@ class Network implements MemoryNetwork {
           );
         if (!target.events.admit(from.peer_id)) return refuse('refused', 'the peer closed the connection');
         const near = new MemoryConnection(to, address, there, (...args) => from.events.stream(...args));
-        // Who listens nowhere comes from an address all the same: joiners are counted by it.
+        // A host that does not listen still needs a source address, because join attempts are counted by
+        // address.
         const source =
           (network === 'primary' ? from.addresses[0] : from.secondary_address) ?? `/memory/${from.peer_id}`;
         const far = new MemoryConnection(from.peer_id, source, back, (...args) =>
@@ -274,7 +278,7 @@ class Network implements MemoryNetwork {
 
   #hostAt(address: string): Host | undefined {
     const hosts = this.#listening.get(address) ?? [];
-    // A host that was made anew under another peer id took the address over.
+    // A host that was recreated with another peer ID has taken over the address.
     return hosts.find((host) => host.state === 'alive') ?? hosts[0];
   }
 
@@ -308,7 +312,10 @@ class Network implements MemoryNetwork {
     if (left?.size === 0) this.#pipes.delete(key);
   }
 
-  /** One direction is whole again. Others hold nothing back on its account. */
+  /**
+   * Removes the cut of one direction. Only the pipes of that direction can have held packets back because of
+   * it.
+   */
   #mend(key: string): void {
     if (!this.#cuts.delete(key)) return;
     for (const pipe of this.#pipes.get(key) ?? []) pipe.healed();

@@ -1,7 +1,7 @@
 /**
- * One direction of one connection of the in-memory network: packets arrive in order, each after its delay;
- * while the path is cut they are held back, as TCP holds them, and come when it heals. Nothing is lost while
- * both ends live.
+ * One direction of one connection of the in-memory network. Packets arrive in order, each after its delay.
+ * While the path is cut they are held back, as in TCP, and they arrive when it heals. Nothing is lost while
+ * both ends are alive.
  */
 import type { MeshEnv } from '../carrier.ts';
 
@@ -38,7 +38,7 @@ export class MemoryPipe {
     });
   }
 
-  /** The path may be whole again: what was held back is repeated. */
+  /** Call it when the path may have healed. It delivers the packets that were held back. */
   healed(): void {
     if (this.#due > 0) this.#env.after(this.#path.delay_ms(), () => this.#pump());
   }

@@ -1,7 +1,10 @@
 /** A clock for tests of the mesh, which moves only when the test says so. */
 import type { MeshEnv } from '../carrier.ts';
 
-/** Timers in order of time, then of making; between them all promises settle. */
+/**
+ * Runs timers in the order of their due times, and then of their creation. All promises settle between two
+ * timers.
+ */
 export class VirtualTime {
   now_ms = 1000;
   #timers: { at: number; order: number; fn: () => void }[] = [];

@@ -1,5 +1,6 @@
 /**
- * Time, chance and voice for tests of this folder: the clock moves when the test says so.
+ * An `Env` for tests, with a fake clock, randomness and logging. The clock moves only when the test advances
+ * it.
  */
 import type { Env } from '../env.ts';
 

@@ -19,15 +19,22 @@ export interface Action
   readonly changes?: readonly ValueChange[] | undefined;
 }
 
-/** A short job may seem to end before its submission, which another clock has dated. */
+/**
+ * The submission and the end of a job are dated by different clocks, so a short job may seem to end before it
+ * was submitted.
+ */
 const clock_slack_s = 600;
 
 const isSubmission = ({ result }: Action): boolean => result === 'submitted';
 const sizeOf = ({ action, summary }: Action): number => `${action}${summary}`.length;
 
-/** A recovered cluster may use a number again, so these can be the records of several jobs. */
+/**
+ * Joins the submissions and ends that have one job number. A recovered cluster may reuse a number, so these
+ * can be the records of several jobs.
+ */
 function joinJob(records: readonly Action[]): readonly Action[] {
-  // A project that has lost an instance gets a shorter record of the same end.
+  // A project that has lost an instance gets a second, shorter record of the job's end. The sort order makes
+  // the longer record win.
   const ended = records
     .filter((record) => !isSubmission(record))
     .sort((a, b) => a.time - b.time || sizeOf(a) - sizeOf(b));
@@ -49,8 +56,8 @@ function joinJob(records: readonly Action[]): readonly Action[] {
 }
 
 /**
- * A job has the time and the result of its end, and the client of its submission. The newest action comes
- * first.
+ * Merges the records of each job into one action, with the time and result of the job's end and the client
+ * that submitted it. The newest action comes first.
  */
 export function actionsOf(records: readonly Action[]): readonly Action[] {
   const groups = Map.groupBy(records, ({ kind, job }) => (kind === 'job' ? job : null));

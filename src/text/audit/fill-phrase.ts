@@ -4,7 +4,10 @@ import { phrases, variants } from './phrases.ts';
 type Values = (param: string) => readonly string[];
 
 const slot = /\{(?:([\w -]+):)?(#?)([\w.]+)\}/g;
-/** One pass replaces both, so that a value is never read as a slot. */
+/**
+ * Matches both optional parts and slots. They are replaced in one pass, so that an inserted value is never
+ * read as a slot.
+ */
 const part = /\[([^{]*)\{#?([\w.]+)\}([^\]]*)\]|\{([\w -]+):#?([\w.]+)\}/g;
 const max_listed = 4;
 

@@ -49,7 +49,10 @@ function actorText({ user, kind, address }: Action): string {
   return sort === 'local' ? `Local user ${name}` : user[0]!.toUpperCase() + user.slice(1);
 }
 
-/** Without a summary, it is unknown which object belongs where, unless there is only one. */
+/**
+ * Builds a summary for a record that has none. It is unknown which object belongs in which slot of the
+ * phrase, unless there is only one.
+ */
 function guessedSummary({ action, objects, details, job }: Action): readonly string[] {
   const known: Readonly<Record<string, string | undefined>> = { ...details, job: job?.toString() };
   const names = action.split(',');

@@ -15,7 +15,7 @@ export function savedForms(text: string): Readonly<Record<string, Buffer>> {
   };
 }
 
-/** Those, and forms with more white space. */
+/** The forms of `savedForms`, and forms with extra white space. */
 export function untidyForms(text: string): Readonly<Record<string, Buffer>> {
   return {
     ...savedForms(text),
