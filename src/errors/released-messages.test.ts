@@ -72,6 +72,8 @@ const pinned = [
   ['ops/maintenance/reboots.ts', /^rebooting 1$/],
   ['ops/maintenance/reboots.ts', /^reboot 1 manually now$/],
   ['ops/opcodes/node/maintenance-run.ts', /^1 groups: 1$/],
+  ['ops/opcodes/node/maintenance-run.ts', /^(finished|canceled in) 1/],
+  ['ops/opcodes/node/maintenance-run.ts', /^group 1 /],
   // Every release reads these in stored records.
   ['ops/opcodes/site/standby/project-nics.ts', /^NIC \S+ is left out/],
   ['ops/opcodes/site/standby/claims.ts', /^it cannot keep the/],

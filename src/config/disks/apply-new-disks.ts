@@ -37,7 +37,7 @@ export const new_disks_commands = {
       if_epoch: is.ordinal,
       disk_template: is.name,
       disks: z.array(schemas.newDisk).min(1).max(limits.disks_per_instance),
-      owner: z.exactOptional(z.strictObject({ node: is.id, boot: is.count, evidence: evidence })),
+      owner: z.exactOptional(z.strictObject({ node: is.id, boot: is.count, evidence })),
       /** The instance may be up, because its guest writes to the old and the new disks (feature level 3). */
       live: z.exactOptional(z.literal(true)),
     },

@@ -41,7 +41,7 @@ async function startHost(bundle: string, watchdog = 'none'): Promise<Host> {
     keeper: client,
     network,
     accel: 'kvm',
-    start_timeout_ms: timeout_ms,
+    start_timeout_ms,
   });
   const host = { harness, client, driver };
   hosts.push(host);
@@ -88,7 +88,7 @@ async function freezesAndResumes(bundle: string): Promise<void> {
     const name = `guest/${guest.name}`;
     const [{ pid } = { pid: 0 }] = await client.list();
     await runCommand(['/bin/sh', '-c', 'grep -qsx "vhost-$0" /proc/*/comm /proc/$0/task/*/comm', `${pid}`], {
-      timeout_ms: timeout_ms,
+      timeout_ms,
     });
     assert.deepEqual([oomScore(harness.keeper.pid), oomScore(pid)], [-900, 0]);
 
@@ -119,7 +119,7 @@ async function freezesAndResumes(bundle: string): Promise<void> {
 async function programsAreUnprotected(): Promise<void> {
   const argv = ['cat', '/proc/self/oom_score_adj'];
   for (const command of [argv, await containedArgv(argv)])
-    assert.equal((await runCommand(command, { timeout_ms: timeout_ms })).stdout, '0\n');
+    assert.equal((await runCommand(command, { timeout_ms })).stdout, '0\n');
   assert.equal(oomScore(process.pid), -900);
 }
 
@@ -167,7 +167,7 @@ async function check(name: string, body: () => unknown): Promise<void> {
 console.log(`kernel ${release()}`);
 // Set the OOM score as the systemd unit does.
 writeFileSync('/proc/self/oom_score_adj', '-900');
-await runCommand(['ip', 'link', 'add', 'br0', 'up', 'type', 'bridge'], { timeout_ms: timeout_ms });
+await runCommand(['ip', 'link', 'add', 'br0', 'up', 'type', 'bridge'], { timeout_ms });
 await check('OOM score', programsAreUnprotected);
 await check('freeze', () => freezesAndResumes(keeper));
 if (old_keeper !== undefined) await check('old keeper', () => freezesAndResumes(old_keeper));

@@ -27,7 +27,7 @@ const { name } = guest;
 function createSide(): Side {
   const dir = mkdtempSync(join(tmpdir(), 'side-'));
   const keeper = createLocalProcessKeeper();
-  const timeouts = { start_timeout_ms: timeout_ms, query_timeout_ms: timeout_ms };
+  const timeouts = { start_timeout_ms, query_timeout_ms: timeout_ms };
   const driver = createKvmDriver({ run_dir: dir, keeper, network: new Map(), accel: 'kvm', ...timeouts });
   return { dir, keeper, driver };
 }
@@ -86,7 +86,7 @@ console.log('passed: options of guestfish');
 
 const [a, b] = [createSide(), createSide()];
 const qemu = await requireProgram('qemu-system-x86_64');
-assert.equal(await tryAccelerator({ qemu, run_dir: a.dir, timeout_ms: timeout_ms }, 'kvm'), '');
+assert.equal(await tryAccelerator({ qemu, run_dir: a.dir, timeout_ms }, 'kvm'), '');
 const [kvm, tcg] = (await a.driver.cpuSupport()) ?? [];
 assert.deepEqual([kvm?.accel, kvm?.vendor, tcg?.accel], ['kvm', 'AuthenticAMD', 'tcg']);
 console.log('passed: probes');

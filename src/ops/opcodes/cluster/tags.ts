@@ -69,7 +69,7 @@ function find(
           'OpPrereqError',
           `there is no node group ${JSON.stringify(name)}`,
           'unknown_entity',
-          because('not-found', { kind: 'group', name: name }),
+          because('not-found', { kind: 'group', name }),
         );
       return group;
     }
