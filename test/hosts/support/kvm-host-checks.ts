@@ -41,7 +41,7 @@ async function startHost(bundle: string, watchdog = 'none'): Promise<Host> {
     keeper: client,
     network,
     accel: 'kvm',
-    start_timeout_ms,
+    start_timeout_ms: timeout_ms,
   });
   const host = { harness, client, driver };
   hosts.push(host);

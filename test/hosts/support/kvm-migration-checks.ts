@@ -27,7 +27,7 @@ const { name } = guest;
 function createSide(): Side {
   const dir = mkdtempSync(join(tmpdir(), 'side-'));
   const keeper = createLocalProcessKeeper();
-  const timeouts = { start_timeout_ms, query_timeout_ms: timeout_ms };
+  const timeouts = { start_timeout_ms: timeout_ms, query_timeout_ms: timeout_ms };
   const driver = createKvmDriver({ run_dir: dir, keeper, network: new Map(), accel: 'kvm', ...timeouts });
   return { dir, keeper, driver };
 }

@@ -38,7 +38,7 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
       wake: () => undefined,
       stop: () => undefined,
     };
-  const task = startTask(env, 'drbd', { run: tick });
+  const task = startTask(env, 'drbd-devices', { run: tick });
   let unregister: (() => void) | null = null;
   const deps: ReplicaDeps = {
     ...given,
