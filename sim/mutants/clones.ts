@@ -103,7 +103,7 @@ export const clone_mutants: readonly Mutant[] = [
   mutant(
     'waiting-boots-are-a-mass-failure',
     'After a cold start without identities, failover is on hold.',
-    'cold-start-without-identity',
+    'cold-start-without-identity-and-one-host',
     { file: 'src/node/cluster/ha/observe.ts', find: '!hasWaitingBoot(view, node.uuid) &&', replace: '' },
   ),
   mutant(
