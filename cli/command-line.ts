@@ -442,12 +442,14 @@ function exitOf(error: unknown, terminal: Terminal, program: Command, typed: rea
 }
 
 /**
- * Returns an agent's error as one line of JSON, or '' for any other error. It goes to standard error, because
- * scripts take whatever is on standard output for the result.
+ * Returns the error of a command as one line of JSON, or '' for a mistake in the command line's syntax. It
+ * goes to standard error, because scripts take whatever is on standard output for the result.
  */
 function errorJson(error: unknown): string {
-  if (!(error instanceof ApiCallError)) return '';
-  return `${JSON.stringify({ error: { code: error.code, message: error.message, ...infoOf(error) } })}\n`;
+  if (!(error instanceof ApiCallError || error instanceof CliError)) return '';
+  const own_code = error instanceof CliError && error.exit === exit_status.usage ? 'invalid' : 'refused';
+  const code = error instanceof ApiCallError ? error.code : own_code;
+  return `${JSON.stringify({ error: { code, message: error.message, ...infoOf(error) } })}\n`;
 }
 
 const takesOpcodes = (command: Command): boolean => command.name().startsWith('submit');

@@ -61,7 +61,7 @@ function errorReasonsPage(): string {
           'One item for each opcode, which is null unless that opcode failed',
         ],
         [
-          'A request that the agent refuses, with `--json`',
+          'Any other failed command with `--json`',
           '`error` of the JSON object on the last line of standard error',
         ],
         [

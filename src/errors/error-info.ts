@@ -20,6 +20,9 @@ const reasons_by_code: ReadonlyMap<unknown, Reason> = new Map<unknown, Reason>([
   ['missing-program', 'missing-program'],
   ['no-quorum', 'no-quorum'],
   ['over-quota', 'quota-exceeded'],
+  ['not-found', 'not-found'],
+  ['unknown_entity', 'not-found'],
+  ['wrong_input', 'invalid-parameter'],
   ['exists', 'already-exists'],
   ['already_exists', 'already-exists'],
 ]);

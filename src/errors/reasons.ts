@@ -74,7 +74,12 @@ export const reasons = {
     meaning:
       'No node has the resources, or the cluster would lose its redundancy. The shortages are `memory`, `disk`, `CPU`, `policy` and `network`.',
     fields: { shortages: 'strings' },
-    hint: ({ shortages = [] }) => (shortages.includes('policy') ? policy_hint : undefined),
+    hint({ shortages = [] }) {
+      if (shortages.includes('policy')) return policy_hint;
+      return shortages.includes('network')
+        ? 'skein network list to see where each network is connected'
+        : undefined;
+    },
     forMembers: ({ shortages = [] }) =>
       `no node can take this request${shortages.length > 0 ? ` (${shortages.join(', ')})` : ''}; ask for less, or ask a cluster administrator`,
   }),
@@ -103,7 +108,7 @@ export const reasons = {
     runbook: 'host-died',
   }),
   'node-lost': row({
-    meaning: 'A node failed while the job needed it. The same job may succeed after the failover.',
+    meaning: 'A node that the job needed has failed. The same job may succeed after the failover.',
     runbook: 'host-died',
   }),
   'node-not-fenced': row({

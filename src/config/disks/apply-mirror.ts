@@ -11,6 +11,7 @@
  */
 
 import * as z from 'zod';
+import { because } from '../../errors/error-info.ts';
 import { isReplicated, usesDrbd } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { contestedCopy, openChoice, outdatedPrimary, soundNodeIn } from '../ha/good-replica.ts';
@@ -144,7 +145,7 @@ export const mirror_commands = {
       const instance = inEpoch(draft, command.uuid, command.if_epoch);
       if (command.keep) checkLevel('a kept replica', draft.cluster().feature_level);
       const outdated = outdatedPrimary(draft, instance);
-      if (outdated !== null) refuse('denied', outdated);
+      if (outdated !== null) refuse('denied', outdated, because('replica-outdated'));
       // After a recovery, an administrator may have to choose between a failed primary replica and a possibly
       // outdated secondary. Replacing the secondary is one of the two choices, so it is allowed then.
       // Automatic repair never makes that choice.
@@ -210,10 +211,11 @@ export function keepSoundCopy(draft: Draft, instance: Instance): void {
   const sound = soundNodeIn(draft, instance);
   if (sound === null) return;
   if (switchedTo(draft, instance) !== null) refuse('denied', switchedText(draft, instance, sound));
+  const outdated = outdatedPrimary(draft, instance);
+  if (outdated !== null) refuse('denied', outdated, because('replica-outdated'));
   refuse(
     'denied',
-    outdatedPrimary(draft, instance) ??
-      `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; fail the instance over first, or mark ${sound.name} offline`,
+    `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; fail the instance over first, or mark ${sound.name} offline`,
   );
 }
 

@@ -33,7 +33,7 @@ export const overwrite_commands = {
           because('instance-running', { instance: instance.name }),
         );
       const outdated = outdatedPrimary(draft, instance);
-      if (outdated !== null) refuse('denied', outdated);
+      if (outdated !== null) refuse('denied', outdated, because('replica-outdated'));
       keepSoundCopy(draft, instance);
       leaveOwnerAlone(draft, instance, time);
       draft.put('instances', uuid, touched({ ...rest, overwritten_by: by }, time));

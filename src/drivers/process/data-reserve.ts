@@ -30,7 +30,9 @@ export function isDiskFull(error: unknown): boolean {
   let at: unknown = error;
   for (let depth = 0; depth < longest_chain && at instanceof Error; depth += 1) {
     if ('code' in at && (at.code === 'ENOSPC' || at.code === 'EDQUOT')) return true;
-    if (/\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(at.message)) return true;
+    // The name of a file may contain these words too.
+    const text = at.message.replace(/'\/[^']*'|"\/[^"]*"|\/[^\s:]+/g, '');
+    if (/\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(text)) return true;
     at = at.cause;
   }
   return false;

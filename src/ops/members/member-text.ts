@@ -45,7 +45,7 @@ export function memberText(state: StateView, id: number, text: string): string {
 }
 
 /** Drops every field with a value that the member's message does not show. */
-function shownFields({ reason, fields }: ErrorInfo, shown: string): ErrorInfo {
+export function shownFields({ reason, fields }: ErrorInfo, shown: string): ErrorInfo {
   const words = new Set<string>(shown.match(word_pattern));
   const isShown = (value: unknown): boolean =>
     String(value)

@@ -7,6 +7,7 @@ import { clusterParameter } from '../../config/cluster/cluster-parameters.ts';
 import { isReplicated } from '../../config/disk-templates.ts';
 import { nodesInSync } from '../../config/ha/protected.ts';
 import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';
+import { because } from '../../errors/error-info.ts';
 import {
   type AdmitAsk,
   type AllocateAsk,
@@ -20,7 +21,7 @@ import type { Loss } from '../../placement/redundancy/redundancy-model.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { projectOfJob } from '../members/scope.ts';
 import { keepReserve } from '../opcodes/burnin/reserve.ts';
-import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
+import { clusterOf, isLost, needNode } from '../opcodes/common/lookup.ts';
 import type { PassedOver } from '../opcodes/move/target-check.ts';
 import { oneOf, type Param, wrongInput } from '../params.ts';
 import type { Choice, ChosenInstance, NewChoice } from '../placement-types.ts';
@@ -377,7 +378,12 @@ export function admissionRefusal(loss: Loss, unsafe: string): OpError {
 export function needUsableNode(node: Node): Node {
   const against = whyUnusable(node);
   if (against.length === 0) return node;
-  throw new OpError('OpPrereqError', `node ${node.name} ${against.join(' and ')}`, 'wrong_state');
+  throw new OpError(
+    'OpPrereqError',
+    `node ${node.name} ${against.join(' and ')}`,
+    'wrong_state',
+    isLost(node) ? because('node-down', { node: node.name }) : undefined,
+  );
 }
 
 /**

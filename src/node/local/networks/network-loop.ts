@@ -98,11 +98,11 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
     if (is_following && !services.signal.aborted) await Promise.all(updates.map((each) => each()));
   }
 
-  const leftovers: Task = startTask(env, 'network-leftovers', {
+  // It has no metric, because it fails for good where Open vSwitch is installed but not in use.
+  const leftovers: Task = startTask(env, null, {
     first_ms: 0,
     retry_ms: leftovers_retry_ms,
     on_failure: ['debug', 'cannot remove leftover ports yet'],
-    no_problem: 'Open vSwitch may be installed, but not in use.',
     run: () => networks.removeLeftovers().then(leftovers.stop),
   });
   // The NICs have a task of their own, so that a slow service does not keep guests cut off.

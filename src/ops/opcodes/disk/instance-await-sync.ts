@@ -6,6 +6,7 @@
  * This opcode does not lock the instance, but the other opcodes of its job do, and a repair would wait for
  * that lock. It therefore fails if the resync cannot proceed.
  */
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -38,7 +39,13 @@ export const instanceAwaitSync: Opcode<{ readonly instance: string }> = {
       return { uuid: instance.uuid, name: instance.name };
     });
     const behind = await awaitSecondCopy(ctx, 'copy', uuid, () => !canCopy(ctx, uuid), idle_ms);
-    if (behind !== null) throw new OpError('OpExecError', `instance ${name}: ${behind.text}`, 'wrong_state');
+    if (behind !== null)
+      throw new OpError(
+        'OpExecError',
+        `instance ${name}: ${behind.text}`,
+        'wrong_state',
+        because('replica-out-of-sync'),
+      );
     return null;
   },
 };

@@ -6,6 +6,7 @@
 import { usesDrbd } from '../../../config/disk-templates.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { OpInput } from '../../../config/model.ts';
+import { because, type ErrorInfo } from '../../../errors/error-info.ts';
 import { submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
@@ -13,16 +14,17 @@ import { needInstance } from '../common/lookup.ts';
 
 function planOps({ state }: RunContext, ref: string): readonly OpInput[] {
   const { name, disk_template, admin_state, disks } = needInstance(state, ref);
-  const refuse = (why: string): OpError =>
+  const refuse = (why: string, info?: ErrorInfo): OpError =>
     new OpError(
       'OpPrereqError',
       `the primary replica of instance ${name} cannot be replaced: ${why}`,
       'wrong_state',
+      info,
     );
   if (!usesDrbd(disk_template))
     throw refuse(`it has disk template ${disk_template}, and only real DRBD supports this`);
   if (nodesInSync(disks.flatMap((uuid) => state.get('disks', uuid) ?? []))?.size !== 2)
-    throw refuse('its secondary replica is not in sync');
+    throw refuse('its secondary replica is not in sync', because('replica-out-of-sync'));
   const instance = { instance_name: name };
   const move = { ...instance, OP_ID: admin_state === 'up' ? 'OP_INSTANCE_MIGRATE' : 'OP_INSTANCE_FAILOVER' };
   const replace = { ...instance, OP_ID: 'OP_INSTANCE_REPLACE_DISKS', mode: 'replace_on_secondary' };

@@ -7,6 +7,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { isTakenInPlace, listTemplates } from '../../../config/disk-templates.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
+import { because, type ErrorInfo } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, name, nullable, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -46,8 +47,13 @@ const nodesOf = ({ owner, disks }: InstanceFacts): readonly string[] => [
 ];
 
 function needReleasable(state: StateView, facts: InstanceFacts, if_node: string | null): void {
-  const refuse = (why: string): never => {
-    throw new OpError('OpPrereqError', `instance ${facts.name} cannot be released: ${why}`, 'wrong_state');
+  const refuse = (why: string, info?: ErrorInfo): never => {
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} cannot be released: ${why}`,
+      'wrong_state',
+      info,
+    );
   };
   refuseSnapshots(state, facts, 'be released');
   if (!isTakenInPlace(facts.disk_template))
@@ -59,7 +65,7 @@ function needReleasable(state: StateView, facts: InstanceFacts, if_node: string 
   // knowing which replica Skein has recorded as current.
   const mirrors = facts.disks.flatMap(({ spec }) => state.get('disks', spec.uuid)?.mirror ?? []);
   if (mirrors.some(({ in_sync, own_failed }) => in_sync.length < 2 || own_failed))
-    refuse('its replicas are not in sync; wait for the resync');
+    refuse('its replicas are not in sync; wait for the resync', because('replica-out-of-sync'));
 }
 
 /**

@@ -3,6 +3,7 @@
  * name.
  */
 
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
@@ -18,6 +19,7 @@ export function refuseUnlessDown({ name, admin_state, node_name, node_offline }:
       'OpPrereqError',
       `instance ${name} is running; stop it first: skein instance shutdown ${name}`,
       'wrong_state',
+      because('instance-running', { instance: name }),
     );
   if (node_offline)
     throw new OpError(

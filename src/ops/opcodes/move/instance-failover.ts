@@ -25,6 +25,7 @@ import { lastResort } from '../../../config/ha/last-resort.ts';
 import { outlivesItsHost } from '../../../config/ha/protected.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Evidence, Instance, Node, Owner } from '../../../config/model.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser, wrongInput } from '../../params.ts';
@@ -229,7 +230,8 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   const holder = kept ? named : chosen ? doubted : null;
   const undecided =
     holder || given.heir || soundNodeIn(state, instance) ? null : outdatedPrimary(state, instance);
-  if (undecided !== null) throw new OpError('OpPrereqError', undecided, 'wrong_state');
+  if (undecided !== null)
+    throw new OpError('OpPrereqError', undecided, 'wrong_state', because('replica-outdated'));
   const { node: target, warning } =
     holder === facts.owner.node
       ? { node: needNode(state, holder), warning: '' }

@@ -7,6 +7,7 @@
  * if it is canceled. The node is marked as drained only with `skein_drain`.
  */
 
+import { because } from '../../../errors/error-info.ts';
 import type { CopyMove, EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
 import { counted } from '../../../text/quantities.ts';
@@ -274,7 +275,13 @@ async function replaceCopy(
     throw new OpError('OpExecError', `job ${job} failed to move ${what}: ${problem}; ${so_far}`);
   const behind = await awaitSecondCopy(ctx, `copy-${at}`, instance.uuid, () => goesDown(ctx.state, node));
   // The evacuation stops here, so that no second instance is left with only one valid replica.
-  if (behind?.late) throw new OpError('OpExecError', `instance ${instance.name}: ${behind.text}; ${so_far}`);
+  if (behind?.late)
+    throw new OpError(
+      'OpExecError',
+      `instance ${instance.name}: ${behind.text}; ${so_far}`,
+      '',
+      because('replica-out-of-sync'),
+    );
   if (behind !== null) await ctx.log(`instance ${instance.name}: ${behind.text}`, 'warning');
   return job;
 }

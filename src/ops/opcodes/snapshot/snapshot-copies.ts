@@ -8,6 +8,7 @@ import type { Command } from '../../../config/commands.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { CopyStatus } from '../../../config/snapshots/snapshot-schemas.ts';
 import { nodesWith, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts } from '../common/lookup.ts';
@@ -102,7 +103,12 @@ export async function copyIfMissing(
   options: CopyOptions = {},
 ): Promise<void> {
   const down = () =>
-    new OpError('OpExecError', `node ${nodeName(ctx.state, to)} is down`, 'environment_error');
+    new OpError(
+      'OpExecError',
+      `node ${nodeName(ctx.state, to)} is down`,
+      'environment_error',
+      because('node-down'),
+    );
   await awaitDeletion(ctx, [uuid]);
   if (!(await ctx.learn('snapshot-target', () => isReachable(ctx.state, to)))) throw down();
   const from = await findSource(ctx, uuid, to);

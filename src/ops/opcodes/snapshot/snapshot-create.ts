@@ -6,6 +6,7 @@
 import { templateOf } from '../../../config/disk-templates.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import { checkSnapshotName, planSnapshotVolume, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -44,9 +45,11 @@ export interface SnapshotRequest {
 
 /** @throws OpError unless the instance's disks can be read now */
 export function needReadableDisks({ state }: RunContext, facts: InstanceFacts): void {
-  const problem = isReachable(state, facts.owner.node)
-    ? unfitSource(state, needInstance(state, facts.uuid))
-    : `node ${facts.node_name} of instance ${facts.name} is down or offline`;
+  if (!isReachable(state, facts.owner.node)) {
+    const text = `node ${facts.node_name} of instance ${facts.name} is down or offline`;
+    throw new OpError('OpPrereqError', text, 'wrong_state', because('node-down', { node: facts.node_name }));
+  }
+  const problem = unfitSource(state, needInstance(state, facts.uuid));
   if (problem !== null) throw new OpError('OpPrereqError', problem, 'wrong_state');
 }
 

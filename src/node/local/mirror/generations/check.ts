@@ -8,6 +8,7 @@ import { faultOn, faultText, recordedGeneration } from '../../../../config/disks
 import { outdatedPrimary } from '../../../../config/ha/good-replica.ts';
 import type { Instance, ReplicaFault } from '../../../../config/model.ts';
 import type { Generation, Generations } from '../../../../drivers/storage/types.ts';
+import { because, withInfo } from '../../../../errors/error-info.ts';
 import { storageOf } from '../../../base/host/drivers.ts';
 import { type MirroredDisk, mirroredDisks } from '../disks.ts';
 import { hasGuest } from '../guest-here.ts';
@@ -117,5 +118,5 @@ export async function replicaProblem(
 /** @throws Error with the text from {@link replicaProblem} if a replica on this host has a problem. */
 export async function needCurrentReplicas(deps: CheckDeps, instance: Instance): Promise<void> {
   const problem = await replicaProblem(deps, instance);
-  if (problem !== null) throw new Error(problem);
+  if (problem !== null) throw withInfo(new Error(problem), because('replica-outdated'));
 }

@@ -1,8 +1,9 @@
 /** Pure checks of which jobs a project role allows. All opcodes of such a job must belong to one project. */
 
 import type { OpInput, Project } from '../../../../config/model.ts';
-import { because } from '../../../../errors/error-info.ts';
+import { because, infoOf } from '../../../../errors/error-info.ts';
 import { confine, member_ops } from '../../../../ops/members/member-ops.ts';
+import { shownFields } from '../../../../ops/members/member-text.ts';
 import { backedUpInstance, findVisibleInstance } from '../../../../ops/members/object-rules.ts';
 import { reserved, unavailable } from '../../../../ops/members/scope.ts';
 import { findDetached } from '../../../../ops/opcodes/disk/detached-disks.ts';
@@ -99,8 +100,9 @@ export function permitByRole(who: Bearer, ops: readonly OpInput[]): MemberJob {
     return confineAll(who, ops);
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
-    if (error.kind === 'ParameterError') throw new HttpError(400, error.message);
-    if (error.ecode === 'already_exists') throw new HttpError(409, error.message);
-    throw new HttpError(403, `Forbidden: ${error.message}`);
+    const info = shownFields(infoOf(error), error.message);
+    if (error.kind === 'ParameterError') throw new HttpError(400, error.message, { info });
+    if (error.ecode === 'already_exists') throw new HttpError(409, error.message, { info });
+    throw new HttpError(403, `Forbidden: ${error.message}`, { info });
   }
 }

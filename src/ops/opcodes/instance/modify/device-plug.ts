@@ -7,6 +7,7 @@
 import { levelHasCommand } from '../../../../config/commands.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
 import { isTrafficName } from '../../../../config/firewall/filter-params.ts';
+import { because } from '../../../../errors/error-info.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { OpError } from '../../../types.ts';
 import type { NodeVerbs } from '../../../verbs/node-verbs.ts';
@@ -62,6 +63,7 @@ function refusal({ name }: InstanceFacts, why: string): OpError {
     'OpPrereqError',
     `instance ${name} is running: ${why}; to change it while stopped, first run skein instance shutdown ${name}`,
     'wrong_state',
+    because('instance-running', { instance: name }),
   );
 }
 

@@ -11,6 +11,7 @@ import { os_iso_params, usesCloudInit } from '../../../../config/instances/os-pa
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
+import { because } from '../../../../errors/error-info.ts';
 import { isDryRun } from '../../../engine/dry-run.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { instanceHooks } from '../../../hooks/declare-hooks.ts';
@@ -492,6 +493,7 @@ function changesOf(instance: Instance, given: SetParams, hvparams: Params): Chan
       'OpPrereqError',
       `instance ${instance.name} is running; stop it before marking it offline: skein instance shutdown ${instance.name}`,
       'wrong_state',
+      because('instance-running', { instance: instance.name }),
     );
   }
   if (given.offline === false && state === 'up') {
