@@ -246,8 +246,8 @@ export const groups: readonly Group[] = [
 /** The global options that take a value. */
 const valued_globals = new Set(['--socket', '-N', '--on', '--remote']);
 /**
- * These command groups work without a cluster, or choose the cluster themselves. A damaged configuration of
- * remotes must therefore not stop them.
+ * These command groups work without a cluster, or choose the cluster themselves. A damaged file of saved
+ * cluster logins (`skein remote`) must therefore not stop them.
  */
 const self_contained = new Set(['remote', 'inventory', 'lab', 'sim', 'htools', 'completion', '__complete']);
 
@@ -318,8 +318,8 @@ export async function registerGroups(
 }
 
 /**
- * Returns `skein` and then the `gnt-*` programs, with all of their commands. The actions of the commands do
- * nothing.
+ * Returns `skein` and then the Ganeti-compatible `gnt-*` programs, with all of their commands. They serve
+ * only to be inspected, so the actions of the commands do nothing.
  */
 export async function allPrograms(terminal: Terminal): Promise<readonly Command[]> {
   const wrap: Wrap = () => async () => undefined;
@@ -380,7 +380,8 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
         else if (error instanceof CliError) session.troubles.push(infoOf(error));
         throw error;
       } finally {
-        // Scripts compare the output of the `gnt-*` programs, so only `skein` prints links to runbooks.
+        // Scripts parse the output of the Ganeti-compatible `gnt-*` programs, so only `skein` prints links to
+        // the manual's troubleshooting pages (runbooks).
         if (session.troubles.length > 0 && called[0] === 'skein')
           runbook_text = await (await import('./output/runbook-links.ts')).runbookText(session);
         await session.disconnect();

@@ -10,8 +10,8 @@ import { join } from 'node:path';
 import { Script } from 'node:vm';
 
 /**
- * The command groups that get a cache file for each subcommand. A file is written only after a command has
- * succeeded, so mistyped commands cannot add files.
+ * Matches the command groups that get a cache file for each subcommand. A file is written only after a
+ * command has succeeded, so mistyped commands cannot add files.
  */
 const nouns = /^(gnt-[a-z]+|cluster|group|instance|job|network|node)$/;
 /**
@@ -64,8 +64,8 @@ function run(bundle: string, compiled: string): void {
 const names_agent = process.argv[2] === '--remote' || process.argv[2] === '--socket';
 const [noun = '', command = ''] = process.argv.slice(names_agent ? 4 : 2);
 const directory = process.env['NODE_COMPILE_CACHE'];
-// This choice only affects speed: the smaller bundle hands over to the whole one for the groups that it
-// lacks.
+// This choice only affects speed. The smaller bundle has the commands that are used often, and hands over to
+// the whole bundle for the command groups that it lacks.
 if (directory && nouns.test(noun) && /^[a-z][a-z-]*$/.test(command))
   run(join(__dirname, 'skein-often.cjs'), join(directory, `${noun}-${command}`));
 else require(join(__dirname, 'skein-whole.cjs'));

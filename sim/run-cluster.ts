@@ -6,8 +6,9 @@
  *         [--minutes M] [--protection-changes] [--postcopy] [--drbd] [--trace]
  *     node sim/run-cluster.ts --seed S --history FILE
  *
- * `--history` writes the clients' register operations to FILE (docs/internals/testing.md). At the first seed
- * that fails, it prints the replay command and the last lines of the trace, and exits with status 1.
+ * `--history` writes the clients' reads and writes of test values to FILE, for a linearizability checker
+ * (docs/internals/testing.md). At the first seed that fails, it prints the replay command and the last lines
+ * of the trace, and exits with status 1.
  */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';

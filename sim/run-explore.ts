@@ -54,7 +54,10 @@ function line(scope: Scope, found: Explored, cpu_ms: number): string {
   return cells.join('  ');
 }
 
-/** Explores one scope and prints the result. Returns true if there was no violation and no wrong merge. */
+/**
+ * Explores one scope (a starting state with its bounds) and prints the result. Returns true if there was no
+ * violation, and no two states that behave differently were merged as equal.
+ */
 function run(
   scope: Scope,
   states: number,

@@ -4,9 +4,9 @@
  *
  *     node sim/run-rack.ts [--nodes 1000] [--rack 40] [--guests 10] [--seed 1] [--trace]
  *
- * The rack holds the leader and a range of consecutive members, so some hosts lose their relay and their
- * neighbours at once. The guests are spread over the rack. All oracles of sim/cluster apply, and the exit
- * status is 1 if one of them fails.
+ * The rack holds the leader and a range of consecutive Raft members. Some hosts therefore lose both the peer
+ * that forwards the Raft log to them and the neighbours that they are connected to. The guests are spread
+ * over the rack. All oracles of sim/cluster apply, and the exit status is 1 if one of them fails.
  */
 import { parseArgs } from 'node:util';
 import type { ReplicaLimits } from '../src/consensus/index.ts';
@@ -56,7 +56,10 @@ const defaults = parseScenario(
   JSON.stringify({ cluster: { nodes: 1, seed, lease: 'default' }, steps: [] }),
 ).cluster;
 const trace = new Trace(60, values.trace ? (line) => console.log(line) : null);
-/** Each member reads the limits when it starts. */
+/**
+ * Each agent reads the Raft limits when it starts, so changing `habits` later affects only the hosts that
+ * start afterwards.
+ */
 const habits: HostHabits & { raft_limits: Partial<ReplicaLimits> } = { ...defaults.habits, raft_limits };
 const cluster = new SimCluster({ ...defaults, habits, nodes, trace, turn: setImmediate });
 

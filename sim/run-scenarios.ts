@@ -1,11 +1,12 @@
 /**
- * Plays scenarios. Each is a folder with `why.md`, `scenario.json` and `log.golden`
- * (docs/internals/simulator.md).
+ * Plays scenarios, which are scripted tests in the cluster simulator. Each is a folder with `why.md`,
+ * `scenario.json` and the expected log `log.golden` (docs/internals/simulator.md).
  *
  *     node sim/run-scenarios.ts [--rewrite] [--trace] [NAME…]
  *
  * NAME is a folder of sim/scenarios, or a path. `--rewrite` replaces the golden logs with the current ones,
- * except for scenarios that violate an oracle or an expectation. The exit status is 1 if any scenario fails.
+ * except for scenarios that violate one of the simulator's checks or their own expectations. The exit status
+ * is 1 if any scenario fails.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

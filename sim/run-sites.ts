@@ -1,5 +1,5 @@
 /**
- * Runs seeds of the simulation of two sites.
+ * Runs seeds of the simulation of two clusters (sites) that replicate instances to each other.
  *
  *     node sim/run-sites.ts [--seed FIRST] [--seeds COUNT] [--episodes NAME,...] [--trace]
  */

@@ -28,7 +28,10 @@ export interface SwarmRun {
   readonly settings: SwarmSettings;
   readonly say: (line: string) => void;
   readonly json: boolean;
-  /** The real time for shrinking the first seed that violates a rule. 0 disables shrinking. */
+  /**
+   * The real time allowed for shrinking the first seed that violates a rule, that is, reducing its run to a
+   * small scenario. 0 disables shrinking.
+   */
   readonly shrink_s: number;
   readonly budget_s: number;
   /** The path of the state file, or null if there is none. */

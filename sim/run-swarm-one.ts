@@ -12,7 +12,10 @@ export interface OneRun {
   readonly settings: SwarmSettings;
   readonly say: (line: string) => void;
   readonly json: boolean;
-  /** The real time for shrinking the seed if it violates a rule. 0 disables shrinking. */
+  /**
+   * The real time allowed for shrinking the seed if it violates a rule, that is, reducing its run to a small
+   * scenario. 0 disables shrinking.
+   */
   readonly shrink_s: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Shrinks a failed seed automatically. It runs `run-shrink.ts` in a new process, so that no state of the
- * failed run remains.
+ * Shrinks a failed seed of the cluster simulator, that is, reduces its run to a small scenario that fails in
+ * the same way. It runs `run-shrink.ts` in a new process, so that no state of the failed run remains.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,7 @@
 /**
- * The automatic failover test of a burn-in. It disconnects a node that has only test guests, and checks that
- * the cluster restarts them on other nodes with all their data.
+ * The automatic failover test of a burn-in, which tests a cluster with small temporary guests. It disconnects
+ * a node that has only test guests, and checks that the cluster restarts them on other nodes with all their
+ * data.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasDisks, isLocal, isReplicated } from '../../src/config/disk-templates.ts';

@@ -66,7 +66,10 @@ async function testAll(run: Run, site: Site, { hosts, routes }: Plan, failing: s
   await run.step({ subject: 'cluster', step: 'hosts', nodes: [] }, () => needAllHosts(run));
 }
 
-/** Runs the tests under a supervising job, which cleans up however they end. */
+/**
+ * Runs the tests under a supervising cluster job, which removes the test guests and other leftovers however
+ * the tests end.
+ */
 async function supervised(run: Run, test: () => Promise<void>): Promise<void> {
   const { terminal } = run.session;
   const job = await submitSupervisor(run);

@@ -1,4 +1,7 @@
-/** The steps through which a burn-in takes each guest. */
+/**
+ * The test steps through which a burn-in (a test of the cluster with small temporary guests) takes each
+ * guest, such as a migration, a snapshot and a backup.
+ */
 import { burninName } from '../../src/config/burnin/names.ts';
 import { isLocal, isReplicated, templateOf } from '../../src/config/disk-templates.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';

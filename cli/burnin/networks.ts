@@ -19,9 +19,15 @@ interface Link {
 
 const ethernet_header_bytes = 14;
 const small_frame_bytes = 64;
-/** A bridge with STP forwards nothing for 30 s after a port comes up. */
+/**
+ * How long to wait for the first frame to arrive. A bridge with STP forwards nothing for 30 s after a port
+ * comes up.
+ */
 const link_timeout_ms = 45_000;
-/** These NIC parameters turn off the source check and the firewall, which drop frames that are not IP. */
+/**
+ * These NIC parameters turn off the check of source addresses and the firewall, which drop frames that are
+ * not IP.
+ */
 const unfiltered = { source_check: false, firewall: 'none' };
 
 async function mtuOf(run: Run, network: string): Promise<number> {

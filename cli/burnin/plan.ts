@@ -1,7 +1,7 @@
 /**
- * Plans the guests of a burn-in, without any I/O. The nodes of each group form a ring. Each node gets one
- * guest of each disk template, and that guest moves to the next node. So every node is once the source and
- * once the target of each kind of move.
+ * Plans the guests of a burn-in (a test of the cluster with small temporary guests), without any I/O. The
+ * nodes of each group form a ring. Each node gets one guest of each disk template, and that guest moves to
+ * the next node. So every node is once the source and once the target of each kind of move.
  */
 import {
   fromGanetiTemplate,
@@ -51,7 +51,7 @@ export interface Route {
 export interface Plan {
   readonly hosts: readonly Host[];
   readonly routes: readonly Route[];
-  /** What is not tested, and why. */
+  /** Phrases for the report that say what is not tested, and why. */
   readonly skipped: readonly string[];
 }
 

@@ -1,4 +1,7 @@
-/** The results of a burn-in, as data for `--json` and as a table. This module does no I/O. */
+/**
+ * The results of a burn-in (a test of the cluster with small temporary guests), as data for `--json` and as a
+ * table. This module does no I/O.
+ */
 import { counted, seconds } from '../../src/text/quantities.ts';
 import { formatTable } from '../output/table.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The shared state of one burn-in, with the methods that its steps use to submit jobs, wait for conditions
- * and record results.
+ * The shared state of one burn-in (a test of the cluster with small temporary guests), with the methods that
+ * its steps use to submit jobs, wait for conditions and record results.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-/** Reads the options of a burn-in. */
+/** Reads the options of `skein cluster burnin`, which tests the cluster with small temporary guests. */
 import { type KeyValues, parseHypervisorParams, parseKeyValues, parseWhole } from '../options/key-values.ts';
 import { typeHypervisorParams } from '../options/param-types.ts';
 import { parseSize } from '../options/sizes.ts';

@@ -1,6 +1,6 @@
 /**
- * Submits, watches and ends the job that supervises a burn-in and cleans up after it. The job itself is in
- * src/ops/opcodes/burnin/cluster-burnin.ts.
+ * Submits, watches and ends the job that supervises a burn-in (a test of the cluster with small temporary
+ * guests) and cleans up after it. The job itself is in src/ops/opcodes/burnin/cluster-burnin.ts.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';

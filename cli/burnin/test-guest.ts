@@ -1,4 +1,7 @@
-/** One guest of a burn-in: its instance, its console, and what it is known to have written. */
+/**
+ * One temporary test guest of `skein cluster burnin`: its instance, its console, and what it is known to have
+ * written.
+ */
 import { randomInt } from 'node:crypto';
 import { burninName } from '../../src/config/burnin/names.ts';
 import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
@@ -37,7 +40,7 @@ export class TestGuest {
     this.name = `burnin-${run.uuid.slice(0, 8)}-${route.template}-${++run.guest_count}`;
   }
 
-  /** A guest without a disk has no test program, and runs only its firmware. */
+  /** Whether the guest has a disk. A guest without a disk has no test program, and runs only its firmware. */
   get has_disk(): boolean {
     return hasDisks(this.route.template);
   }
@@ -48,8 +51,8 @@ export class TestGuest {
   }
 
   /**
-   * In seconds. A guest without a disk runs only its firmware and ignores a shutdown request, so there is no
-   * point in waiting for it.
+   * The shutdown timeout in seconds. A guest without a disk runs only its firmware and ignores a shutdown
+   * request, so there is no point in waiting for it.
    */
   get shutdown_timeout(): number {
     return this.has_disk ? 10 : 0;

@@ -7,8 +7,8 @@ export interface CommandWords {
   readonly subcommands: readonly string[];
   readonly options: readonly string[];
   /**
-   * The kind of name that completes the positional argument, such as `instance`, `node`, `network`, `job`,
-   * `os` or `labnode` (see `name_kinds`). It is '' if there is no completion.
+   * The kind of name that completes the positional argument, such as `instance`, `node` or `labnode` (a node
+   * of a `skein lab` test cluster). See `name_kinds`. It is '' if there is no completion.
    */
   readonly argument: string;
   /** The options that take a value, each with the kind of name that completes the value. */

@@ -170,8 +170,9 @@ ${program_names.map((name) => `complete -c ${name} -f -a '(__skein_complete)'`).
 }
 
 /**
- * @param allPrograms is passed in rather than imported, because the programs that it builds include this
- * command
+ * Returns the function that registers `skein completion`.
+ * @param allPrograms builds the commands to complete. It is passed in rather than imported, because the
+ * programs that it builds include this command
  */
 export const registerWith =
   (allPrograms: (terminal: Terminal) => Promise<readonly Command[]>): Register =>

@@ -43,7 +43,10 @@ async function masterFailover(session: Session, { voting }: FailoverOptions): Pr
   return exit_status.ok;
 }
 
-/** Returns the time until which the watcher is paused, in Unix seconds, or null if it is not paused. */
+/**
+ * Returns the time until which automatic repair (Ganeti's watcher) is paused, in Unix seconds, or null if it
+ * is not paused.
+ */
 async function pausedUntil(session: Session): Promise<number | null> {
   const [row] = await session.query('cluster', [], false, ['watcher_pause']);
   return (row?.watcher_pause ?? null) as number | null;

@@ -240,7 +240,7 @@ function describeGroup(row: Row): Dict {
   };
 }
 
-/** The describing function for each program, keyed by the word after `gnt-`. */
+/** The function that builds the output of `info` for each program, keyed by the word after `gnt-`. */
 export const described = {
   instance: describeInstance,
   node: describeNode,

@@ -40,8 +40,9 @@ async function chosen(
 }
 
 /**
- * @throws CliError if a node has no power control, or if too few voters would be left to power the nodes on
- * again
+ * Checks that the cluster can power these nodes off, and later on again.
+ * @throws CliError if a node has no power control, or if too few Raft voters would be left to power the nodes
+ * on again
  */
 async function checkOff(session: Session, off: readonly Row[]): Promise<void> {
   const voters = (await session.query('node', [], false, fields)).filter(({ voter }) => voter === true);

@@ -24,7 +24,7 @@ async function addressOf(name: string, option: string): Promise<string> {
 
 /**
  * Translates Ganeti's names in `--enabled-disk-templates` to Skein's. There is no cluster to ask yet, so only
- * `--drbd-enabled` decides whether `drbd` means real DRBD.
+ * `--drbd-enabled` decides whether `drbd` means real DRBD or Skein's own `mirror` template.
  */
 function translateTemplates(init: Command): void {
   const { drbdEnabled, enabledDiskTemplates } = init.opts();

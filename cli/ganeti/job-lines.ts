@@ -5,7 +5,10 @@
 import type { Job, OpInput } from '../../src/config/model.ts';
 
 export interface JobLines {
-  /** The line for each job with `--submit`. If this is undefined, the job's ID is printed. */
+  /**
+   * Returns the line that is printed for each job with `--submit`, which does not wait for the jobs. `at` is
+   * the job's position. If this is undefined, the job's ID is printed.
+   */
   readonly submitted?: (id: number, at: number) => string;
   /**
    * The lines printed before waiting for the command's jobs. It is called again, with `are_left` set, before
@@ -90,7 +93,8 @@ export function jobLines(
 ): JobLines {
   const ops = jobs.flatMap((job) => job.slice(0, 1));
   const [op] = ops;
-  // `power` and `add` may begin with the same opcode as `modify`, but must not print its lines.
+  // `gnt-node power` and `gnt-node add` may begin with the same opcode as `gnt-node modify`, but must not
+  // print its lines.
   if (op === undefined || command === 'power' || command === 'add') return {};
   switch (`${program} ${op.OP_ID}`) {
     case 'gnt-instance OP_INSTANCE_STARTUP':

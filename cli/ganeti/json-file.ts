@@ -5,7 +5,10 @@ import { input_limits } from '../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../src/text/read-file.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 
-/** @throws CliError that names the file and shows an example */
+/**
+ * Reads a JSON file and returns its list of objects, which must not be empty.
+ * @throws CliError that names the file and shows `example`, if the file cannot be read or has other content
+ */
 export function readJsonList(path: string, example: string): readonly Readonly<Record<string, unknown>>[] {
   let list: unknown;
   try {

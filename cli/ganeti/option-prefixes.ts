@@ -9,7 +9,10 @@ function optionsOf(command: Command): readonly Option[] {
   return [...command.options, ...(command.parent ? optionsOf(command.parent) : [])];
 }
 
-/** Options that Ganeti lacks must not make a prefix ambiguous that scripts already use. */
+/**
+ * The options that only Skein has. They yield to Ganeti's options, so that they do not make an abbreviation
+ * ambiguous that scripts already use.
+ */
 const not_in_ganeti: ReadonlySet<string> = new Set(['--socket', '--json', '--stale']);
 
 function longOption(typed: string, options: readonly Option[]): Option | undefined {

@@ -76,7 +76,7 @@ const create: Effects = {
   ...allocator,
   '--ip-check': flag('ip_check'),
   '--name-check': flag('name_check'),
-  // Skipping these checks has been the default since Ganeti 3.1.
+  // These two options have no effect, because skipping the checks has been the default since Ganeti 3.1.
   '--no-ip-check': 'nothing',
   '--no-name-check': 'nothing',
   '--opportunistic-locking': flag('opportunistic_locking'),
@@ -256,7 +256,10 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
   },
 };
 
-/** Short names that only the `gnt-*` programs offer, because `skein` uses them for global options. */
+/**
+ * Short names of options that only the `gnt-*` programs offer, because `skein` uses these letters for its
+ * global options.
+ */
 const short_names: Readonly<Record<string, string>> = { '--nic-parameters': '-N' };
 
 /** Adds those of Ganeti's options that the command does not already have. */

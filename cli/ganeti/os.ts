@@ -5,6 +5,7 @@ import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 
 /**
+ * Formats the status of an OS definition on one node.
  * @param report the node's report on the definition: [path, valid, reason if invalid, variants, parameters,
  * API versions, trusted]
  */

@@ -38,7 +38,10 @@ function section(heading: string, items: readonly string[], ...none: readonly st
 const wrapped = (text: string): readonly string[] =>
   text.match(new RegExp(`\\S.{0,${width - 1}}(?= |$)`, 'g')) ?? [];
 
-/** @param instances all instances, with the fields `name`, `nic.ips` and `nic.networks` */
+/**
+ * Returns the lines of `gnt-network info` for one network.
+ * @param instances all instances, with the fields `name`, `nic.ips` and `nic.networks`
+ */
 export function networkLines(row: Row, instances: readonly Row[]): readonly string[] {
   const by_name = new Map(instances.map((instance) => [instance.name, instance]));
   const users = list(row.inst_list).map((name) => {

@@ -62,8 +62,8 @@ export async function ganetiProgram(name: string, called: Called): Promise<Comma
       '--version',
       'print the compatible Ganeti version',
     );
-  // Scripts call `list` most often, so it skips loading the additions for Ganeti, which it does not need. The
-  // exception is `gnt-job`, whose `list` is always loaded with them.
+  // Scripts call `list` most often, so it skips loading Ganeti's additional commands and options, which it
+  // does not need. The exception is `gnt-job`, whose `list` is always loaded with them.
   if (asked !== 'list' || noun === 'job' || !group) {
     const { addGanetiCommands } = await import('./commands.ts');
     addGanetiCommands(own, noun, wrap);

@@ -1,7 +1,8 @@
 /**
- * `hbal -X`: executes a balancing plan as jobs on the cluster for which it was made. The jobs of one job set
- * are submitted together, and the next set only after all of them have succeeded. After SIGINT, it exits when
- * the current set has ended. After SIGTERM or a second SIGINT, it exits at once, and the jobs keep running.
+ * `hbal -X`: executes a balancing plan as jobs on the cluster for which it was made. The moves are grouped
+ * into job sets, whose jobs can run in parallel. The jobs of one set are submitted together, and the next set
+ * only after all of them have succeeded. After SIGINT, it exits when the current set has ended. After SIGTERM
+ * or a second SIGINT, it exits at once, and the jobs keep running.
  *
  * No job is submitted if any move of the plan cannot be run as a job. The jobs and the output match Ganeti's:
  * running instances are migrated, and instances that are stopped or cannot be migrated are failed over.
@@ -26,7 +27,7 @@ import { Failure, skein_version, type World } from './program.ts';
 /** The job for one move. */
 interface Planned {
   readonly instance: string;
-  /** Null if the move cannot be run as a job. `problem` then gives the reason. */
+  /** The job's opcodes, or null if the move cannot be run as a job. `problem` then gives the reason. */
   readonly ops: readonly OpInput[] | null;
   readonly problem: string;
 }

@@ -1,9 +1,9 @@
 /**
- * Parses command lines as Ganeti's htools do. Options may come before, between and after the arguments. Short
- * options may be bundled, and long options may be abbreviated to any unambiguous prefix. The messages and
- * exit codes match those of the htools: 2 for an unknown or misused option, and 1 for an invalid value. Each
- * program defines how its options change its settings. `--version`, `--help` and `--help-completion` are
- * added to every program.
+ * Parses command lines as Ganeti's placement tools (htools) do. Options may come before, between and after
+ * the arguments. Short options may be bundled, and long options may be abbreviated to any unambiguous prefix.
+ * The messages and exit codes match those of the htools: 2 for an unknown or misused option, and 1 for an
+ * invalid value. Each program defines how its options change its settings. `--version`, `--help` and
+ * `--help-completion` are added to every program.
  */
 
 /** Thrown for an invalid option value. The message is shown to the user. */

@@ -1,6 +1,7 @@
 /**
- * `hail`: reads an IAllocator request and prints the answer. If no placement is found, the answer says so and
- * the exit status is still 0. The exit status is 1 if the request or the cluster data is invalid.
+ * `hail`, Ganeti's instance allocator: reads a placement request in Ganeti's IAllocator format and prints the
+ * answer. If no placement is found, the answer says so and the exit status is still 0. The exit status is 1
+ * if the request or the cluster data is invalid.
  */
 import { goesByLostAllocations, runAllocator } from '../../src/placement/allocate/allocator.ts';
 import { formatAnswer } from '../../src/placement/formats/iallocator-answer.ts';
@@ -59,14 +60,15 @@ async function run(options: HailOptions, world: World, files: readonly string[])
   if (more.length > 0) throw new Failure('Only one argument is accepted (the input file)');
   const input = await readInput(options, world, file);
   const { cluster } = input;
-  // A cluster may have `--mond` among its allocator parameters. Only warn, so that instances can still be
-  // placed.
+  // `--mond` asks for load data from Ganeti's monitoring daemons, and a cluster may have it among its
+  // allocator parameters. Only warn, so that instances can still be placed.
   if (options.mond) world.err("Skein has no monitoring daemons: cpu-avg-load's data will be ignored.\n");
   describe(options, world, input);
   const nodes = [...cluster.nodes.keys()];
   const show = (title: string, table: Table, lists: NodeLists): void =>
     printNodes(world, title, table, nodes, lists, aliasesOf(cluster).nodes, options.print_nodes);
-  // Build the table only if it will be printed, because hail runs many times a minute.
+  // Build the placement table only if its node list will be printed. That saves time, and hail runs many
+  // times a minute.
   if (options.print_nodes !== null) {
     const before = buildTable(cluster);
     show('Initial cluster', before, nodeLists(before));

@@ -61,7 +61,10 @@ function titles(options: CommonOptions): readonly Title[] {
   ];
 }
 
-/** The counts of a group, in the order of `titles`, and the group's score. */
+/**
+ * The problem counts of a node group, in the order of `titles`, and the group's balance score, where lower is
+ * better.
+ */
 interface Health {
   readonly group: number;
   readonly counts: readonly number[];
@@ -118,7 +121,10 @@ function healthOf(options: CommonOptions, table: Table, group: number): Health {
   };
 }
 
-/** Nodes whose instances could not all be restarted elsewhere in the group. */
+/**
+ * Returns the number of nodes whose instances could not all be restarted elsewhere in the group if the node
+ * failed.
+ */
 function lostNodes(table: Table, nodes: readonly number[]): number {
   const redundancy = openRedundancy(table, readResidents(table), nodes);
   return nodes.filter((node) => !survives(redundancy, node)).length;
@@ -137,8 +143,9 @@ function simulate(options: CommonOptions, loaded: Loaded, table: Table, group: n
 }
 
 /**
- * Prints the statistics of one phase. Titles are paired with values by position. If no group has nodes, there
- * are no counts, so the verdict is printed under the first title, as in Ganeti's hcheck.
+ * Prints the statistics from before or after the simulated balancing. Titles are paired with values by
+ * position. If no group has nodes, there are no counts, so the value of `needed` is printed under the first
+ * title, as in Ganeti's hcheck.
  * @param needed whether the cluster needed balancing when it was loaded. Both phases show this value.
  */
 function show(

@@ -163,8 +163,8 @@ function shownGroup(
 }
 
 /**
- * Formats the graph as Haskell prints an array of adjacency lists. Each list starts with the edge that was
- * added last.
+ * Formats the graph of nodes that cannot reboot together, as Haskell prints an array of adjacency lists. That
+ * matches Ganeti's output. Each list starts with the edge that was added last.
  */
 function shownGraph({ graph, first }: RebootGraph): string {
   const rows = Array.from({ length: graph.size }, (_, vertex) => {
@@ -177,8 +177,8 @@ function shownGraph({ graph, first }: RebootGraph): string {
 }
 
 /**
- * Formats the graph colourings, those with the fewest colours first. On a tie, the colouring that was tried
- * last comes first.
+ * Formats the graph colourings, in which each colour is a group of nodes that reboot together. Those with the
+ * fewest colours come first. On a tie, the colouring that was tried last comes first.
  */
 function shownColourings(colourings: readonly NamedColouring[]): string {
   const best_first = colourings.toSorted((a, b) => colourCount(b.colours) - colourCount(a.colours)).reverse();

@@ -1,6 +1,6 @@
 /**
- * Formats the reports of `hspace` about a cluster and the instances that fit into it, either as
- * human-readable text or as `HTS_` keys for programs.
+ * Formats the reports of `hspace` (Ganeti's capacity tool) about a cluster and the instances that fit into
+ * it, either as human-readable text or as `HTS_KEY=value` lines for programs.
  */
 import { failure_order } from '../../src/placement/allocate/allocate.ts';
 import type { InstanceSize, PlacedSize } from '../../src/placement/capacity/capacity.ts';
@@ -97,7 +97,10 @@ function prefixed(prefix: string, keys: readonly Key[]): readonly Key[] {
 
 export interface ReportStyle {
   readonly machine: boolean;
-  /** Whether any node uses exclusive storage. Spindles are then also reported. */
+  /**
+   * Whether any node uses Ganeti's exclusive storage, which gives instances whole physical disks (spindles).
+   * Spindles are then also reported.
+   */
   readonly exclusive: boolean;
 }
 
@@ -218,8 +221,8 @@ export function reportStandard(
 }
 
 /**
- * Returns the failure reasons with their counts, the most frequent first. If nothing was tried (`stopped`),
- * reasons with a count of zero are left out.
+ * Returns the reasons why placements failed, with their counts, the most frequent first. If no placement was
+ * tried (`stopped`), reasons with a count of zero are left out.
  */
 function byFrequency({
   failures,

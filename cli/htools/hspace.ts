@@ -137,8 +137,8 @@ function parseSpindleUse(text: string): number {
 }
 
 /**
- * Parses an instance size of the form `disk,ram,cpu[,spindles]`. The spindles are optional, because they
- * matter only with exclusive storage.
+ * Parses an instance size of the form `disk,ram,cpu[,spindles]`. The number of spindles (physical disks) is
+ * optional, because it matters only on nodes that give instances whole disks (exclusive storage).
  */
 function parseSpec(what: string, text: string): InstanceSize {
   const [disk = '', memory = '', cpus = '', spindles = '1', ...more] = text.split(',');

@@ -1,8 +1,9 @@
 /**
- * Loads the cluster that an htool's command line names. The source is a file (`-t`), a remote API (`-m`), the
- * agent of a Skein cluster (`-L`), an allocator request (`-I`) or a description (`--simulate`). It adds the
- * measured load of the instances (`-U`, `--mond`), and builds the placement table with the offline nodes
- * (`-O`) and the requested limits.
+ * Loads the cluster for one of Ganeti's placement tools (htools), from the source that its command line
+ * names. The source is a file (`-t`), a remote API (`-m`), the agent of a Skein cluster (`-L`), an allocator
+ * request (`-I`) or a description (`--simulate`). It adds the measured load of the instances (`-U`,
+ * `--mond`). It also builds the placement table, which is the working state of the placement algorithms, with
+ * the offline nodes (`-O`) and the requested limits.
  */
 
 import { InputError } from '../../src/placement/formats/input-error.ts';
@@ -261,7 +262,7 @@ export function warn(world: World, texts: readonly string[]): void {
   world.err(`Warning: cluster has inconsistent data:\n${texts.map((text) => `  - ${text}\n`).join('')}\n`);
 }
 
-/** Names of nodes and instances without the domain that all share. */
+/** The short names of nodes and instances for display. They lack the DNS domain that all names share. */
 export interface Aliases {
   readonly domain: string;
   readonly nodes: readonly string[];

@@ -1,13 +1,14 @@
 /**
- * The options that several htools share, with Ganeti's names, help texts and defaults. Each program lists the
- * options that it accepts, in the order of its help ({@link optionsOf}). A program that needs more extends
- * {@link CommonOptions}.
+ * The options that several of Ganeti's placement tools (htools) share, with Ganeti's names, help texts and
+ * defaults. Each program lists the options that it accepts, in the order of its help ({@link optionsOf}). A
+ * program that needs more extends {@link CommonOptions}.
  */
 import { BadValue, type OptionSpec } from './getopt.ts';
 
 /** The settings from the command line. */
 export interface CommonOptions {
-  // The source of the cluster data.
+  // The file to read the cluster from (`-t`), or null. The next four fields are the other sources of cluster
+  // data.
   text_file: string | null;
   rapi: string | null;
   /** The path of an agent's socket, '' for this host's agent, or null if `-L` was not given. */
@@ -15,7 +16,8 @@ export interface CommonOptions {
   iallocator_file: string | null;
   /** The values of `--simulate`, in the order given. */
   simulate: readonly string[];
-  // Adjustments to the loaded cluster.
+  // The file with the measured load of the instances (`-U`), or null. This and the following fields adjust
+  // the loaded cluster.
   utilisation_file: string | null;
   ignore_utilisation: boolean;
   mond: boolean;
@@ -31,7 +33,7 @@ export interface CommonOptions {
   static_kvm_node_memory_mib: number;
   group: string | null;
   capacity_checks: boolean;
-  // Settings of the balancer.
+  // Whether the balancer may move disks. This and the following fields are the settings of the balancer.
   disk_moves: boolean;
   instance_moves: boolean;
   evacuate: boolean;
@@ -56,7 +58,7 @@ export interface CommonOptions {
   save: string | null;
   machine_readable: boolean;
   verbosity: number;
-  // Settings for executing the plan.
+  // Whether to run the planned moves as jobs (`-X`). The following fields are the settings for that.
   execute: boolean;
   first_job_group: boolean;
   reason: string | null;
@@ -179,7 +181,10 @@ function optional(
   return { short, long, value: { name, optional: true }, help, completion, set };
 }
 
-/** @param what the prefix of the error message, as Ganeti's htools word it, such as `min gain` */
+/**
+ * Parses a decimal number from the command line.
+ * @param what the prefix of the error message, as Ganeti's htools word it, such as `min gain`
+ */
 export function numberOf(what: string, text: string): number {
   return parsed(what, text, /^\s*-?(\d+(\.\d+)?([eE][-+]?\d+)?|Infinity)/);
 }

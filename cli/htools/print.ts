@@ -1,6 +1,6 @@
 /**
- * The output that several htools share: tables of nodes, instances and metrics, and keys for scripts. It
- * matches Ganeti's output byte for byte.
+ * The output that several of Ganeti's placement tools (htools) share: tables of nodes, instances and metrics,
+ * and keys for scripts. It matches Ganeti's output byte for byte.
  */
 import type { Step } from '../../src/placement/balance/balance.ts';
 import { fixed, shortestDecimal } from '../../src/placement/formats/decimal.ts';
@@ -54,8 +54,8 @@ export function formatTable(
 }
 
 /**
- * The indexes of the instances on each node, the most recently added first. Only the fields `plist` and
- * `slist` need them.
+ * For each node, the indexes of the instances that have it as primary or secondary node, the most recently
+ * added first. Only the fields `plist` and `slist` of the node table need them.
  */
 export interface NodeLists {
   readonly primaries: readonly (readonly number[])[];
@@ -68,8 +68,8 @@ export function nodeLists(table: Table): NodeLists {
 }
 
 /**
- * Builds the lists from the instances' nodes. Later instances come first, and forthcoming instances are left
- * out.
+ * Builds the lists from the instances' nodes. Later instances come first. Forthcoming instances, which are
+ * only reservations, are left out.
  */
 export function listsOf(
   node_count: number,
@@ -311,7 +311,7 @@ export function instanceTable(table: Table, instances: readonly number[]): strin
   );
 }
 
-/** A table of the metrics, with their weights. */
+/** Formats a table of the metrics that make up the balance score of these nodes, with their weights. */
 export function metricTable(table: Table, nodes: readonly number[]): string {
   const values = metricValues(table, nodes);
   return formatTable(

@@ -1,6 +1,7 @@
 /**
- * Runs an htool: parses its command line and returns its exit status, which is 0 for success, 1 for a failure
- * and 2 for a usage error. All I/O goes through a `World` object, which tests can replace.
+ * Runs one of Ganeti's placement tools (an htool): parses its command line and returns its exit status, which
+ * is 0 for success, 1 for a failure and 2 for a usage error. All I/O goes through a `World` object, which
+ * tests can replace.
  */
 import { version } from '../../src/node/base/host/version.ts';
 import type { Agent } from './agent.ts';
@@ -10,7 +11,7 @@ export interface World {
   /** `out` writes to standard output, and `err` to standard error. Neither adds a newline. */
   out(text: string): void;
   err(text: string): void;
-  /** Throws the errors of `fs`. */
+  /** Returns the text of a file. It throws the errors of `node:fs`. */
   readFile(path: string): string;
   writeFile(path: string, text: string): void;
   /** Fetches a URL and resolves with the response body. Rejects with the reason if the request fails. */

@@ -1,6 +1,6 @@
 /**
- * The htools by name. Each is loaded only when it is run, because hail is started many times a minute and
- * must start quickly.
+ * Ganeti's placement tools (htools), by name. Each is loaded only when it is run, because the allocator
+ * `hail` is started many times a minute and must start quickly.
  */
 import { runProgram, type World } from './program.ts';
 

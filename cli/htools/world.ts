@@ -1,4 +1,7 @@
-/** The real I/O of the htools: files, the terminal, and the remote API over HTTP or HTTPS. */
+/**
+ * The real I/O of Ganeti's placement tools (htools): files, the terminal, and the remote API over HTTP or
+ * HTTPS.
+ */
 import { writeFileSync } from 'node:fs';
 import { decodeStream } from '../../src/text/decode.ts';
 import { printable } from '../../src/text/escape.ts';

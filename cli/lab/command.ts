@@ -73,7 +73,10 @@ async function up(session: Session, options: UpOptions): Promise<void> {
   session.print(`Next: skein -N n1 node list, skein lab status, skein lab cut n1, skein lab down`);
 }
 
-/** Runs a command on a lab host or on the client host, and resolves with its exit status. */
+/**
+ * Runs a command on a lab host, or on the client host, which is on the lab's network but not in the cluster.
+ * Resolves with the command's exit status.
+ */
 function execute(lab: Lab, name: string, argv: readonly string[]): Promise<number> {
   const client = name === 'client' || name === 'cl';
   if (client && !lab.client)

@@ -1,7 +1,7 @@
 /**
- * Stops a lab and removes its processes, mounts, control groups, namespaces and files. It removes what it
- * finds, and not only what was recorded. It therefore also works after an interrupted `up`, after a reboot,
- * and when it is run twice.
+ * Stops a lab (a test cluster on one machine) and removes its processes, mounts, control groups, namespaces
+ * and files. It removes what it finds, and not only what was recorded. It therefore also works after an
+ * interrupted `skein lab up`, after a reboot, and when it is run twice.
  */
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Limits the load of work on many lab hosts, which all share the processors of one machine. */
+/**
+ * Limits the load of work on the many simulated hosts of a test cluster (a lab), which all share the
+ * processors of one machine.
+ */
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
@@ -23,7 +26,10 @@ export async function forEachLimited<T>(
 }
 
 const sample_every_ms = 100;
-/** The samples span one heartbeat interval of the non-voting nodes, which all wake up at the same moment. */
+/**
+ * The number of load samples that are considered together. They span one heartbeat interval of the non-voting
+ * nodes, because these all wake up at the same moment and a shorter span could miss that load.
+ */
 const samples = 15;
 const min_idle_share = 0.2;
 

@@ -1,7 +1,7 @@
 /**
- * Injects faults into the hosts of a lab: power loss, network cuts, freezes and full disks. A change of a
- * host's state is recorded before it is made, so that `up` and `down` know about it. Each operation can be
- * repeated.
+ * Injects faults into the hosts of a lab (a test cluster on one machine): power loss, network cuts, freezes
+ * and full disks. A change of a host's state is recorded before it is made, so that `skein lab up` and `down`
+ * know about it. Each operation can be repeated.
  */
 
 import { rmSync } from 'node:fs';
@@ -48,7 +48,10 @@ export async function labPowerOffAll(lab: Lab, names: readonly string[]): Promis
   }
 }
 
-/** Powers a host on, or starts a new keeper if only the keeper has died. Resolves when the agent answers. */
+/**
+ * Powers a host on. If it is on but its keeper (the process that supervises the agent) has died, it starts a
+ * new keeper. Resolves when the agent answers.
+ */
 export async function labPowerOn(lab: Lab, name: string, daemon?: readonly string[]): Promise<void> {
   const node = lab.node(name);
   const state = loadState(node);

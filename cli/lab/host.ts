@@ -1,5 +1,6 @@
 /**
- * Manages one host of a lab as a set of processes. They are started as on a real host (bin/skeind), and are
+ * Manages one host of a lab (a test cluster on one machine) as a set of processes. They are started as on a
+ * real host: bin/skeind runs the keeper, a supervisor process that starts the agent and the guests. They are
  * found, frozen and killed from outside. Only processes that belong to the host are ever signalled.
  */
 import { spawn } from 'node:child_process';
@@ -117,9 +118,9 @@ export function hostEnvironment(node: NodeLayout): NodeJS.ProcessEnv {
     SKEIN_HEALTH_PROGRAM: healthProgram(node),
     // A lab must never use the real watchdog of this machine.
     SKEIN_WATCHDOG: 'none',
-    // Only the lab can reach this address.
+    // The monitoring service listens only on the host's own address, which only the lab can reach.
     SKEIN_MOND_LISTEN: node.address,
-    // A lab also runs on machines without KVM.
+    // Allow guests to run under emulation, because a lab also runs on machines without KVM.
     SKEIN_ALLOW_EMULATION: env['SKEIN_ALLOW_EMULATION'] ?? 'yes',
   };
 }
@@ -247,8 +248,8 @@ export function favorAgent(pid: number): void {
 }
 
 /**
- * Lowers the CPU priority of the process's session, so that kernel threads and the voters run first. Hundreds
- * of sessions would otherwise starve them.
+ * Lowers the CPU priority of the process's session, so that kernel threads and the hosts that vote in Raft
+ * run first. The sessions of hundreds of other hosts would otherwise starve them.
  */
 export function deferSession(pid: number): void {
   try {
@@ -316,7 +317,8 @@ export async function killHosts(nodes: readonly NodeLayout[]): Promise<void> {
     const running = nodes.filter((_, at) => each[at]!.length > 0);
     for (const id of left) signalProcess(id, 'SIGKILL');
     running.forEach(thawGroups);
-    // On an overloaded machine, finding the processes may take longer than they need to exit.
+    // Start the timeout only after the first signals. On an overloaded machine, finding the processes may
+    // take longer than they need to exit.
     deadline ??= Date.now() + kill_timeout_ms;
     if (Date.now() > deadline) {
       const pids = left.map(({ pid }) => pid).join(', ');

@@ -47,7 +47,10 @@ export interface LabOptions {
   /** The lab's directory. The default is `./.lab`. */
   readonly dir?: string;
   readonly nodes?: number;
-  /** The lease timing. `scaled` gives short leases for tests. */
+  /**
+   * The timing of leases, which are the nodes' time-limited permissions to run highly available guests.
+   * `scaled` gives short leases, and thus fast failover, for tests.
+   */
   readonly lease?: 'scaled' | 'default';
   readonly hypervisor?: 'kvm' | 'fake';
   /** Keeps the instance policy and the other defaults that a lab would relax. */
@@ -231,8 +234,9 @@ const longest_rest_after_start_ms = 15_000;
 /** This matches the number of joins that a node admits at a time. */
 const max_joins_at_once = 4;
 /**
- * Limits the parallel joins times the members, per processor. Each join costs every member about 15 ms, and
- * all that work must end well before the members' connections time out.
+ * The limit for the number of parallel joins times the number of nodes already in the cluster, per processor.
+ * Each join costs every such node about 15 ms, and all that work must end well before their connections time
+ * out.
  */
 const max_join_work_per_processor = 150;
 
@@ -287,7 +291,7 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     if (record.namespaces) await setCut(record, node, state.cut, true);
     await mountOwnDisks(record, node);
     writePowerPrograms(node);
-    // Large labs get no health program, because every host would run it every few seconds.
+    // Large labs get no health check script, because every host would run it every few seconds.
     if (record.nodes.length <= max_hosts_with_health_program) writeHealthProgram(node);
     const keeper = await startHost(node, daemon);
     saveState(node, { ...state, keeper, frozen: false, machine_boot_id: boot_id });
@@ -297,8 +301,8 @@ async function startHosts(record: LabRecord, daemon: readonly string[], log: Lab
     const { pid, in_cluster } = await waitForAgent(node, keeper, is_favored);
     if (!is_favored && crowdedLease(record)) [keeper.pid, pid].forEach(deferSession);
     if (is_favored) favorAgent(pid);
-    // A member that has just started still has to connect to its peers and apply the Raft log, so wait for
-    // that.
+    // A node that has just restarted still has to connect to its peers and apply the Raft log, so wait for
+    // that load to pass.
     else if (rests && in_cluster) await untilMachineIsCalm(longest_rest_after_start_ms);
   }
   for (const stage of stages) await forEachLimited(stage, starts_at_once, start);
@@ -370,13 +374,13 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
     formed = true;
   }
   const joining = status.flatMap(({ node, status }) => (status.in_cluster || node === from ? [] : [node]));
-  // The first hosts join one at a time, so that their member numbers are the same in every lab.
+  // The first hosts join one at a time, so that their Raft member IDs are the same in every lab.
   await forEachLimited(joining.splice(0, joins_in_turn), 1, admit);
   while (joining.length > 0) {
     const width = joinsAtOnce(on.length - joining.length);
     await forEachLimited(joining.splice(0, width), width, admit);
-    // Each join causes work on every member. Without a pause, the members of a large lab would fall further
-    // and further behind.
+    // Each join causes work on every node of the cluster. Without a pause, the nodes of a large lab would
+    // fall further and further behind.
     if (isLarge(lab.record)) await untilMachineIsCalm(longest_rest_ms);
   }
   if (formed) await whenVoting(member, on.length);
@@ -385,7 +389,8 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
 
 /**
  * Starts a lab, or the missing parts of a lab that is partly up, such as after an interrupted `up`, a reboot
- * of the machine or the death of a keeper. Hosts that were powered off stay off.
+ * of the machine or the death of a host's supervisor process (its keeper). Hosts that were powered off stay
+ * off.
  */
 export async function labUp(
   options: LabOptions = {},

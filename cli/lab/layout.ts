@@ -1,16 +1,20 @@
 /**
- * The names, addresses and paths of a lab. All are derived from its directory, so its leftovers can be found
- * without any saved record.
+ * The names, addresses and paths of a lab, which is a test cluster on one machine. All are derived from its
+ * directory, so its leftovers can be found without any saved record.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 
 export const mesh_port = 1820;
-/** All hosts are in one /24, whose last addresses belong to the client and the master IP. */
+/**
+ * The largest number of hosts. They are all in one /24 subnet, whose last addresses belong to the client host
+ * and to the master IP, the address that follows the cluster's leader.
+ */
 export const most_nodes = 240;
 /**
- * Linux allows 107 bytes for a socket's path. This limit is lower, because the guests' sockets below the run
+ * The longest path of the API socket for which the run directory stays inside the lab's directory. Linux
+ * allows 107 bytes for a socket's path. This limit is lower, because the guests' sockets below the run
  * directory have longer paths.
  */
 const longest_run_socket_bytes = 70;
@@ -53,7 +57,10 @@ export function canonicalDir(dir: string): string {
   return existsSync(parent) ? join(realpathSync(parent), basename(path)) : path;
 }
 
-/** Returns the first four hex digits of the hash of the canonical directory. */
+/**
+ * Returns the lab's short ID, which is used in names such as those of its namespaces. It is the first four
+ * hex digits of the hash of the canonical directory.
+ */
 export function labHash(dir: string): string {
   return createHash('sha256').update(dir).digest('hex').slice(0, 4);
 }
@@ -136,7 +143,10 @@ export function hostVariable(node: NodeLayout): string {
   return `SKEIN_BOOT_ID_FILE=${node.boot_id_file}`;
 }
 
-/** Returns all directories in which the keeper may have created the host's control groups. */
+/**
+ * Returns all directories in which the host's supervisor process (its keeper) may have created control
+ * groups.
+ */
 export function cgroupDirs(node: NodeLayout): readonly string[] {
   const name = `skein-${createHash('sha256').update(node.data_dir).digest('hex').slice(0, 12)}`;
   return ['/sys/fs/cgroup', '/sys/fs/cgroup/unified', '/sys/fs/cgroup/freezer'].map((root) =>

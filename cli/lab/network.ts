@@ -1,7 +1,8 @@
 /**
- * Builds the lab's network from network namespaces. One namespace holds a bridge that acts as the switch.
- * Each host has a namespace with its own bridge br0, which a veth pair connects to the switch. One more
- * namespace is for a client. Nothing outside this lab's namespaces is changed.
+ * Builds the network of a lab (a test cluster on one machine) from network namespaces. One namespace holds a
+ * bridge that acts as the switch. Each host has a namespace with its own bridge br0, which a veth pair
+ * connects to the switch. One more namespace is for a client. Nothing outside this lab's namespaces is
+ * changed.
  */
 
 import { existsSync, readdirSync } from 'node:fs';

@@ -1,7 +1,7 @@
 /**
- * Gives each lab host its own in-memory file system for its local disks, so that it can be filled without
- * filling this machine's disk. It is mounted below the lab's directory, so `down` unmounts it along with any
- * other mounts there.
+ * Gives each host of a lab (a test cluster on one machine) its own in-memory file system for its local disks,
+ * so that it can be filled without filling this machine's disk. It is mounted below the lab's directory, so
+ * `skein lab down` unmounts it along with any other mounts there.
  */
 import { mkdirSync, readFileSync, statfsSync } from 'node:fs';
 import { CliError } from '../runtime/exit-status.ts';
@@ -18,8 +18,9 @@ function isMounted(dir: string): boolean {
 }
 
 /**
- * Call this before the host's processes start, because they see only the mounts that exist by then. The
- * content survives a simulated power loss of the host, but not a reboot of this machine.
+ * Mounts the host's file system. Call this before the host's processes start, because they see only the
+ * mounts that exist by then. The content survives a simulated power loss of the host, but not a reboot of
+ * this machine.
  */
 export async function mountOwnDisks({ disk_mib = 0 }: LabRecord, { disk_dir }: NodeLayout): Promise<void> {
   if (disk_mib === 0 || disk_dir === null || isMounted(disk_dir)) return;

@@ -1,13 +1,13 @@
 /**
  * Finds and signals processes through /proc. A process is identified by its PID and its start time. It
- * belongs to a lab host if it is in the host's network namespace, or if it has an environment variable that
- * all processes of the host inherit.
+ * belongs to a simulated host of a test cluster (a lab) if it is in the host's network namespace, or if it
+ * has an environment variable that all processes of the host inherit.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 
 export interface ProcessId {
   readonly pid: number;
-  /** Field 22 of /proc/PID/stat: clock ticks after boot. */
+  /** The process's start time in clock ticks after the machine's boot (field 22 of /proc/PID/stat). */
   readonly start_ticks: number;
 }
 
@@ -60,7 +60,7 @@ function selfAndAncestors(): ReadonlySet<number> {
 }
 
 export interface Membership {
-  /** Path of the namespace's file, or null. */
+  /** The path of the file of the host's network namespace, or null if the host has none. */
   readonly namespace_file: string | null;
   /** `NAME=value` that the host's processes inherit. */
   readonly environment: string;

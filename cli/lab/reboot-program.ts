@@ -1,8 +1,8 @@
 /**
- * Writes the scripts that reboot and power off lab hosts, in place of those that an administrator would
- * provide. A host's own reboot script is run on that host by `skein maintenance run`. Ganeti's out-of-band
- * script is run on another host. Both start `skein lab power` outside the hosts, because it kills every
- * process inside the target host.
+ * Writes the scripts that reboot and power off the hosts of a lab (a test cluster on one machine), in place
+ * of those that an administrator would provide. A host's own reboot script is run on that host by
+ * `skein maintenance run`. Ganeti's out-of-band script is run on another host. Both start `skein lab power`
+ * outside the hosts, because it kills every process inside the target host.
  */
 
 import { chmodSync, readlinkSync, writeFileSync } from 'node:fs';
@@ -40,9 +40,9 @@ function exports(): readonly string[] {
 }
 
 /**
- * Writes the script `oob power-status|power-on|power-off|power-cycle NODE`. It reports a host as off only
- * when all of its processes have ended (`"keeper":null`). `"power":"off"` in the host's record alone means
- * that the power-off has begun.
+ * Writes the out-of-band script `oob power-status|power-on|power-off|power-cycle NODE`. It reports a host as
+ * off only when all of its processes have ended, which the host's record shows as `"keeper":null` (no
+ * supervisor process). `"power":"off"` alone means only that the power-off has begun.
  */
 export function writeOobProgram(dir: string, namespaces: boolean): void {
   const skein = labProgram('skein');

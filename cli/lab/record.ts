@@ -1,7 +1,8 @@
 /**
- * Reads and writes the state files of a lab. `lab.json` describes the lab, and is written before anything
- * else is created. `nI/host.json` holds the state of host I. Each host has its own file, so that concurrent
- * commands for different hosts do not overwrite each other's changes.
+ * Reads and writes the state files of a lab, which is a test cluster on one machine. `lab.json` describes the
+ * lab, and is written before anything else is created. `n1/host.json` holds the state of host n1, and so on.
+ * Each host has its own file, so that concurrent commands for different hosts do not overwrite each other's
+ * changes.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -17,7 +18,10 @@ export interface LabRecord {
   readonly namespaces: boolean;
   readonly hypervisor: 'kvm' | 'fake';
   readonly lease: 'scaled' | 'default';
-  /** Whether it keeps the defaults that a lab would relax. Older records lack it. */
+  /**
+   * Whether the cluster keeps the default settings, such as minimum instance sizes, that a lab normally
+   * relaxes. Older records lack this field.
+   */
   readonly real_defaults?: boolean;
   readonly master_ip: string;
   /**
@@ -40,8 +44,8 @@ export interface HostState {
   readonly cut: Cut;
   readonly frozen: boolean;
   /**
-   * This machine's kernel boot ID when the host's keeper was started. If it has changed, the machine has
-   * rebooted and none of the host's processes is left.
+   * This machine's kernel boot ID when the host's supervisor process (`keeper`) was started. If it has
+   * changed, the machine has rebooted and none of the host's processes is left.
    */
   readonly machine_boot_id: string;
 }
@@ -91,7 +95,10 @@ export function loadState(node: NodeLayout): HostState {
   return existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as HostState) : fresh_state;
 }
 
-/** The file simulates the machine ID in the host's firmware, so it is outside the data directory. */
+/**
+ * Returns the path of the file that simulates the machine ID in the host's firmware. Like firmware, it is
+ * outside the agent's data directory.
+ */
 export const machineIdFile = (node: NodeLayout): string => join(node.dir, 'machine_id');
 
 export function ensureMachineId(node: NodeLayout): void {

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process';
 import { seconds } from '../../src/text/quantities.ts';
 import { CliError } from '../runtime/exit-status.ts';
 
-/** Debian packages of the programs that the lab uses. */
+/** The Debian package of each program that `skein lab` uses, for the hint when a program is missing. */
 const packages: Readonly<Record<string, string>> = {
   ip: 'iproute2',
   nft: 'nftables',

@@ -1,5 +1,6 @@
 /**
- * A lab's cluster has the settings of `skein cluster init`, except for the differences that are listed here.
+ * The cluster settings of a lab, which is a test cluster on one machine. They are those of
+ * `skein cluster init`, except for the differences that are listed here.
  */
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
@@ -36,8 +37,8 @@ const lab_bounds: SpecRange = {
 };
 
 /**
- * With more hosts per processor than this, their lease renewals alone would leave too little CPU time for
- * anything else.
+ * Each host regularly renews its lease, the permission to run highly available guests. With more hosts per
+ * processor than this, the renewals alone would leave too little CPU time for anything else.
  */
 const max_hosts_per_processor = 50;
 

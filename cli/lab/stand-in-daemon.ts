@@ -1,6 +1,7 @@
 /**
- * A stand-in for bin/skeind in the lab's tests. It starts a child process that represents a guest, and has an
- * API socket that answers `status`. Like the real daemon, it runs until it is killed.
+ * A stand-in for Skein's daemon bin/skeind, for the tests of `skein lab`. It starts a child process that
+ * represents a guest, and has an API socket that answers `status`. Like the real daemon, it runs until it is
+ * killed.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
@@ -39,7 +40,8 @@ const api = createServer((socket) => {
 rmSync(join(values.run, 'api.sock'), { force: true });
 api.listen(join(values.run, 'api.sock'));
 
-// Also listen on the mesh address (`--listen`), so that tests can check network connectivity.
+// Also listen on the address at which other agents would connect (`--listen`), so that tests can check
+// network connectivity.
 const [, , host = '', , port = ''] = values.listen.split('/');
 createServer((socket) => {
   socket.on('error', () => socket.destroy());

@@ -1,4 +1,7 @@
-/** Shows the state of a lab's hosts: the injected faults, their processes, and the status of their agents. */
+/**
+ * Shows the state of the hosts of a lab (a test cluster on one machine): the injected faults, their
+ * processes, and the status of their agents. A host's keeper is the process that supervises its agent.
+ */
 
 import type { AgentStatus } from '../../src/node/base/api/api-data.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';

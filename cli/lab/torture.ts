@@ -1,9 +1,9 @@
 /**
- * `skein lab torture`: a consistency test. Clients read and write registers through all nodes of a running
- * lab while faults are injected. Then all faults are removed, every register is read, and the history is
- * checked for linearizability. It signals only the lab's processes, and undoes every fault even if it is
- * interrupted. The registers are removed afterwards, unless a violation was found and they are needed for
- * inspection.
+ * `skein lab torture`: a consistency test for a lab, which is a test cluster on one machine. Clients read and
+ * write registers (single values in the replicated state) through all nodes while faults are injected. Then
+ * all faults are removed, every register is read, and the history of operations is checked for
+ * linearizability. It signals only the lab's processes, and undoes every fault even if it is interrupted. The
+ * registers are removed afterwards, unless a violation was found and they are needed for inspection.
  */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import type { Command } from 'commander';

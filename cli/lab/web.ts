@@ -1,7 +1,7 @@
 /**
- * Makes the web interface of a lab reachable from this machine. A relay runs in the client's network
- * namespace, and inherits sockets that listen on this machine's loopback address. So no route or interface is
- * added outside the lab.
+ * Makes the web interface of a lab (a test cluster on one machine) reachable from this machine. A relay runs
+ * in the network namespace of the lab's client host, and inherits sockets that listen on this machine's
+ * loopback address. So no route or interface is added outside the lab.
  */
 
 import { spawn } from 'node:child_process';
@@ -20,7 +20,10 @@ const api_port = 5080;
 const api_timeout_ms = 10_000;
 const start_timeout_ms = 30_000;
 
-/** The base URL of each node by its name, and that of the master IP as `master`. */
+/**
+ * The base URL of each node by its name. The key `master` has the URL of the master IP, the address that
+ * follows the leader.
+ */
 export type LabUrls = Readonly<Record<string, string>>;
 
 /**

@@ -1,4 +1,7 @@
-/** Reads the options that configure the data collectors. The job checks the names of the collectors. */
+/**
+ * Reads the options that configure Ganeti's data collectors, which gather monitoring data on each node. The
+ * job checks the names of the collectors.
+ */
 import { usageError } from '../runtime/exit-status.ts';
 import { parseKeyValues, parseYesNo } from './key-values.ts';
 

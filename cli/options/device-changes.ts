@@ -34,7 +34,10 @@ function fieldsOf(values: Readonly<Record<string, KeyValue>>, option: string): C
   );
 }
 
-/** @param option the option's name, for error messages */
+/**
+ * Parses all values of one option into the changes that the opcode takes.
+ * @param option the option's name, for error messages
+ */
 export function parseDeviceChanges(texts: readonly string[], option: string): readonly Change[] {
   return texts.map((text) => parseChange(text, option));
 }

@@ -108,8 +108,8 @@ function imageParametersOf(options: ImageOptions): {
       ...(image !== undefined && { [os_image_param]: image }),
       ...isoParameters(iso),
       ...(enabled && { [cloud_init_params.enabled]: 'yes' }),
-      // With `--commit`, turn cloud-init off explicitly, because the forthcoming instance may have it
-      // enabled.
+      // `--commit` creates an instance that was reserved earlier with `--forthcoming`. Turn cloud-init off
+      // explicitly then, because the reservation may have it enabled.
       ...(options.commit && options.cloudInit === false && { [cloud_init_params.enabled]: 'no' }),
       ...(sshKey && { [cloud_init_params.ssh_keys]: allKeysIn(sshKey) }),
       ...(dns !== undefined && { [cloud_init_params.dns]: dns }),

@@ -25,7 +25,11 @@ const sizes = new Set(['memory-size', 'disk-size']);
 const bounds_option = '--ipolicy-bounds-specs';
 const bounds_example = `${bounds_option} min:memory-size=128m,…/max:memory-size=32g,…`;
 
-/** @param std whether to add the option for the standard spec, which only the cluster's policy has */
+/**
+ * Adds the `--ipolicy-…` options to a command.
+ * @param std whether to add the option for the size of a standard instance, which only the cluster's policy
+ * has
+ */
 export function addIPolicyOptions(command: Command, std: boolean): Command {
   command.option(
     '--ipolicy-bounds-specs <specs>',
@@ -114,7 +118,10 @@ export function ipolicyOf(options: IPolicyOptions): Readonly<Record<string, unkn
   return Object.keys(change).length === 0 ? undefined : change;
 }
 
-/** Returns the options that reproduce the specs of the policy in `row[key]`, or '' if it has none. */
+/**
+ * Returns the options that reproduce the instance sizes (bounds and standard size) of the policy in
+ * `row[key]`, or '' if it has none.
+ */
 export function specOptions(row: Row, key: 'ipolicy' | 'custom_ipolicy'): string {
   const policy = row[key] as { readonly std?: Spec; readonly minmax?: readonly { min: Spec; max: Spec }[] };
   if (typeof policy !== 'object' || policy === null)

@@ -29,7 +29,10 @@ export function unescapeAndSplit(text: string, separator = ','): string[] {
   return parts;
 }
 
-/** @param option the option's name, for error messages */
+/**
+ * Parses `key=value,…` into an object. It throws a usage error if a key is missing or repeated.
+ * @param option the option's name, for error messages
+ */
 export function parseKeyValues(text: string, option: string): KeyValues {
   const values: Record<string, KeyValue> = {};
   if (text === '') return values;

@@ -15,7 +15,10 @@ export interface OsParameterOptions {
   readonly osParametersSecret?: string;
 }
 
-/** @param secret whether the command installs an OS, which is the only use of secret parameters */
+/**
+ * Adds the options for OS parameters to a command.
+ * @param secret whether the command installs an OS, which is the only use of secret parameters
+ */
 export function addOsParameterOptions(command: Command, secret: boolean): Command {
   command
     .option('-O, --os-parameters <params>', 'parameters for the scripts of the OS definition: key=value,…')

@@ -18,8 +18,8 @@ type Jobs = readonly (readonly OpInput[])[];
 export async function jobsWithOwnTemplates(session: Session, jobs: Jobs): Promise<Jobs> {
   if (!jobs.flat().some(mayUseAlias)) return jobs;
   const [row] = await readableRows(session.query('cluster', [], false));
-  // If the caller may not read the cluster's settings, the jobs are left unchanged. The job then reports
-  // whether the template is enabled.
+  // A caller of the remote API may lack the right to read the cluster's settings. The jobs are then left
+  // unchanged, and the job itself reports whether the template is enabled.
   if (row === undefined && session.remote) return jobs;
   const cluster: DrbdSetting = { drbd_enabled: row?.['drbd_enabled'] === true };
   return jobs.map((ops) =>

@@ -1,6 +1,6 @@
 /**
- * Finds the mistakes for which a guest would ignore its user data. This file and its YAML parser are loaded
- * only when needed.
+ * Finds the mistakes for which a guest would ignore its user data, which is the configuration that cloud-init
+ * or a similar program reads at boot. This file and its YAML parser are loaded only when needed.
  */
 
 import { gunzipSync } from 'node:zlib';

@@ -1,4 +1,7 @@
-/** Turns a file of user data into its OS parameter. */
+/**
+ * Turns a file of user data, which cloud-init or a similar program reads in the guest, into the OS parameter
+ * that stores it.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import { cloud_init_params, max_user_data_bytes } from '../../src/config/instances/os-parameters.ts';

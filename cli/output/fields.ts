@@ -7,7 +7,7 @@ export type Row = Readonly<Record<string, unknown>>;
 
 /**
  * Returns the fields for `-o`. `a,b` replaces the defaults, and `+a,b` adds to them.
- * @param beside further default fields, after Ganeti's
+ * @param beside Skein's additional default fields, which follow Ganeti's default fields
  */
 export function selectFields(
   resource: ListResource,
@@ -41,7 +41,10 @@ export interface CellOptions {
   readonly verbose: boolean;
 }
 
-/** The placeholders for a cell without a value, keyed by the cell's status: a symbol and a verbose form. */
+/**
+ * The placeholders for a cell without a value: a symbol and a verbose form. The key is Ganeti's result status
+ * of the cell.
+ */
 const special_cells = {
   1: ['??', '(unknown)'],
   2: ['?', '(nodata)'],

@@ -32,7 +32,7 @@ export function printObjects(session: Session, objects: readonly object[]): void
   else printBlocks(session, JSON.parse(JSON.stringify(objects, readable)));
 }
 
-/** Prints every field as `list` would. */
+/** Queries the named objects and prints all their fields, with the values formatted as in `list`. */
 export async function printQueried(
   session: Session,
   what: ListResource,

@@ -11,7 +11,10 @@ export function isFinal(status: OpStatus): boolean {
   return final_states.has(status);
 }
 
-/** The message and Ganeti's error code of a failed op, from its result `[class, [message, code]]`. */
+/**
+ * Returns the message and Ganeti's error code of a failed opcode (one operation of a job), from its result
+ * `[class, [message, code]]`.
+ */
 export function opFailure({ result }: JobOp): { readonly message: string; readonly code: string } {
   if (!Array.isArray(result)) return { message: String(result ?? 'no reason given'), code: '' };
   const parts: unknown = result[1];
@@ -25,12 +28,16 @@ export function opError(op: JobOp): string {
   return code === '' ? message : `${message} (${code})`;
 }
 
-/** What to try after an op failed; '' if the message says all that there is to say. */
+/**
+ * Returns a hint on what to try after an opcode has failed, or '' if its error message says all there is to
+ * say.
+ */
 export function opAdvice(op: JobOp, job: number): string {
   const { message, code } = opFailure(op);
   if (namesCommand(message)) return '';
   const info = opErrorInfo(op);
-  // A released agent does not say which instance must be stopped.
+  // An agent of an earlier release does not say which instance must be stopped, so take the name from the
+  // opcode.
   const instance = String(op.input['instance_name'] ?? '');
   const hint = hintFor(
     info.reason === 'instance-running' ? { ...info, fields: { instance, ...info.fields } } : info,

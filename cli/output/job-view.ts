@@ -61,7 +61,8 @@ export class JobView {
     if (event.type === 'progress') {
       if (this.live) this.setShown(progressText(event, this.terminal.columns));
       else if (this.show_log && isWait(event) && !this.waits.has(event.text)) {
-        // Without a status line each wait is printed once.
+        // Without a terminal there is no status line, so print each reason for waiting once, as a normal
+        // line.
         this.waits.add(event.text);
         this.line(logText(event.text));
       }

@@ -1,4 +1,7 @@
-/** The text of `storage diagnose` and `storage info`, in the layout of Ganeti's `gnt-storage`. */
+/**
+ * Formats `skein storage diagnose` and `skein storage info`, which describe external storage providers, in
+ * the layout of Ganeti's `gnt-storage`.
+ */
 import type { Session } from '../runtime/session.ts';
 import type { Row } from './fields.ts';
 

@@ -1,4 +1,4 @@
-/** Prints the confirmation for a command that deletes something without a job. */
+/** Tells the user that a command has deleted something without a job. */
 import type { Session } from '../runtime/session.ts';
 
 /**

@@ -1,8 +1,14 @@
-/** The links to runbooks that follow the output of a command. */
+/**
+ * Builds the links that follow the output of a command and point to runbooks, the manual's pages on how to
+ * fix a problem.
+ */
 import { manual_path, runbookLink, runbookOf } from '../../src/text/runbooks.ts';
 import type { Session } from '../runtime/session.ts';
 
-/** This is longer than the two seconds that the agent itself waits for a hung hypervisor. */
+/**
+ * How long to wait for the agent's status. It is longer than the two seconds that the agent itself waits for
+ * a hung hypervisor while it collects the status.
+ */
 const status_timeout_ms = 3_000;
 
 /**
@@ -20,7 +26,8 @@ export async function manualUrlOf(session: Session): Promise<string | null> {
 export async function runbookText(session: Session): Promise<string> {
   const found = new Set(session.troubles.flatMap((trouble) => runbookOf(trouble) ?? []));
   if (found.size === 0) return '';
-  // A host that has lost its address would name a URL that nobody can open.
+  // The runbook `change-address` applies when the host has lost its IP address. Do not link to the manual on
+  // that host then, because nobody could open the URL.
   const manual_url = found.has('change-address') && !session.remote ? null : await manualUrlOf(session);
   return [...found].map((runbook) => `Runbook: ${runbookLink(runbook, manual_url)}\n`).join('');
 }

@@ -3,7 +3,7 @@ import { oneLine } from '../../src/text/escape.ts';
 import { formatSize } from '../options/sizes.ts';
 import type { Row } from './fields.ts';
 
-/** A fact without a value is left out. A list is printed as one line for each item. */
+/** A label and its value. A fact without a value is left out. A list is printed as one line for each item. */
 export type Fact = readonly [label: string, value: unknown];
 
 export const list = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);

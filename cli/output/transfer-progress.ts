@@ -10,7 +10,10 @@ const interval_ms = 200;
 const clear_line = Buffer.from('\r\x1b[K');
 const mib = (bytes: number): string => (bytes / bytes_per_mib).toFixed(1);
 
-/** @param total_bytes the size of the transfer, or 0 if it is unknown */
+/**
+ * Creates the progress line, which is removed when the result is disposed.
+ * @param total_bytes the size of the transfer, or 0 if it is unknown
+ */
 export function transferProgress(terminal: Terminal, title: string, total_bytes: number): TransferProgress {
   let next_ms = 0;
   return {

@@ -1,4 +1,7 @@
-/** `ovfconverter import`: converts an OVF package into an export directory with raw images. */
+/**
+ * `ovfconverter import`: converts an OVF package into an export directory with raw images, from which
+ * `skein backup import` can create an instance.
+ */
 
 import { mkdir, rename, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -32,7 +35,7 @@ function chooseMachine(machines: readonly OvfMachine[], vm: string | undefined):
   );
 }
 
-/** As in Ganeti, `--disk` replaces the package's disks with empty ones. */
+/** Returns the disks to convert. As in Ganeti, `--disk` replaces the package's disks with empty ones. */
 function disksOf(
   machine: OvfMachine,
   template: string | null,

@@ -78,8 +78,8 @@ function amount(what: string, text: string | undefined, unit = 1): number {
 }
 
 /**
- * Returns the ID of the wanted deployment option, or else of the default one. Returns null if the descriptor
- * has none.
+ * A deployment option is one of the sizes that a package offers. Returns the ID of the wanted option, or else
+ * of the default one. Returns null if the descriptor has none.
  */
 function chooseOption(envelope: Element, wanted: string | undefined): string | null {
   const options = children(children(envelope, 'DeploymentOptionSection')[0], 'Configuration');
@@ -284,6 +284,7 @@ export function insidePackage(path: string): string {
 }
 
 /**
+ * Parses a descriptor, and returns its virtual machines.
  * @param option the ID of a deployment option, or undefined for the default one
  * @throws OvfError if the descriptor is invalid or unsupported
  */

@@ -14,7 +14,7 @@ export type Item = (field: string) => string | undefined;
  */
 export type DiskBus = string | null;
 
-/** The values of `ResourceType`, from CIM. */
+/** The values of an item's `ResourceType`, as the DMTF's Common Information Model (CIM) defines them. */
 export const resource = {
   cpu: 3,
   memory: 4,

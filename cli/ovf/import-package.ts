@@ -32,7 +32,10 @@ export interface ImportOptions extends InstanceAddOptions {
 /** The maximum length of an instance's description. */
 const description_chars = 4_096;
 
-/** Prefers /var/tmp, because /tmp is often in memory and too small for disk images. */
+/**
+ * Returns the directory in which to unpack a package. It prefers /var/tmp, because /tmp is often in memory
+ * and too small for disk images.
+ */
 const largeTempDir = (): string => (existsSync('/var/tmp') ? '/var/tmp' : tmpdir());
 
 interface Planned {
@@ -166,8 +169,9 @@ async function importMachine(
     ops.length === 0 ? exit_status.ok : submitJobs(session, [ops], { ...options, quiet: true });
   try {
     const { project } = options;
-    // Ask for a single copy of the temporary image only on a host. A remote caller may be a project member,
-    // who may not choose the number of copies.
+    // One copy of the temporary image is enough, but ask for that only when the command runs on a host. A
+    // caller of the remote API may only have a role in a project (a tenant), and may then not choose the
+    // number of copies.
     const how = {
       quiet: true,
       ...(project !== undefined && { project }),

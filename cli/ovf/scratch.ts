@@ -7,6 +7,7 @@ import { OvfError } from './xml.ts';
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
+ * Runs `use` with a new temporary directory, and removes the directory afterwards.
  * @param parent the directory in which the temporary directory is made, so that results can be renamed into
  * it. It is created if necessary.
  */

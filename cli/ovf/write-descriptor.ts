@@ -18,7 +18,10 @@ export interface DiskFile {
   readonly gzip: boolean;
 }
 
-/** Ganeti's exports have no description, so it comes from the instance. */
+/**
+ * The settings of an exported instance, plus its description. Ganeti's export format has no description, so
+ * it comes from the instance.
+ */
 export type Exported = ExportConfig & { readonly description?: string };
 
 type Lines = readonly string[];
@@ -57,7 +60,7 @@ function texts(prefix: string, fields: Fields): Lines {
 
 const info = (Info: string): Lines => texts('', { Info });
 
-/** The schema demands the fields in alphabetical order. */
+/** Returns an `Item` element. The OVF schema demands its fields in alphabetical order. */
 const item = (fields: Fields): Lines =>
   element(
     'Item',
@@ -176,7 +179,8 @@ function ganetiSection(config: ExportConfig, networks: Lines): Lines {
  * enabled, because only Windows gets them.
  */
 function systemSections({ hvparams, description }: Exported): Lines {
-  // In CIM's list, 1 is "Other" and 102 is "Other 64-Bit". VMware's name stands for Windows 10 and later.
+  // In the list of operating systems that OVF takes from the CIM standard, 1 is "Other" and 102 is "Other
+  // 64-Bit". VMware's `windows9_64Guest` stands for Windows 10 and later.
   const os = isOn(hvparams['hyperv']) ? { 'ovf:id': 1, 'vmw:osType': 'windows9_64Guest' } : { 'ovf:id': 102 };
   const Annotation = description?.replace(/(?![\t\n\r])\p{Cc}/gu, ' ');
   return [
@@ -188,7 +192,8 @@ function systemSections({ hvparams, description }: Exported): Lines {
 }
 
 /**
- * @param external whether to leave out Ganeti's own section
+ * Returns the descriptor as XML text.
+ * @param external whether to leave out Ganeti's own section, for use in other products
  * @throws OvfError if a setting is missing or cannot be written as XML
  */
 export function writeDescriptor(config: Exported, files: readonly DiskFile[], external: boolean): string {

@@ -1,6 +1,7 @@
 /**
- * Converts an export directory into an OVF package. It consists of a descriptor, a SHA-256 manifest and the
- * disks, either as separate files or as an OVA archive.
+ * Converts an export directory, which holds an instance's settings and disk dumps, into an OVF package. The
+ * package consists of a descriptor, a SHA-256 manifest and the disks, either as separate files or as an OVA
+ * archive.
  */
 
 import { execFile } from 'node:child_process';

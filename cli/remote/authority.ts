@@ -1,4 +1,6 @@
-/** Fetches a server's CA certificate. The server is not trusted yet, so only the TLS handshake is sent. */
+/**
+ * Fetches a server's CA certificate. The server is not trusted yet, so nothing but the TLS handshake is sent.
+ */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
@@ -14,7 +16,7 @@ const max_chain_length = 10;
 /**
  * The server name to request from a cluster that uses its own CA. That CA signs only the cluster's nodes, and
  * puts this name into all of their certificates. A client that requests it therefore accepts any node at any
- * address, and is never served the ACME certificate.
+ * address. It is also never served the certificate that the cluster may have from a public (ACME) CA.
  */
 const any_node = 'localhost';
 const own_subject = /^CN=Remote_API_of_/;
@@ -32,7 +34,10 @@ async function lastCertificate(url: URL, servername: string): Promise<X509Certif
   }
 }
 
-/** @throws CliError if the server cannot be reached */
+/**
+ * Returns the CA that the server presents, and the name that its certificates must have.
+ * @throws CliError if the server cannot be reached
+ */
 export async function fetchAuthority(url: URL): Promise<Authority> {
   try {
     const own = await lastCertificate(url, any_node).catch((error: Error) =>

@@ -28,7 +28,10 @@ const max_attempts = 3;
 const isRepeatable = (method: string): boolean =>
   unrecorded_methods.has(method) || method === 'submit' || method === 'api-token.add';
 
-/** Resolves with the line that has the result or the error. */
+/**
+ * Reads a response of JSON lines. It passes events to `onEvent`, and resolves with the line that has the
+ * result or the error.
+ */
 function readLines(
   response: IncomingMessage,
   host: string,
@@ -83,7 +86,8 @@ export function remoteApi(remote: RemoteConnection): ApiClient {
     for (let attempt = 1; ; attempt++) {
       const response = await remote
         .open('POST', `/skein/v1/calls/${method}`, { body, headers, signal, repeatable })
-        // The outcome of an earlier attempt remains unknown, whatever happens to this one.
+        // Report the earlier failure if there was one. That attempt may have taken effect, whatever happens
+        // to this one.
         .catch((error: unknown) => Promise.reject(earlier_failure ?? error));
       const { origin } = remote;
       try {

@@ -1,6 +1,6 @@
 /**
- * Decides whether a command goes to a remote cluster. Every command loads this, so it imports no network
- * code.
+ * Decides whether a command goes to the local agent or to a remote, which is a cluster that is reached
+ * through its HTTPS API with a saved login. Every command loads this file, so it imports no network code.
  */
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';

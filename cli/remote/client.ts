@@ -44,7 +44,10 @@ export interface RemoteClient {
 type Attempt = { readonly value: unknown } | { readonly failure: string; readonly may_pass: boolean };
 
 const connect_timeout_ms = 5_000;
-/** A node waits up to half a minute for a leader before it answers. */
+/**
+ * How long to wait for an answer. It must exceed the half minute that a node may wait for a leader before it
+ * answers.
+ */
 const answer_timeout_ms = 40_000;
 const retry_pause_ms = 500;
 const transient_statuses = new Set([408, 429, 502, 503, 504]);
@@ -75,7 +78,7 @@ function readAnswer(status: number, text: string): Attempt {
     return { failure: `the answer, with HTTP status ${status}, is not from Skein's API`, may_pass };
   const failure = unescapeHtml(String(message));
   if (may_pass) return { failure, may_pass };
-  // The API repeats Ganeti's text for this status, which does not mention the token.
+  // For status 401, the API sends Ganeti's message, which does not mention the token. Use a clearer one.
   if (status === 401) throw new RemoteError('the token is missing, wrong, expired or revoked', status);
   throw new RemoteError(failure, status, receivedInfo(value, failure));
 }
@@ -119,7 +122,10 @@ async function attempt(
   }
 }
 
-/** @throws Error if a setting is invalid */
+/**
+ * Creates a client for the cluster that the settings describe.
+ * @throws Error if a setting is invalid
+ */
 export function createRemoteClient(settings: RemoteSettings): RemoteClient {
   const { timeout_ms = 120_000 } = settings;
   let urls = originsOf(settings).map((origin) => new URL(origin));

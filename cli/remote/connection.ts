@@ -53,18 +53,21 @@ export class Refusal extends ApiCallError {
 }
 
 const connect_timeout_ms = 4_000;
-/** A node waits ten seconds for a leader before it accepts or refuses the credentials. */
+/**
+ * How long to wait for an answer by default. It must exceed the ten seconds that a node may wait for a leader
+ * before it accepts or refuses the credentials.
+ */
 const answer_timeout_ms = 15_000;
-/** No further node is tried after this time. */
+/** How long one request may search for a node that answers. No further node is tried after this time. */
 const search_timeout_ms = 45_000;
 const max_learned_nodes = 16;
 
 export class RemoteConnection {
   readonly settings: RemoteSettings;
-  /** An idle connection is dropped soon, because its node may have died. */
+  /** The pool of reusable connections. An idle connection is dropped soon, because its node may have died. */
   readonly #pool = new Agent({ keepAlive: true, timeout: 1_000 });
   #origins: readonly string[];
-  /** The origin of the last answer, even if that was a refusal. */
+  /** The origin (`https://HOST:PORT`) of the node that answered last, even if it refused the request. */
   last_reached: string | null = null;
 
   /** @throws Error if a setting is invalid */
@@ -192,7 +195,8 @@ export class RemoteConnection {
 
   /**
    * Moves the node that answered to the front, and learns the other nodes that it advertises. They are used
-   * only with a pinned CA, because nothing else would prove that an address belongs to this cluster.
+   * only if the settings name a CA to trust, because nothing else would prove that an address belongs to this
+   * cluster.
    */
   #learn(origin: string, advertised: string | undefined): void {
     const { ca, endpoints, remember } = this.settings;

@@ -31,11 +31,16 @@ interface Cells {
   readonly data: readonly (readonly (readonly [status: number, value: unknown])[])[];
 }
 
-/** This is long enough to wait out an election. */
+/**
+ * How long to keep trying the cluster's nodes. This is long enough to wait out the election of a new leader.
+ */
 const timeout_ms = 15_000;
 const help = 'skein inventory --help';
 
-/** Returns null if nothing names a remote cluster. */
+/**
+ * Returns a client for the remote API, or null if neither the options nor the environment name a remote
+ * cluster.
+ */
 function remoteClient(
   { terminal: { env, cwd }, globals, remote_choice }: Session,
   { endpoint, tokenFile, caFile }: Options,

@@ -11,7 +11,9 @@ export interface InventoryRow {
   readonly os: string | null;
   readonly description: string | null;
   readonly tags: readonly string[];
-  /** Older clusters do not report this field. */
+  /**
+   * The address at which the instance is best reached. Clusters of earlier releases do not report this field.
+   */
   readonly address?: string | null;
   readonly addresses: readonly string[] | null;
   readonly guest_addresses: readonly string[] | null;
@@ -44,7 +46,10 @@ export const isReservedName = (name: string): boolean => name === 'localhost' ||
 const literal = (text: string | null): unknown =>
   text && /\{|^#jinja2:/.test(text) ? { __ansible_unsafe: text } : text;
 
-/** A guest can report any address, so those that the cluster assigned come first. */
+/**
+ * Returns the instance's IP addresses. Those that the cluster assigned come first, because a guest can report
+ * any address.
+ */
 function addressesOf({ addresses, guest_addresses }: InventoryRow): readonly string[] {
   const ipv4First = (list: readonly string[] | null): readonly string[] =>
     (list ?? []).toSorted((a, b) => Number(isIPv4(b)) - Number(isIPv4(a)));

@@ -1,6 +1,6 @@
 /**
- * The commands that cannot run through a remote, each with the reason. The name of a command group covers all
- * of its commands.
+ * The commands that must run on a host of the cluster and cannot use the remote API, each with the reason.
+ * The name of a command group covers all of its commands.
  */
 
 const as_root = 'it gives the rights of root on the hosts';
@@ -27,7 +27,7 @@ export const local_commands: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns the reason why a command must run on a host, or undefined if it can use a remote.
+ * Returns the reason why a command must run on a host, or undefined if it can use the remote API.
  * @param called the program's name and the words of the command
  */
 export function whyLocal(called: readonly string[]): string | undefined {

@@ -1,4 +1,7 @@
-/** Gets credentials for a cluster whose CA has been confirmed. */
+/**
+ * Logs in to a cluster whose CA the user has confirmed, with a token, a password or single sign-on. A realm
+ * is one of the cluster's LDAP directories or OpenID Connect providers.
+ */
 import type { IncomingMessage } from 'node:http';
 import { resolve } from 'node:path';
 import { input_limits } from '../../src/text/input-limits.ts';
@@ -92,7 +95,10 @@ async function byProvider(terminal: Terminal, remote: RemoteConnection, realm: s
   return { realm, session: await sessionOf(finished) };
 }
 
-/** @param remote a connection without credentials */
+/**
+ * Logs in as the options say, or asks the user how, and returns the credentials to store.
+ * @param remote a connection without credentials
+ */
 export async function logIn(
   terminal: Terminal,
   remote: RemoteConnection,

@@ -1,6 +1,6 @@
 /**
- * `skein remote`: manages the clusters that a workstation can connect to, and the logins to them
- * (docs/guide/workstation.md).
+ * `skein remote`: manages remotes, which are the clusters that a workstation can connect to, each with its CA
+ * and a saved login (docs/guide/workstation.md).
  */
 import { type Command, Option } from 'commander';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
@@ -61,7 +61,7 @@ async function confirmAuthority(terminal: Terminal, ca: string, expected: string
     );
 }
 
-/** Stores nothing unless the new credentials work. */
+/** Logs in and saves the remote. It stores nothing unless the new credentials work. */
 async function logInAndStore(
   session: Session,
   name: string,
@@ -119,7 +119,9 @@ function logInAgain(session: Session, given: string | undefined, options: LoginO
   );
 }
 
-/** The credentials are deleted even if the cluster cannot be reached. */
+/**
+ * Ends the login and deletes the stored credentials. They are deleted even if the cluster cannot be reached.
+ */
 async function logOut({ terminal }: Session, name: string): Promise<void> {
   const settings = store.storedSettings(terminal.env, name);
   const { token, session, ...rest } = store.readRemote(terminal.env, name);

@@ -32,7 +32,10 @@ export function endpointUrl(endpoint: string): URL {
   return url;
 }
 
-/** @throws Error if the file cannot be read or has no certificate */
+/**
+ * Returns the PEM certificates in a file.
+ * @throws Error if the file cannot be read or has no certificate
+ */
 export function readCaFile(path: string): string {
   try {
     const pem = cleanPem(readTextFileSync(path, input_limits.small_file));
@@ -60,8 +63,9 @@ export function credentialHeaders({ token, session }: RemoteSettings): Record<st
 }
 
 /**
- * Returns the TLS options that trust the pinned CA. Partial chains are allowed, because the pinned
- * certificate is the last one that the server presented, which need not be a root.
+ * Returns the TLS options that trust only the CA in the settings, if there is one. Partial chains are
+ * allowed, because that certificate is the last one that the server presented when it was saved, which need
+ * not be a root.
  */
 export function trustOf({ ca, server_name }: RemoteSettings): Pick<OutboundRequest, 'ca' | 'tls'> {
   const tls = {
@@ -73,9 +77,9 @@ export function trustOf({ ca, server_name }: RemoteSettings): Pick<OutboundReque
 }
 
 /**
- * Takes each setting that is not given from a stored remote, or else from the environment. The two are never
- * mixed, because the credentials of one cluster would be sent to another.
- * @throws Error
+ * Takes each setting that is not given from a remote that `skein remote add` has stored, or else from the
+ * environment. The two are never mixed, because the credentials of one cluster would be sent to another.
+ * @throws Error if the settings conflict, or if the stored remote or the CA file cannot be read
  */
 export function remoteSettings(
   env: Readonly<Record<string, string | undefined>>,

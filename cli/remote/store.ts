@@ -1,4 +1,7 @@
-/** The remotes that a user has added, in files that only that user can read. */
+/**
+ * Stores the remotes that a user has added, in files that only that user can read. A remote is a cluster's
+ * address and CA, with the user's login to it.
+ */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { RemoteSettings } from './types.ts';
@@ -8,7 +11,10 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 export interface StoredRemote extends Pick<RemoteSettings, 'server_name' | 'token' | 'session'> {
   readonly url: string;
   readonly ca: string;
-  /** The user and the realm of the last login, which the next login uses by default. */
+  /**
+   * The user name and the realm (LDAP directory or OpenID Connect provider) of the last login, which the next
+   * login uses by default.
+   */
   readonly user?: string | undefined;
   readonly realm?: string | undefined;
 }
@@ -60,7 +66,10 @@ export function remoteNames(env: Environment): readonly string[] {
 export const hasRemote = (env: Environment, name: string): boolean =>
   readText(pathOf(env, name, '.json')) !== undefined;
 
-/** @throws Error if the remote does not exist, or its file is damaged or accessible to other users */
+/**
+ * Reads a stored remote.
+ * @throws Error if the remote does not exist, or its file is damaged or accessible to other users
+ */
 export function readRemote(env: Environment, name: string): StoredRemote {
   const path = pathOf(env, name, '.json');
   const text = readText(path);
@@ -110,7 +119,7 @@ export function storedSettings(env: Environment, name: string): RemoteSettings {
     try {
       if (readText(path) !== origins.join('\n')) writeText(path, origins.join('\n'));
     } catch {
-      // With a read-only directory, each command learns the nodes again.
+      // Ignore the error. If the directory is read-only, each command just learns the nodes again.
     }
   }
   return { name, endpoints: [url], known, remember, ca, server_name, token, session };

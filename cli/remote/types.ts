@@ -1,7 +1,7 @@
 export interface RemoteSettings {
-  /** The name of a stored remote. */
+  /** The name under which `skein remote add` has stored these settings, if they come from there. */
   readonly name?: string | undefined;
-  /** Each is `HOST`, `HOST:PORT` or a URL without a path. */
+  /** The addresses of the cluster's nodes. Each is `HOST`, `HOST:PORT` or a URL without a path. */
   readonly endpoints: readonly string[];
   /** The origins of the nodes that were learned earlier, beginning with the one that answered last. */
   readonly known?: readonly string[];

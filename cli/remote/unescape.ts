@@ -1,4 +1,7 @@
-/** The API escapes its messages for HTML, as Ganeti's does. */
+/**
+ * The HTML entities to decode in the remote API's error messages. The API escapes its messages for HTML, as
+ * Ganeti's does.
+ */
 const entities: Readonly<Record<string, string>> = {
   '&amp;': '&',
   '&lt;': '<',

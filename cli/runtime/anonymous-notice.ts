@@ -2,7 +2,8 @@
 import type { Session } from './session.ts';
 
 export async function noteAnonymousReading(session: Session): Promise<void> {
-  // The user or token exists by now, so a failed query must not fail the command.
+  // The caller has already added the user, token or login source, so a failed query must not fail the
+  // command.
   const [cluster] = await session.query('cluster', [], false, ['require_authentication']).catch(() => []);
   if (cluster === undefined || cluster['require_authentication'] === true) return;
   session.terminal.err(

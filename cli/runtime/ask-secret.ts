@@ -7,7 +7,7 @@ import { decodeFirstLines, passwordLine } from '../../src/text/password-line.ts'
 import { CliError, exit_status, usageError } from './exit-status.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Picks the secret from piped text. */
+/** A function that picks the secret from piped text, or returns null if there is none. */
 type Picker = (text: string) => string | null;
 
 async function typedLine(terminal: Terminal, prompt: string, hidden = true): Promise<string | null> {

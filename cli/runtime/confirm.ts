@@ -21,7 +21,8 @@ async function inCluster(session: Session): Promise<string> {
 }
 
 /**
- * Resolves if the user confirms or `force` is true. Otherwise it throws a `CliError` with the exit status 13.
+ * Resolves if the user confirms or `force` is true. Otherwise it throws a `CliError` with the exit status 13
+ * (declined).
  * @param loss the text that says what will be lost
  * @param flag the option that skips the question
  */

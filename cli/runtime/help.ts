@@ -3,7 +3,8 @@ import { type Command, Help, type HelpConfiguration, type Option } from 'command
 import { type Example, examplesOf, shellWords } from './examples.ts';
 
 /**
- * A longer option has its description on the next line, so that it does not squeeze all other descriptions.
+ * The widest option that has its description on the same line, in columns. A longer option has it on the next
+ * line, so that it does not squeeze all other descriptions.
  */
 const max_term_width = 28;
 const default_width = 80;

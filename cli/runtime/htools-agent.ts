@@ -1,6 +1,6 @@
 /**
- * Implements the htools' `Agent` interface (cli/htools/agent.ts), with the same connection and retries as the
- * commands of `skein`.
+ * Implements the `Agent` interface (cli/htools/agent.ts) through which Ganeti's placement tools (htools)
+ * reach the cluster, with the same connection and retries as the commands of `skein`.
  */
 import type { Job } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';

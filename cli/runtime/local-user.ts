@@ -1,10 +1,13 @@
-/** Identifies the local user who runs the command, for the reason trail of its jobs. */
+/**
+ * Identifies the local user who runs the command. The result goes into the reason trail of its jobs, which is
+ * Ganeti's record of who asked for a job and why.
+ */
 import { local_source } from '../../src/config/jobs/reason-trail.ts';
 import type { Terminal } from './terminal.ts';
 
 /**
- * The name comes from the environment, so it is only informational and proves nothing. Anyone who can reach
- * the agent's socket has all rights.
+ * Returns the entry as [source, user name, time in nanoseconds]. The name comes from the environment, so it
+ * is only informational and proves nothing. Anyone who can reach the agent's socket has all rights.
  */
 export function localUserReason({ env, now_ms }: Pick<Terminal, 'env' | 'now_ms'>): [string, string, number] {
   const uid = process.getuid?.();

@@ -1,6 +1,7 @@
 /**
- * Finds the socket of the agent that a command talks to. The order of preference is `--socket` or `-N NODE`
- * of a lab, then SKEIN_SOCKET, then this host's agent, and last a lab in the current directory.
+ * Finds the socket of the agent that a command talks to. The order of preference is `--socket` or `-N NODE`,
+ * then SKEIN_SOCKET, then this host's agent, and last a lab in the current directory. A lab is a test cluster
+ * on this machine (`skein lab`), and `-N` names one of its nodes.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

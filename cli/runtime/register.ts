@@ -9,6 +9,7 @@ import type { Session } from './session.ts';
 export type Action<A extends readonly unknown[]> = (session: Session, ...args: A) => Promise<unknown>;
 export type Wrap = <A extends readonly unknown[]>(action: Action<A>) => (...args: unknown[]) => Promise<void>;
 /**
+ * Adds the commands of a group to the program.
  * @param asked the second word of the command line, or null to register all commands. A group may register
  * only that command, because every registered command adds to the start-up time.
  */
@@ -21,6 +22,9 @@ export type Register = (program: Command, wrap: Wrap, asked: string | null) => v
 export interface Group {
   readonly name: string;
   readonly summary: string;
-  /** @param asked as for {@link Register} */
+  /**
+   * Imports the group's code, and returns the function that registers its commands.
+   * @param asked as for {@link Register}
+   */
   readonly load: (asked: string | null) => Promise<Register>;
 }

@@ -46,7 +46,10 @@ export class Session {
    * happens before a command begins.
    */
   remote: RemoteConnection | null = null;
-  /** The errors and findings that the command has printed. Links to their runbooks follow when it ends. */
+  /**
+   * The errors and findings that the command has printed. When it ends, links to the manual's pages on fixing
+   * them (runbooks) are printed.
+   */
   readonly troubles: Trouble[] = [];
   private client: Promise<ApiClient> | null = null;
   private ended = false;
@@ -156,8 +159,8 @@ export class Session {
   }
 
   /**
-   * Returns the rows of a resource, with all fields unless `fields` names some. For a stale read, it prints
-   * the age of the data.
+   * Returns the rows of a resource, with all fields unless `fields` names some. With `stale`, the node
+   * answers from its local data without asking the leader, and the age of that data is printed.
    */
   async query(
     resource: QueryKind,

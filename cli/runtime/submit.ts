@@ -78,7 +78,10 @@ export function childJobs({ ops }: Job): readonly number[] {
   return result?.jobs?.map(([, id]) => id) ?? [];
 }
 
-/** The reason trail of a job that this command submits. */
+/**
+ * Returns the reason trail for a job that this command submits. That is Ganeti's record of who asked for a
+ * job and why, as a list of [source, text, time in nanoseconds].
+ */
 export function jobReason(session: Session, options: SubmitOptions): [string, string, number][] {
   const { terminal } = session;
   const [program, ...command] = session.called;

@@ -34,6 +34,7 @@ const misplaced_options = [
 const initial = (word: string): string => word.replace(/^-+/, '').charAt(0).toLowerCase();
 
 /**
+ * Returns the message and the advice for an error of the command-line parser.
  * @param error commander's message
  * @param command the last command that was recognized
  */
@@ -51,7 +52,8 @@ export function usageProblem(error: string, command: Command): UsageProblem {
   const meant = command.commands
     .map((child) => child.name())
     .filter((name) => synonyms[name]?.includes(typed));
-  // A typing error is rarely in the first letter: `top` does not mean `stop`.
+  // Keep only the suggestions with the same first letter. A typing error is rarely there: `top` does not mean
+  // `stop`.
   const similar = guessed?.split(', ').filter((word) => initial(word) === initial(typed)) ?? [];
   const guesses = meant.length > 0 ? meant : similar;
   return {

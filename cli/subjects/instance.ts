@@ -19,7 +19,8 @@ export const instance = {
   outcomes: {
     OP_INSTANCE_CREATE: created,
     OP_INSTANCE_MIGRATE: migrated,
-    // On an offline node these two only record the wanted state.
+    // With `ignore_offline_nodes`, these two may only record the wanted state, because the node may be
+    // offline. So they do not claim that the guest was started or stopped.
     OP_INSTANCE_STARTUP: (op) => (op.ignore_offline_nodes ? null : `started ${op.instance_name}`),
     OP_INSTANCE_SHUTDOWN: (op) => (op.ignore_offline_nodes ? null : `stopped ${op.instance_name}`),
     OP_INSTANCE_REBOOT: (op) => `rebooted ${op.instance_name}`,

@@ -1,6 +1,6 @@
 /**
- * Answers `query2` requests for the fake agent of the tests. It runs the real agent's query code, including
- * filters, on fixed rows.
+ * Answers `query2` requests, the queries behind the list commands, for the fake agent of the tests. It runs
+ * the real agent's query code, including filters, on fixed rows.
  */
 import { field, offline } from '../../src/node/services/query/field.ts';
 import type { QueryKind } from '../../src/node/services/query/fields/index.ts';

@@ -1,4 +1,4 @@
-/** Rows of a small cluster, for tests against the stand-in agent. */
+/** The query results of a small made-up cluster, for tests of the CLI against a fake agent. */
 
 import { cellsHandler, fieldsHandler } from './cells.ts';
 import { type FakeAgent, fakeJob, rowsHandler } from './fake-agent.ts';

@@ -1,7 +1,8 @@
 /**
  * Defines the actions (`Act`) that can be applied to a simulated cluster from outside: faults, their repair,
  * and client requests. Actions are plain data. Random faults, scenarios and recordings only choose actions,
- * and this file alone performs them.
+ * and this file alone performs them. Each host runs an agent, and a keeper that supervises the agent and the
+ * guests.
  *
  * The same actions at the same times give the same run, regardless of who chose them. Each action that needs
  * random numbers has its own generator, so leaving out one action does not change the random numbers of
@@ -50,7 +51,7 @@ export type Act =
       readonly host: string;
       readonly ms: number;
     }
-  /** `poweroff` on the host, with the service's `node prepare-shutdown`. */
+  /** Runs `poweroff` on the host. As under systemd, the service first runs `skein node prepare-shutdown`. */
   | { readonly do: 'planned-shutdown'; readonly host: string }
   /** Runs `skein cluster shutdown`. Each host is switched on again within `back_ms`, unless that is 0. */
   | {
@@ -59,11 +60,14 @@ export type Act =
       readonly timeout_s: number;
       readonly back_ms: number;
     }
-  /** Sends SIGHUP to the keeper. The new agent takes `ms` longer than usual to start. */
+  /**
+   * Sends SIGHUP to the keeper, which then replaces the agent. The new agent takes `ms` longer than usual to
+   * start.
+   */
   | { readonly do: 'reload'; readonly host: string; readonly ms: number }
   /** The host's agent exits, and every new agent fails for `ms`. */
   | { readonly do: 'agent-away'; readonly host: string; readonly ms: number; readonly cause: AbsenceCause }
-  /** For `ms`, the host's guests cannot be proven to be frozen. */
+  /** For `ms`, the keeper cannot confirm that the host's guests are frozen when it tries to freeze them. */
   | { readonly do: 'block-freezes'; readonly host: string; readonly ms: number }
   /** For `ms`, no signal can kill the host's guests. */
   | { readonly do: 'block-kills'; readonly host: string; readonly ms: number }
@@ -82,13 +86,16 @@ export type Act =
   /** While `on` is true, every operation on the device that holds the Raft log fails. */
   | { readonly do: 'disk-errors'; readonly host: string; readonly on: boolean }
   /**
-   * Sets the free space on the disk of the Raft log. With 0, even releasing the log's reserve frees no space.
-   * Null removes the limit.
+   * Sets the free space on the disk of the Raft log. With 0, the disk stays full even if the log deletes the
+   * space that it has set aside for emergencies. Null removes the limit.
    */
   | { readonly do: 'disk-room'; readonly host: string; readonly bytes: number | null }
   /** Flips one bit in the Raft log. `at` is its relative position, from 0 to 1. */
   | { readonly do: 'disk-rot'; readonly host: string; readonly at: number }
-  /** Writes (and reads) of the host's state image or step journal fail with `code`. Null ends the fault. */
+  /**
+   * Writes (and reads) fail with `code`, either of the host's saved copy of the cluster state (`image`) or of
+   * its record of executed job steps (`journal`). Null ends the fault.
+   */
   | {
       readonly do: 'store-fault';
       readonly host: string;
@@ -101,7 +108,7 @@ export type Act =
    */
   | { readonly do: 'replicas'; readonly host: string; readonly change: ReplicaChange; readonly disk?: string }
   | ({ readonly do: 'copy-errors'; readonly host: string; readonly on: boolean } & Partial<CopyFault>)
-  /** The storage of its mirrored replicas hangs or is full, or works again. */
+  /** The storage of the host's mirrored replicas hangs or is full. Null ends the fault. */
   | { readonly do: 'stall-storage'; readonly host: string; readonly fault: StorageFault | null }
   /** While `on` is true, guest starts on the host report an error but leave the guest running. */
   | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
@@ -125,11 +132,14 @@ export type Act =
   | { readonly do: 'step-clock'; readonly host: string; readonly ms: number }
   /** Its wall clock is wrong by so many years from now on, also after a reboot. 0 corrects it. */
   | { readonly do: 'wrong-clock'; readonly host: string; readonly years: number }
-  /** The host issues a record that expires, by its own wall clock (oracles/lifetimes.ts). */
+  /**
+   * The host issues a token, a session or a tag that expires after `for_s`, by its own wall clock
+   * (oracles/lifetimes.ts).
+   */
   | { readonly do: 'issue'; readonly host: string; readonly kind: TimedKind; readonly for_s: number }
   /** From now on, the host's boot-time clock advances by `rate` milliseconds per millisecond of true time. */
   | { readonly do: 'clock-rate'; readonly host: string; readonly rate: number }
-  /** Another version is installed, whose newest feature level is `level`, and its agent started. */
+  /** Installs another version of Skein, whose newest feature level is `level`, and restarts the agent. */
   | { readonly do: 'install'; readonly host: string; readonly level: number }
   /** Asks a host's agent to transfer the leadership. */
   | { readonly do: 'transfer'; readonly host: string; readonly to?: string }
@@ -143,7 +153,8 @@ export type Act =
     }
   | { readonly do: 'cancel'; readonly request: string; readonly host: string }
   /**
-   * Makes the job of a request wait at the next point where it can be held. A `why` of null lets it continue.
+   * Makes the job of a request pause at the next point at which its opcode allows that. A `why` of null lets
+   * it continue.
    */
   | { readonly do: 'hold'; readonly request: string; readonly host: string; readonly why: string | null }
   /**
@@ -160,7 +171,10 @@ export type Act =
   | { readonly do: 'follow'; readonly host: string }
   /** Confirms manually on `host` that `node` is powered off (`skein node confirm-off`). */
   | { readonly do: 'vouch'; readonly host: string; readonly node: string }
-  /** `skein ha disarm` and `arm`. */
+  /**
+   * Runs `skein ha disarm`, which suspends high availability for `for_s`, or `skein ha arm`, which resumes
+   * it.
+   */
   | { readonly do: 'disarm'; readonly host: string; readonly for_s: number }
   | { readonly do: 'arm'; readonly host: string }
   /**
@@ -178,7 +192,7 @@ export type Act =
   | { readonly do: 'remove-clone'; readonly host: string }
   /** The host loses power, and its disks are in another machine when it boots again. */
   | { readonly do: 'replace-machine'; readonly host: string }
-  /** An operator records the hosts' new addresses. */
+  /** An operator records the hosts' new IP addresses in the cluster, after `readdress` has changed them. */
   | { readonly do: 'renumber' }
   /** Like `wipe`. With `blank`, the host's replicas of mirrored disks lose their content too. */
   | { readonly do: 'reinstall'; readonly host: string; readonly blank?: boolean }
@@ -192,14 +206,18 @@ export type Act =
    */
   | { readonly do: 'readd'; readonly host: string; readonly unconfirmed?: boolean }
   /**
-   * From now on, steps with these verbs take `ms` longer on every host. All other steps run at normal speed.
+   * From now on, the job steps that call these node operations (`verbs`) take `ms` longer on every host. All
+   * other steps run at normal speed.
    */
   | { readonly do: 'slow-steps'; readonly verbs: readonly SlowVerb[]; readonly ms: number }
   /** Every host gets scripts for these hooks, such as `instance-start-pre`. */
   | { readonly do: 'hooks'; readonly hooks: readonly string[] }
   /** While `on` is true, no guest start fails at random. See {@link SimCluster.setReliableStarts}. */
   | { readonly do: 'reliable-starts'; readonly on: boolean }
-  /** A host loses power or a guest crashes, and the repair must come in time (oracles/repair.ts). */
+  /**
+   * Tests the speed of automatic repair: a host loses power or a guest crashes, and the guests must run again
+   * within a time limit (oracles/repair.ts).
+   */
   | { readonly do: 'drill-host'; readonly host: string }
   | { readonly do: 'drill-guest'; readonly instance: string }
   /** Ends all faults. See {@link Acts.healAll}. */
@@ -576,8 +594,8 @@ export class Acts {
   }
 
   /**
-   * The host on which a refused recovery has advised to recover instead. See
-   * {@link Clients.advised_survivor}.
+   * The host on which to recover the cluster instead, as advised by a refused `cluster recover`. Null if
+   * there was no such advice.
    */
   get advised_survivor(): string | null {
     return this.#clients.advised_survivor;

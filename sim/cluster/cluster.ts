@@ -49,9 +49,15 @@ const templates = ['diskless', 'file', 'sharedfile', 'mirror'];
 /** If more hosts than this have to join, they join in batches. */
 const max_joined_singly = 12;
 const join_batch = 10;
-/** The host index of the first clone, from which its address is derived. */
+/**
+ * The host index of the first clone, from which its address is derived. A clone is a copy of a host's data
+ * directory that boots on another machine.
+ */
 const first_clone_index = 60_000;
-/** Oracle O5 compares the hosts' state hashes at every 64th index of the Raft log. */
+/**
+ * The check that all hosts have the same state (oracle O5) compares their state hashes at every 64th index of
+ * the Raft log.
+ */
 const hash_every = 64;
 
 export interface ClusterOptions {
@@ -73,13 +79,16 @@ export interface ClusterOptions {
   /** The template `drbd` is enabled. */
   readonly drbd?: boolean;
   /**
-   * Set if the cluster is one of two sites. Both share the virtual time, and a violation at one ends the run
-   * of both.
+   * Set if the cluster is one of two that replicate instances to each other. Both share the virtual time, and
+   * a violation at one ends the run of both.
    */
   readonly site?: SiteParts & { readonly time: VirtualTime; peer(): SimCluster };
 }
 
-/** The same timeout as in src/keeper/release.ts. */
+/**
+ * How long a host that has stopped its guests waits for another host to accept that news. It is the same
+ * timeout as in src/keeper/release.ts.
+ */
 const release_timeout_ms = 3_000;
 
 /** A violation of a checked rule, which ends the run. The message includes the virtual time. */
@@ -332,8 +341,8 @@ export class SimCluster {
   }
 
   /**
-   * Runs the oracles after a host has applied an entry. All hosts' state hashes are compared at the same few
-   * indices.
+   * Runs the oracles, which check the invariants, after a host has applied a Raft log entry. All hosts' state
+   * hashes are compared at the same few indices.
    */
   #applied(on: SimHost, member: Member): void {
     this.oracles.knows(on.name, member);

@@ -1,7 +1,7 @@
 /**
  * Counts rare states in which several rules apply at once, such as a change of leader in the middle of a
- * failover. It looks for them when a leader is elected and when a keeper thaws a guest. It only counts them
- * (as marks), and checks nothing.
+ * failover. It looks for them when a leader is elected, and when a host's supervisor process (the keeper)
+ * thaws a frozen guest. It only counts them for the run's summary, and checks nothing.
  */
 import type { StateView } from '../../src/config/api.ts';
 import type { Step } from '../../src/config/model.ts';
@@ -34,7 +34,7 @@ export class RareStates {
     return this.#cluster.time.now_ms - this.#snapshot_ms < recent_ms;
   }
 
-  /** Called when a member has won an election, before it has applied an entry of its term. */
+  /** Called when a host has won a Raft election, before it has applied an entry of its term. */
   elected(member: Member): void {
     const { marks } = this.#cluster;
     if (member.replica.status().configuration.voters_outgoing.length > 0)

@@ -1,6 +1,8 @@
 /**
  * The types of the environment that all parts of a simulated cluster share: virtual time, random numbers, the
- * network, shared storage, the trace and the oracles.
+ * network, shared storage, the trace and the oracles (correctness checks). Each host runs an agent, which is
+ * Skein's main process, and a keeper, which supervises the agent and stops guests when the host's lease
+ * expires.
  */
 
 import type { ReplicaLimits } from '../../src/consensus/index.ts';
@@ -32,7 +34,7 @@ export type Leading = 'elected' | 'leads' | 'hands-over';
  * believe.
  */
 export interface Watcher {
-  /** The oracles for leases and epochs. */
+  /** The oracles for leases and for epochs, which number the assignments of an instance to a node. */
   readonly leases: Pick<
     LeaseOracles,
     'booted' | 'latestTerm' | 'checkTerm' | 'granted' | 'leased' | 'started'
@@ -70,7 +72,7 @@ export interface Watcher {
   calls(host: string, waiting: number): void;
   /** Called when a host's Raft role changes. */
   tookRole(host: string, role: string): void;
-  /** Called when a host declares the host of the member `leader` unreachable. */
+  /** Called when a host declares its leader's host unreachable. `leader` is a Raft member ID. */
   gaveUpLeader(host: string, leader: number): void;
   /** Called when a freeze of a host's keeper, or of the whole host, has ended. */
   keeperStoodStill(host: string): void;
@@ -121,7 +123,10 @@ export interface HostHabits {
   readonly drbd_own_network?: boolean;
 }
 
-/** The additions to a cluster's hosts if it is one of two sites (sites/). */
+/**
+ * The additions to a cluster's hosts if it is one of two clusters that replicate instances to each other
+ * (sites/).
+ */
 export interface SiteParts {
   adaptDrivers(drivers: HostDrivers, deps: DriversDeps): HostDrivers;
   /** Called when the guest's virtual CPUs start or stop running. */
@@ -164,8 +169,8 @@ export interface World {
   /** Returns whether the traffic of disks and migrations can flow between two hosts in both directions. */
   reaches(from: string, to: string): boolean;
   /**
-   * Sends a keeper's report of released guests to the agents that its host can reach. Returns whether any of
-   * them has recorded it.
+   * Sends a keeper's report of the guests that it has stopped and given up for failover to the agents that
+   * its host can reach. Returns whether any of them has recorded it.
    */
   takeRelease(from: string, release: Release): Promise<boolean>;
   /** Returns a new random generator for another component. */

@@ -1,7 +1,8 @@
 /**
- * Checks that the explorer merges states correctly. If two histories lead to the same key, every input that
- * was tried after the first is also tried after the second. Both must give the same output and the same next
- * key. The audit covers a uniform random sample of all merges.
+ * Checks that the Raft model checker merges states correctly. It treats two input histories of a Raft member
+ * as one state if they lead to the same key (a text that describes the state). The audit tries every input
+ * after the second history that was tried after the first. Both must give the same output and the same next
+ * key. It covers a uniform random sample of all merges.
  */
 import type { History, Members, Merge, Step } from './member.ts';
 import { entryText } from './names.ts';

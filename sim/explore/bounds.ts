@@ -1,7 +1,7 @@
 /**
- * The bounds of an exploration. Within them, every order of events is tried. Each bound limits how often a
- * rare event may happen in the whole cluster, not per member. Counting starts after the initial scene
- * (scenes.ts).
+ * The bounds of an exploration by the Raft model checker. Within them, every order of events is tried. Each
+ * bound limits how often a rare event may happen in the whole cluster, not per member. Counting starts after
+ * the scripted steps that set up the initial state (scenes.ts).
  */
 
 export interface Bounds {
@@ -54,7 +54,10 @@ export const quiet: Bounds = {
   repeats: 0,
 };
 
-/** Bounds for scenes and replays, whose steps are given explicitly. */
+/**
+ * Bounds that limit nothing. They are for setup scripts (scenes) and replays, whose steps are given
+ * explicitly.
+ */
 export const unbounded: Bounds = {
   max_term: Number.POSITIVE_INFINITY,
   proposals: Number.POSITIVE_INFINITY,

@@ -1,7 +1,8 @@
 /**
- * The history that only an observer of the whole cluster knows: which entries were committed and in which
- * term, which votes were announced, who was leader, how much was committed when each read was requested, and
- * how much of the bounds is used. It is part of every explored state, because the safety checks depend on it.
+ * The part of a Raft model checker's state that only an observer of the whole cluster knows: which entries
+ * were committed and in which term, which votes were announced, who was leader, how much was committed when
+ * each read was requested, and how much of the exploration's bounds is used. It is part of every explored
+ * state, because the safety checks depend on it.
  */
 import { type Counted, counted, no_bounds_used } from './bounds.ts';
 

@@ -1,8 +1,8 @@
 /**
- * The states of the explored cluster and the steps between them. A state consists of three members, the
- * messages in flight, and the observer's history (chronicle.ts). A step is one input to one member. Steps
- * that change nothing or exceed the bounds are omitted. This file checks every step, and safety.ts checks
- * every state.
+ * The states of the Raft cluster that the model checker explores, and the steps between them. A state
+ * consists of three members, the messages in flight, and the observer's history (chronicle.ts). A step is one
+ * input to one member. Steps that change nothing or exceed the bounds are omitted. This file checks every
+ * step, and safety.ts checks every state.
  */
 import { isVoter, membersOf } from '../../src/consensus/arithmetic.ts';
 import type { CoreInitial } from '../../src/consensus/core/core-api.ts';
@@ -89,7 +89,8 @@ export class Clusters {
     const terms = members.map((member) => member.value.disk.hard_state.term);
     let revived: string | null = null;
     const network = this.#networks.after(cluster.network, arrived, step.sent, terms, (m) => {
-      // Without merging, even an input that has no effect leads to a new state, so this check cannot work.
+      // Check that an outdated message, which the network drops, would have had no effect. If equal states
+      // are not merged (`apart`), every input leads to a new state, so this check cannot work.
       if (this.#apart) return;
       const member = members[m.to - 1]!;
       const late = this.members.step(member, this.members.input({ type: 'deliver', message: m }));

@@ -1,6 +1,7 @@
 /**
- * Drives a cluster to the state in which an exploration begins. It uses ordinary steps, so that every trace
- * starts from the empty cluster. A scene names its steps with the same text as a trace.
+ * Drives a model of a Raft cluster to the state in which the model checker begins to explore. It uses
+ * ordinary steps, so that every trace starts from the empty cluster. A setup script (scene) names its steps
+ * with the same text as a trace.
  */
 import type { Message } from '../../src/consensus/types.ts';
 import { unbounded } from './bounds.ts';

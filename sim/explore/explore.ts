@@ -3,6 +3,9 @@
  * the first violation that it finds has a shortest trace. The same options give the same states in the same
  * order. It stops at the first violation, when no new state is left (`complete`), or at the maximum number of
  * states.
+ *
+ * Two input histories of a member that lead to equal-looking states are "merged" into one. An "audit" tests
+ * that a sample of merged histories really behave alike.
  */
 import { configurationOf } from '../../src/consensus/arithmetic.ts';
 import { seededRandom } from '../../src/consensus/testing/virtual-env.ts';

@@ -1,10 +1,12 @@
 /**
- * Tracks the hidden state that a member's future depends on but its status does not show: who has answered
- * its election campaign, what its peers were last sent, and which reads are waiting. These facts are derived
- * from the member's inputs and outputs in its current role and term (its `era`).
+ * For the Raft model checker, tracks the hidden state that a member's future depends on but its status does
+ * not show: who has answered its election campaign, what its peers were last sent, and which reads are
+ * waiting. These facts are derived from the member's inputs and outputs in its current role and term (its
+ * `era`).
  *
- * Together with the probes of look.ts, they form the key under which states are merged. audit.ts tests that
- * the keys are sufficient. A violation is reported only if it also happens in a replay without merging.
+ * Together with the results of the test inputs in look.ts, they form the key under which equal states are
+ * merged. audit.ts tests that the keys are sufficient. A violation is reported only if it also happens in a
+ * replay without merging.
  */
 import type { CoreStatus, MemberId } from '../../src/consensus/types.ts';
 import type { Outcome } from './host.ts';

@@ -1,6 +1,7 @@
 /**
- * The inputs that one member can get, and their text form. A trace is a list of these texts, and a replay
- * looks them up. There is no input for losing a message, because a message that is never delivered is lost.
+ * The inputs that one Raft member can get in the model checker, and their text form. A trace is a list of
+ * these texts, and a replay looks them up. There is no input for losing a message, because a message that is
+ * never delivered is lost.
  */
 import type { MemberChange, MemberId, Message } from '../../src/consensus/types.ts';
 import { messageText } from './names.ts';

@@ -1,7 +1,8 @@
 /**
- * Interning: assigns a number to each value by its text, so that equal texts get the same number. For
- * symmetry reduction, each value also has one "class" per renaming of the members, which is the number of its
- * renamed text. That text may belong to a value that has never occurred.
+ * Interning for the Raft model checker: assigns a number to each value by its text, so that equal texts get
+ * the same number. For symmetry reduction, each value also has one "class" per permutation of the Raft member
+ * IDs, which is the number of its text with the IDs renamed. That text may belong to a value that has never
+ * occurred.
  */
 import { permutations, renamed } from './names.ts';
 

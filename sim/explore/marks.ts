@@ -1,6 +1,6 @@
 /**
- * Recognizes interesting states ("marks"), so that an exploration can report whether it has reached them. An
- * exploration proves nothing about states that it never reaches.
+ * Recognizes interesting states ("marks") of a Raft cluster, so that the model checker can report whether it
+ * has reached them. An exploration proves nothing about states that it never reaches.
  */
 import { isJoint } from '../../src/consensus/arithmetic.ts';
 import type { Cluster } from './cluster.ts';

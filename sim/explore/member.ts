@@ -1,8 +1,9 @@
 /**
- * The states of single members, and the steps between them. A member's future depends only on its own state.
- * Each step is therefore computed once, by replaying the inputs since the member's last start on a fresh
- * core, and is then cached. A cluster state is only a tuple of member states. Two histories with the same key
- * are one state, which the first of them represents.
+ * The states of single Raft members in the model checker, and the steps between them. A member's future
+ * depends only on its own state. Each step is therefore computed once, by replaying the inputs since the
+ * member's last start on a fresh Raft core, and is then cached. A cluster state is only a tuple of member
+ * states. Two histories with the same key (the text from `keyText`) are merged into one state, which the
+ * first of them represents.
  */
 import type { CoreInitial } from '../../src/consensus/core/core-api.ts';
 import type {
@@ -48,7 +49,7 @@ export interface Member {
 export interface Step {
   readonly to: Interned<Member>;
   readonly outcome: Outcome;
-  /** The numbers of the messages sent. */
+  /** The interned IDs of the messages sent. */
   readonly sent: readonly number[];
   readonly breach: string | null;
 }
@@ -88,7 +89,7 @@ export class Members {
     return this.inputs.intern(inputText(input), () => input);
   }
 
-  /** The number of a message. */
+  /** Returns the interned ID of a message. Equal messages have the same ID. */
   number(message: Message): number {
     return this.messages.intern(messageText(message), () => message).number;
   }

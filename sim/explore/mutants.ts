@@ -1,6 +1,6 @@
 /**
- * Raft cores with one deliberate bug each, which show that the exploration finds bugs. Each is the real core
- * in a wrapper that alters its inputs or outputs. They are only for tests.
+ * Raft cores with one deliberate bug each, which show that the model checker finds bugs. Each is the real
+ * core in a wrapper that alters its inputs or outputs. They are only for tests.
  */
 import { quorumReached } from '../../src/consensus/arithmetic.ts';
 import { createCore } from '../../src/consensus/core/core.ts';

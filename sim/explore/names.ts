@@ -1,6 +1,6 @@
 /**
- * The text forms of the parts of a state: entries, messages and configurations. Equal values have equal
- * texts, and traces show these texts.
+ * The text forms of the parts of a state in the Raft model checker: entries, messages and configurations.
+ * Equal values have equal texts, and traces show these texts.
  *
  * A member is always written as `@1`, and a set of members as `{@1@2}`. Symmetry reduction relies on this to
  * rename members in a text, so nothing here may write a member's ID in any other way.

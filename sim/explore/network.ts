@@ -1,7 +1,8 @@
 /**
- * The set of messages in flight. Any of them may arrive next. A message that never arrives is lost, so loss
- * needs no step of its own. Sending a message that is already in flight adds nothing. A delivered message is
- * removed, unless the bounds allow it to be repeated. Outdated answers are dropped: see {@link isInert}.
+ * The set of messages in flight in the Raft model checker. Any of them may arrive next. A message that never
+ * arrives is lost, so loss needs no step of its own. Sending a message that is already in flight adds
+ * nothing. A delivered message is removed, unless the exploration's bounds allow it to be repeated. Outdated
+ * answers are dropped: see {@link isInert}.
  */
 import type { Message } from '../../src/consensus/types.ts';
 import type { Classes, Interner } from './interner.ts';
@@ -13,7 +14,10 @@ export interface Network {
   readonly messages: readonly number[];
   /** The messages to each member, indexed by member ID. */
   readonly to: readonly (readonly number[])[];
-  /** One number per renaming of the members. Two sets that are equal after renaming get the same number. */
+  /**
+   * For symmetry reduction, one ID for each permutation of the member IDs. Two sets of messages that are
+   * equal after the permutation get the same ID.
+   */
   readonly classes: Int32Array;
 }
 

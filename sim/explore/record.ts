@@ -1,5 +1,6 @@
 /**
- * Adds a step to the observer's history (chronicle.ts), and checks the step for these violations:
+ * Adds a step of the Raft model checker to the cluster-wide history of commits, votes and reads
+ * (chronicle.ts), and checks the step for these violations:
  * - A second vote by one member, or a second leader, in one term.
  * - A commit of an entry that no quorum has on disk (Raft thesis, section 3.6).
  * - A read at a lower index than was committed when it was requested (section 6.4).

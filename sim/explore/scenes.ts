@@ -1,7 +1,7 @@
 /**
- * The starting states ("scenes") and bounds of the explorations. A breadth-first search from an empty cluster
- * would spend all its states on the first election, so most scenes begin later. A scene is played with the
- * same steps as any other run.
+ * The starting states ("scenes") and bounds for the Raft model checker's explorations. A breadth-first search
+ * from an empty cluster would spend all its states on the first election, so most scenes begin later. A scene
+ * is played with the same steps as any other run.
  */
 import { type Bounds, quiet } from './bounds.ts';
 import type { Director } from './director.ts';

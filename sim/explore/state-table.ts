@@ -1,7 +1,8 @@
 /**
- * The table of all states found so far, in the order of discovery. Each is a row of numbers: its components,
- * its parent, and its canonical form, by which it is looked up. States that differ only in the members' names
- * have the same canonical form. Lookups compare the whole form, so a hash collision never merges two states.
+ * The table of all cluster states that the Raft model checker has found so far, in the order of discovery.
+ * Each is a row of numbers: its components, its parent, and its canonical form, by which it is looked up.
+ * States that differ only by a permutation of the member IDs have the same canonical form. Lookups compare
+ * the whole form, so a hash collision never merges two states.
  */
 import type { Cluster, Move } from './cluster.ts';
 import { permutations } from './names.ts';

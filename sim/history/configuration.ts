@@ -6,9 +6,12 @@ import type { Value } from './values.ts';
 
 export interface Configuration {
   readonly state: Value;
-  /** The ID of the set (int-sets.ts) of the slots of open operations that have taken effect. */
+  /**
+   * Which open operations (called, but not yet returned) have taken effect. It is the ID of an interned set
+   * (int-sets.ts) of their slot numbers.
+   */
   readonly done: number;
-  /** The ID of the set of the slots of operations with unknown outcome that have taken effect. */
+  /** Which operations with unknown outcome have taken effect, in the same form as `done`. */
   readonly used: number;
 }
 

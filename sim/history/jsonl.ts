@@ -1,7 +1,7 @@
 /**
- * Reads and writes a history as JSON lines, one operation per line (docs/internals/testing.md), for this
- * project's checker and for others. Reading validates everything: an invalid line causes an error that names
- * the line and the field.
+ * Reads and writes a history of register operations as JSON lines, one operation per line
+ * (docs/internals/testing.md), for this project's linearizability checker and for others. Reading validates
+ * everything: an invalid line causes an error that names the line and the field.
  */
 import type { Operation } from './operation.ts';
 

@@ -1,4 +1,7 @@
-/** The operations that a history consists of: what a client did to one register, and when. */
+/**
+ * The operations that a history for the linearizability checker consists of: what a client did to one
+ * register (a single read/write value), and when.
+ */
 
 /**
  * One operation. All times come from one clock, in any unit. Two operations count as concurrent even if one

@@ -1,6 +1,6 @@
 /**
- * Computes the time by which a written value has certainly been overwritten, according to the known part of a
- * history.
+ * For the linearizability checker, computes the time by which a value written to a register has certainly
+ * been overwritten, according to the known part of a history.
  */
 import type { Step } from './step.ts';
 

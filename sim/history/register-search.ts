@@ -41,7 +41,10 @@ export class RegisterSearch {
   #next = 0;
   /** Steps that end after the known part of the history. */
   #late: Step[] = [];
-  /** The open operations, sorted by end time. `#slots` has the same operations by slot. */
+  /**
+   * The open operations (called, but not yet returned), sorted by end time. `#slots` has the same operations
+   * by slot, a small number that identifies each in the configurations.
+   */
   readonly #open: Step[] = [];
   readonly #slots: (Step | null)[] = [];
   #unknowns: Step[] = [];

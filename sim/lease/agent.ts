@@ -1,6 +1,7 @@
 /**
- * The agents of the lease model (run-history.ts). They renew leases, and pause, kill, resume and start
- * guests. Each check and the action that follows from it happen at the same instant. This is test code.
+ * The agents (each host's main process) in the simulation of the lease protocol (run-history.ts). They renew
+ * leases, and pause, kill, resume and start guests. Each check and the action that follows from it happen at
+ * the same instant. This is test code.
  */
 
 import { leaseIsLive, nextLease } from '../../src/keeper/fence-action.ts';

@@ -1,6 +1,7 @@
 /**
- * The faults of the lease model (run-history.ts): cut links, freezes, crashes, reboots and unexpected
- * elections. This is test code.
+ * The faults in the simulation of the lease protocol (run-history.ts): cut links, freezes, crashes, reboots
+ * and unexpected elections. They hit hosts, agents (each host's main process) and keepers (the supervisor
+ * process that stops guests when the lease expires). This is test code.
  */
 import { no_lease } from '../../src/keeper/fence-action.ts';
 import { no_node_lease } from '../../src/node/cluster/lease/node-lease.ts';

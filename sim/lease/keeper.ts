@@ -1,6 +1,7 @@
 /**
- * The keepers and guests of the lease model (run-history.ts). A keeper checks the lease before it handles
- * each message. Every start and stop of a guest is recorded for the oracle. This is test code.
+ * The keepers and guests in the simulation of the lease protocol (run-history.ts). A keeper is the process on
+ * each host that freezes or kills guests when the lease expires. It checks the lease before it handles each
+ * message. Every start and stop of a guest is recorded, to check that none runs twice. This is test code.
  */
 import { fenceAction } from '../../src/keeper/fence-action.ts';
 import { watchdogAction } from '../../src/keeper/watchdog.ts';
@@ -31,8 +32,9 @@ export function endGuest(w: World, h: Host, guest: Guest): void {
 }
 
 /**
- * Records that the keeper will never start this epoch again, and then reports that to a leader as soon as one
- * is reachable.
+ * Gives a guest up for failover ("releases" it). Records that the keeper will never start this epoch again,
+ * and then reports that to a leader as soon as one is reachable. An epoch is one numbered assignment of an
+ * instance to a host.
  */
 function release(w: World, h: Host, { instance, epoch }: Guest): void {
   if (!h.up) return;

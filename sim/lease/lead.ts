@@ -1,6 +1,6 @@
 /**
- * The leaders of the lease model (run-history.ts). They pass their view of the cluster to the real HA
- * decision code, and turn its decisions into Raft entries. This is test code.
+ * The leaders in the simulation of the lease protocol (run-history.ts). They pass their view of the cluster
+ * to the real HA decision code, and turn its decisions into Raft entries. This is test code.
  */
 import { decide, evidenceOn, type HaWorld, observe } from '../../src/node/cluster/ha/decide.ts';
 import { propose } from './raft.ts';
@@ -80,7 +80,10 @@ export function lead(w: World, h: Host, duty: Lead): void {
   }
 }
 
-/** Models the failover job of a repair. It checks the evidence again at the moment of its proposal. */
+/**
+ * Models the failover job of a repair. At the moment of its proposal, it checks again the evidence that the
+ * guest no longer runs on its old host.
+ */
 export function failover(w: World, h: Host, duty: Lead, instance: string, target: string | null): void {
   if (h.lead !== duty) return;
   const owner = w.stateOf(h).owners.get(instance)!;

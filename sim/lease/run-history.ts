@@ -1,8 +1,9 @@
 /**
- * A small discrete-event model that tests the lease protocol. It has hosts with drifting clocks, agents,
- * keepers and watchdogs, a network with delays and cuts, and a Raft that is reduced to what leases rely on.
- * The lease, fencing and repair rules are the real code, and a `variant` omits one of them. The same seed
- * gives the same history.
+ * A small discrete-event model that tests the lease protocol. It has hosts with drifting clocks, a network
+ * with delays and cuts, and a Raft that is reduced to what leases rely on. Each host has an agent that renews
+ * its lease, a keeper process that stops its guests when the lease expires, and possibly a watchdog. The
+ * lease, fencing and repair rules are the real code, and a `variant` omits one of them. The same seed gives
+ * the same history.
  */
 import { tick } from './agent.ts';
 import { fault, reboot } from './faults.ts';

@@ -8,7 +8,10 @@ export interface ModelState {
   readonly owners: ReadonlyMap<string, Owner>;
   readonly boots: ReadonlyMap<string, number>;
   readonly health: ReadonlyMap<string, NodeHealth>;
-  /** The epoch that the owner's keeper has released, by instance. */
+  /**
+   * By instance, the epoch (the number of an assignment to a host) whose guest that host has stopped and
+   * given up for failover.
+   */
   readonly released: ReadonlyMap<string, number>;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The hosts, the true time and the network of the lease model (run-history.ts). It also schedules the work of
- * agents and keepers: the work of a frozen process is delayed until it thaws, and that of a dead one is
+ * The hosts, the true time and the network in the simulation of the lease protocol (run-history.ts). It also
+ * schedules the work of each host's agent, which renews the lease, and of its keeper, which stops guests when
+ * the lease expires. The work of a frozen process is delayed until it thaws, and that of a dead one is
  * dropped. This is test code.
  */
 
@@ -42,7 +43,10 @@ export interface Guest {
    */
   stuck: boolean;
   dying: boolean;
-  /** Whether the keeper has killed the guest while no agent was running, and so has to release it. */
+  /**
+   * Whether the keeper has killed the guest while no agent was running, and so has to release it, that is,
+   * tell the leader that it may fail over.
+   */
   given_up: boolean;
 }
 
@@ -77,7 +81,8 @@ export interface Host {
   lead: Lead | null;
   keeper_freezes: number;
   /**
-   * The highest released epoch, by instance. The keeper never starts it or a lower one again in this boot.
+   * The highest released epoch, by instance. An epoch numbers the assignments of an instance to a host. The
+   * keeper never starts this or a lower one again until the host reboots.
    */
   readonly released: Map<string, number>;
   /** The time at which the watchdog resets the host, or null if it is idle. */

@@ -1,6 +1,6 @@
 /**
- * Mutants (deliberate bugs) in the layers above consensus: leases, ownership and jobs. The cluster simulator
- * and its scenarios must detect each of them.
+ * Mutants (deliberate bugs) in the layers above consensus: leases, the assignment of instances to nodes, and
+ * jobs. The cluster simulator and its scenarios must detect each of them.
  */
 import type { Mutant } from './mutant.ts';
 

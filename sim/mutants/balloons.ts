@@ -1,4 +1,4 @@
-/** Wrong variants of automatic ballooning (docs/guide/memory.md). */
+/** Mutants (deliberate bugs that a simulator must detect) in automatic ballooning (docs/guide/memory.md). */
 import type { Mutant } from './mutant.ts';
 
 const file = 'src/node/local/memory/decide.ts';

@@ -1,4 +1,7 @@
-/** Wrong variants of how Ceph clients are fenced (docs/internals/fencing.md, "Ceph RBD"). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the fencing of Ceph clients
+ * (docs/internals/fencing.md, "Ceph RBD").
+ */
 import type { Mutant } from './mutant.ts';
 
 const file = 'src/drivers/storage/rbd/image-clients.ts';

@@ -1,4 +1,7 @@
-/** Mutants of the rule that nothing deletes the last good copy (docs/internals/deletion.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) that break the rule that nothing deletes the last
+ * good copy of a disk (docs/internals/deletion.md).
+ */
 import type { Mutant } from './mutant.ts';
 
 const guard = 'src/node/base/host/volume-guard.ts';

@@ -61,7 +61,8 @@ export const drbd_mutants: readonly Mutant[] = [
     scenario: 'drbd-held-write-arrives-late',
     edits: [
       inLoop('decide', "const is_blocked = wanted === 'exclusive' &&", 'const is_blocked = false &&'),
-      // Otherwise DRBD itself would refuse the promotion.
+      // This second edit allows two primaries. Otherwise DRBD itself would refuse the promotion and hide the
+      // bug.
       inLoop(
         'decide',
         'two_primaries: record.migrating ||',

@@ -1,4 +1,7 @@
-/** Mutants of the switch to the secondary replicas (docs/internals/failed-primary.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in how a running guest switches to its secondary
+ * disk replicas when its local ones fail (docs/internals/failed-primary.md).
+ */
 import type { Mutant } from './mutant.ts';
 
 const folder = 'src/node/local/mirror/failed-primary';

@@ -1,4 +1,8 @@
-/** Mutants of the generations of replicas (docs/internals/replica-generations.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in replica generations. A generation is a counter
+ * stored with each disk replica, which reveals when the replica was replaced by an older copy
+ * (docs/internals/replica-generations.md).
+ */
 import type { Mutant } from './mutant.ts';
 
 export const generation_mutants: readonly Mutant[] = [

@@ -1,6 +1,7 @@
 /**
- * Wrong variants of what happens to guests while their agent is missing (docs/internals/fencing.md, "A
- * missing agent").
+ * Mutants (deliberate bugs that a simulator must detect) in what happens to guests while their host's agent
+ * is missing. The keeper, the agent's supervisor process, should then hold (freeze) them before the lease
+ * expires, instead of killing them (docs/internals/fencing.md, "A missing agent").
  */
 import type { Mutant } from './mutant.ts';
 

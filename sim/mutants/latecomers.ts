@@ -1,6 +1,6 @@
 /**
- * Mutants (deliberate bugs that a simulator must detect) that act on outdated information: an old boot, step,
- * lease or generation.
+ * Mutants (deliberate bugs that a simulator must detect) that act on outdated information: from an earlier
+ * boot of a host, a finished job step, an old lease, or the time before a disaster recovery.
  */
 import type { Mutant } from './mutant.ts';
 

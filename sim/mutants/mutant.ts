@@ -32,7 +32,10 @@ export interface Mutant {
   readonly danger: string;
   /** The simulator that must detect ("kill") the mutant. */
   readonly simulator: SimulatorName;
-  /** A scenario that is known to detect the mutant. It is played first. */
+  /**
+   * The name of a scenario (a scripted test in the cluster simulator) that is known to detect the mutant. It
+   * is played first.
+   */
   readonly scenario?: string;
   /** Several edits are needed if assertions or redundant checks would otherwise hide the bug. */
   readonly edits: readonly Edit[];

@@ -1,4 +1,7 @@
-/** Wrong variants of the mesh's second network and of calls through a peer (docs/internals/mesh.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the connections between agents: the use of a
+ * second network, and calls that are relayed through a peer (docs/internals/mesh.md).
+ */
 import type { Mutant } from './mutant.ts';
 
 export const network_mutants: readonly Mutant[] = [

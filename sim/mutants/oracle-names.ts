@@ -1,6 +1,6 @@
 /**
- * Maps the first line of a violation's message to a short name of the oracle that reported it, for the table
- * of mutants.
+ * Maps the first line of a violation's message to a short name of the check (oracle) that reported it. The
+ * table of mutation test results shows that name.
  */
 
 const names: readonly (readonly [RegExp, string])[] = [

@@ -1,4 +1,7 @@
-/** Mutants of the repair of hosts that are only partly broken (docs/reference/repair.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the automatic repair of guests on hosts that are
+ * only partly broken (docs/reference/repair.md).
+ */
 import type { Mutant } from './mutant.ts';
 
 function partial(name: string, danger: string, file: string, find: string, replace: string): Mutant {

@@ -1,4 +1,7 @@
-/** Mutants of the rule that no job delays a repair, and of `ha what-if` (docs/reference/repair.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the rule that no job delays an automatic repair,
+ * and in the predictions of `ha what-if` (docs/reference/repair.md).
+ */
 import type { Mutant } from './mutant.ts';
 
 function drilled(name: string, danger: string, file: string, find: string, replace: string): Mutant {

@@ -1,6 +1,7 @@
 /**
- * The types and helpers that all scenes share. A scene is a short scripted test with a known outcome
- * (scenes.ts). Most start with a small group of Raft cores that member 1 leads.
+ * The types and helpers that all scenes share. A scene is a short scripted test with a known outcome, used to
+ * detect deliberate bugs in mutation testing (scenes.ts). Most start with a small group of Raft cores that
+ * member 1 leads.
  */
 import assert from 'node:assert/strict';
 import type { MemberId } from '../../src/consensus/index.ts';

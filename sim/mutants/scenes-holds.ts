@@ -1,6 +1,7 @@
 /**
- * Scenes (scripted tests) of guests that the keeper holds frozen, for races that are too narrow for a
- * scenario. The real fencing code runs against a fake host that each scene describes.
+ * Scenes (scripted tests) of guests that the host's supervisor process (the keeper) holds frozen. They cover
+ * races that are too narrow for the cluster simulator. The real fencing code runs against a fake host that
+ * each scene describes.
  */
 import assert from 'node:assert/strict';
 import type { GuestInfo, HypervisorDriver } from '../../src/drivers/hypervisor/types.ts';
@@ -25,14 +26,17 @@ const held: GuestInfo = { ...running, state: 'paused', held: true };
 
 interface Host {
   readonly instance?: object;
-  /** The guest as the lease guard's pass has listed it. `now` is what a second listing shows. */
+  /** The guest as the agent listed it at the start of its check. `now` is what a second listing shows. */
   readonly listed: GuestInfo;
   readonly now?: GuestInfo;
   readonly is_paused_by_administrator?: boolean;
   readonly has_lease: boolean;
 }
 
-/** Returns what one pass of the lease guard does to the guest. */
+/**
+ * Returns what the agent does to the guest in one pass of the lease guard, which pauses or resumes guests
+ * according to the host's lease.
+ */
 async function actsOn({
   instance = { owner: here },
   listed,

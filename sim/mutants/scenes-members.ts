@@ -53,8 +53,8 @@ export const member_scenes: Scenes = {
     assert.equal(cluster.status(1).commit, before, 'committed by the old half alone');
   },
 
-  // The founder has discarded its log to follow a recovery. So far it has got back only the first entry, in
-  // which it is the only voter.
+  // The cluster's first member has discarded its log to join the cluster again after a disaster recovery. So
+  // far it has got back only the first entry, in which it is the only voter.
   'a founder that follows a recovery': (seed) => {
     const limits = {
       max_append_bytes: 1024,
@@ -156,7 +156,8 @@ export const member_scenes: Scenes = {
     for (let tick = 0; tick < 2 * patience && !rival(); tick++) cluster.ticks(1);
   },
 
-  // A relay's report about a member may be wrong. Only the member's own answer may count towards a commit.
+  // A relay is a member that forwards entries to other members and reports their progress. Its report may be
+  // wrong, so only the member's own answer may count towards a commit.
   'a report of a relay': (seed) => {
     const options = { random: seededRandom(seed), relays: { over: 1, fan_out: 2 } };
     const cluster = new TestCluster([1, 2, 3], { seed, learners: [4, 5, 6, 7], options });

@@ -1,5 +1,6 @@
 /**
- * Scenes of a large cluster with adaptive timing: slow relays, and the renewals of a node with many peers.
+ * Scenes (scripted tests) of a large cluster with adaptive timing. They cover slow relays, which are members
+ * that forward Raft entries to learners, and the lease renewals of a node with many peers.
  */
 import assert from 'node:assert/strict';
 import { default_ha } from '../../src/config/defaults.ts';

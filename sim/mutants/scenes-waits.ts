@@ -1,6 +1,6 @@
 /**
  * Scenes (scripted tests) of two bounded waits: a caller's wait for a new leader to start its work, and the
- * keeper's wait for an agent that gets no CPU time.
+ * wait of the host's supervisor process (the keeper) for an agent that gets no CPU time.
  */
 import assert from 'node:assert/strict';
 import { agent_timeout_ms } from '../../src/keeper/fence-action.ts';

@@ -1,6 +1,6 @@
 /**
  * Wraps each simulator as one function that runs a seed and throws on a violation. The simulators are
- * imported on demand, so that a mutant can be applied to the source first.
+ * imported on demand, so that a mutant (a deliberate bug) can be applied to the source first.
  */
 import type { Turn } from '../cluster/virtual-time.ts';
 import type { SimulatorName } from './mutant.ts';
@@ -62,7 +62,10 @@ async function sites(turn: Turn): Promise<Simulator> {
   };
 }
 
-/** Each run explores one scope, chosen by `nth`. The seed has no effect on the exploration. */
+/**
+ * Each run explores one of the Raft model checker's starting states (scopes), chosen by `nth`. The seed has
+ * no effect on the exploration.
+ */
 async function explore(): Promise<Simulator> {
   const { createCore } = await import('../../src/consensus/core/core.ts');
   const exploring = await import('../explore/explore.ts');

@@ -1,6 +1,7 @@
 /**
- * Mutants (deliberate bugs) in the replication between sites. The comments in the list name the oracle that
- * should detect the mutants that follow.
+ * Mutants (deliberate bugs) in the replication of instances between two clusters (sites). The receiving site
+ * keeps a stopped copy of each instance (a standby), and updates it from backups (recovery points). The
+ * comments in the list name the oracle that should detect the mutants that follow.
  */
 import type { Mutant } from './mutant.ts';
 

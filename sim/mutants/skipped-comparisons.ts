@@ -1,4 +1,7 @@
-/** Mutants of the rules by which a mirrored disk is in sync again without a comparison. */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the rules by which a mirrored disk counts as in
+ * sync again without comparing its replicas block by block.
+ */
 
 import type { Mutant } from './mutant.ts';
 

@@ -1,4 +1,7 @@
-/** Mutants of the rules for primary storage that hangs or is full (docs/internals/hung-primary.md). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in the handling of a mirrored guest whose local
+ * storage hangs or is full (docs/internals/hung-primary.md).
+ */
 import type { Mutant } from './mutant.ts';
 
 export const stalled_primary_mutants: readonly Mutant[] = [

@@ -1,6 +1,6 @@
 /**
- * The list of all mutants that patch the source. The variants of the lease model (sim/lease) are parameters
- * of that model instead, and are counted separately.
+ * The list of all mutants (deliberate bugs for mutation testing) that patch the source. The faulty variants
+ * of the lease model (sim/lease) are parameters of that model instead, and are counted separately.
  */
 
 import { agent_mutants } from './agents.ts';

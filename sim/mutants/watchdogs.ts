@@ -1,4 +1,7 @@
-/** Wrong variants of what keepers and leaders do about watchdogs (docs/internals/fencing.md, "Watchdog"). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in how hosts pet their hardware watchdogs, and in
+ * how leaders wait for them (docs/internals/fencing.md, "Watchdog").
+ */
 import type { Mutant } from './mutant.ts';
 
 const file = 'src/keeper/watchdog.ts';

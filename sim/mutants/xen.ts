@@ -1,4 +1,7 @@
-/** Wrong variants of how the keeper fences a Xen domain (docs/internals/fencing.md, "Xen domains"). */
+/**
+ * Mutants (deliberate bugs that a simulator must detect) in how the host's supervisor process fences a Xen
+ * domain (docs/internals/fencing.md, "Xen domains").
+ */
 import type { Mutant } from './mutant.ts';
 
 function mutant(name: string, danger: string, find: string, replace: string): Mutant {

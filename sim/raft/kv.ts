@@ -1,8 +1,8 @@
 /**
  * The state machine of the Raft simulation, with registers (put, compare-and-set) and lists (append). Its
- * durable image lags behind, and is all that a crash leaves. It keeps a running hash of all applied entries,
- * so that two members can be compared at the same index. The oracle also checks that hash for every image
- * that is restored.
+ * image, the copy of the state on disk, lags behind and is all that a crash leaves. It keeps a running hash
+ * of all applied entries, so that two members can be compared at the same index. The oracle also checks that
+ * hash for every image that is restored.
  */
 import { crc32 } from 'node:zlib';
 import type { Configuration } from '../../src/consensus/index.ts';

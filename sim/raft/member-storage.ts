@@ -1,7 +1,7 @@
 /**
- * The storage of one Raft member, which outlives its processes: its disk, its state image, and the faults of
- * both. Opening the log checks that the disk still has everything that the previous process was told is
- * durable. A loss without injected damage fails the run.
+ * The storage of one simulated Raft member, which outlives its processes: its disk, its state image (the
+ * saved copy of its state machine), and the faults of both. Opening the log checks that the disk still has
+ * everything that the previous process was told is durable. A loss without injected damage fails the run.
  */
 import {
   bootstrapLog,
@@ -54,7 +54,7 @@ export class MemberStorage {
   }
 
   /**
-   * Opens the log and the spool for snapshots for the process `env`.
+   * Opens the log and the spool (temporary files for incoming snapshots) for the process `env`.
    * @throws Any error of opening a log store, including injected ones.
    */
   async open(

@@ -50,7 +50,7 @@ export class Oracle {
   /** All committed configurations, oldest first. */
   readonly #configurations: { readonly index: number; readonly text: string }[] = [];
   readonly #images = new Map<number, string>();
-  /** The indices at which images were restored. */
+  /** The Raft indices at which a state machine was restored from a snapshot. */
   readonly #restored = new Set<number>();
 
   /** The highest index known to be committed. */
@@ -137,7 +137,10 @@ export class Oracle {
     return change_seen_index === this.configuration_index || this.stateHash(change_seen_index) !== null;
   }
 
-  /** Checks that an image that was taken or restored has the same state as all members have at its index. */
+  /**
+   * Checks that an image (a saved copy of the state machine) that was taken or restored has the same state as
+   * all members have at its index.
+   */
   image(id: MemberId, { meta, hash, state }: Image, restored: boolean): void {
     if (restored) this.#restored.add(meta.index);
     const known = this.#log[meta.index - 1];

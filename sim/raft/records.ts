@@ -39,7 +39,7 @@ export function recordsOf(ops: readonly Op[]): readonly HistoryRecord[] {
 
 /**
  * Assigns each operation a client number. After an unknown outcome, a client gets a new number, because that
- * operation may still be in progress.
+ * operation may still be in progress and each client may have only one at a time.
  */
 function numbered(ops: readonly Op[]): ReadonlyMap<Op, number> {
   let next = 1 + Math.max(0, ...ops.map(({ client }) => client));

@@ -1,6 +1,7 @@
 /**
- * Checks that relays (docs/internals/consensus.md) forward only committed entries, and counts how often
- * faults hit relays. It checks only the sent frames, and takes the relay tree from the leader.
+ * Checks that relays forward only committed entries, and counts how often faults hit relays. A relay is a
+ * Raft member that forwards the leader's entries to learners (docs/internals/consensus.md). This file checks
+ * only the sent frames, and takes the relay tree from the leader.
  */
 import type { MemberId } from '../../src/consensus/index.ts';
 import { decodeFrame, encodeFrame } from '../../src/consensus/wire.ts';

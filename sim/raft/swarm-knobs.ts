@@ -22,7 +22,10 @@ export interface SwarmKnobs {
   readonly max_members: number;
   readonly timing: Timing;
   readonly adaptive: boolean;
-  /** Whether the log store writes the batches of a burst without updating the segment's header slot. */
+  /**
+   * Whether the log store writes batches that closely follow each other (a burst) without updating the
+   * segment's header for each.
+   */
   readonly bursts: boolean;
   readonly network: NetworkKnobs;
   readonly clock_drift: number;
@@ -88,7 +91,10 @@ export interface SwarmKnobs {
   };
   readonly restart_ms: number;
   readonly stability_ms: number;
-  /** The shape of the relay tree for learners. If null, the leader sends to all of them directly. */
+  /**
+   * The shape of the tree in which members forward entries to learners. If null, the leader sends to all of
+   * them directly.
+   */
   readonly relays: RelayLimits | null;
 }
 

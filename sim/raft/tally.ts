@@ -64,7 +64,7 @@ export class Tally {
   }
 
   /**
-   * Parses a tally. Marks and faults that no longer exist are ignored.
+   * Parses a tally. Counts of rare states (marks) and faults that no longer exist are ignored.
    * @throws RangeError if `text` is not a tally.
    */
   static of(text: string): Tally {

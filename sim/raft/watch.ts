@@ -177,7 +177,8 @@ export class Watch {
   }
 
   /**
-   * Checks that a member starts in at least the term of its state image, even if its log has an earlier term.
+   * Checks that a member starts in at least the term of its state image (the saved copy of its state
+   * machine), even if its log has an earlier term.
    */
   #beginsInItsTerm(member: Member, { term }: ReplicaStatus): void {
     const { meta } = member.storage.stable.image;

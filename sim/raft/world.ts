@@ -113,7 +113,7 @@ export class World {
     this.note(member, `! ${name} ${detail}`);
   }
 
-  /** Counts the mark `name`, but only once for each `id`. */
+  /** Counts that the rare state `name` was reached, but only once for each `id`. */
   once(id: number, name: MarkName): void {
     const key = `${id} ${name}`;
     if (this.#noticed.has(key)) return;

@@ -1,7 +1,8 @@
 /**
- * Plays a scenario in virtual time. All oracles of sim/cluster are checked throughout. If `heal` is set, the
- * cluster must then converge, and finally the scenario's own expectations are checked. The log is only
- * returned, for the caller to compare.
+ * Plays a scenario (a scripted test of the cluster simulator) in virtual time. All correctness checks
+ * (oracles) of sim/cluster apply throughout. If `heal` is set, all faults are then ended and the cluster must
+ * converge. Finally the scenario's own expectations are checked. The log is only returned, for the caller to
+ * compare.
  */
 
 import { type Act, Acts, waysBetween } from '../cluster/acts.ts';
@@ -94,8 +95,8 @@ class Player {
     this.#watch(forbidden);
     for (const step of steps) {
       const waits = this.#waitFor(step);
-      // Do not yield before a step that is already due, so that it runs in the same turn, as the actions of a
-      // random run do.
+      // Do not yield to the event loop before a step that is already due, so that it runs right after the
+      // previous one, as the actions of a random run do.
       if (waits !== null) await waits;
       if ('act' in step) this.#do(step.act);
       if ('ask' in step) await this.#ask(step);

@@ -211,7 +211,7 @@ const scenario = z.strictObject({
   expect: words.default([]),
   /** The conditions that must not hold at any time between the first step and the end. */
   never: words.default([]),
-  /** The expected counts of coverage marks (sim/cluster/mark-names.ts) over the whole run. */
+  /** How often each named fault or rare state (sim/cluster/mark-names.ts) must occur over the whole run. */
   counts: z.record(z.string(), count).default({}),
   /** The kinds of timeline entries that the log shows in addition to the steps. */
   log: z

@@ -1,6 +1,7 @@
 /**
- * A candidate of the shrinker: a failing run as plain data, with the cluster's settings and the timed
- * actions. This file also converts it to a scenario. It has no side effects.
+ * A candidate of the shrinker, which reduces a failing simulator run to a small one. A candidate is a run as
+ * plain data, with the cluster's settings and the timed actions. This file also converts it to a scenario. It
+ * has no side effects.
  */
 import type { Act, TimedAct } from '../cluster/acts.ts';
 import type { ClusterOptions } from '../cluster/cluster.ts';
@@ -54,7 +55,7 @@ export function signatureOf(failure: string): string {
     .replace(/\[[^\]]*\]/g, '[]')
     .trim();
   const [oracle] = /^O#/.exec(text) ?? [];
-  // The oracle's number identifies the rule, except for O8 (convergence), which covers many different
-  // problems.
+  // A message starts with the number of the check (oracle) that failed. That number identifies the rule,
+  // except for O8 (convergence), which covers many different problems.
   return oracle === undefined || /^O8/.test(line) ? text : (/^O\d+/.exec(line)?.[0] ?? text);
 }

@@ -15,7 +15,7 @@ export interface SwarmSettings {
   /** Virtual minutes of load and faults in one run. */
   readonly minutes: number;
   readonly protection_changes: boolean;
-  /** If set, the simulated cluster has this shape instead of a random one. */
+  /** If set, the simulated cluster is modeled on this description of a real one instead of being random. */
   readonly shape: Shape | null;
 }
 
@@ -40,7 +40,7 @@ export interface SwarmState {
   readonly breaches: readonly { readonly seed: number; readonly text: string }[];
 }
 
-/** Returns the count of each mark that was reached at least once. */
+/** Returns the count of each fault or rare state (mark) that was reached at least once. */
 export function countsOf<Name extends string>(marks: Marks<Name>): Record<string, number> {
   return Object.fromEntries(marks.reached.map((name) => [name, marks.count(name)]));
 }

@@ -24,7 +24,10 @@ function columns(counts: readonly (readonly [string, number])[]): readonly strin
   return lines;
 }
 
-/** @param names All marks that can be reached. Those that were not reached are shown as 0. */
+/**
+ * Formats the counts of injected faults and rare states (marks) as a table.
+ * @param names All marks that can be reached. Those that were not reached are shown as 0.
+ */
 export function marksTable(
   marks: Readonly<Record<string, number>>,
   names: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Simulates one HA-managed Xen guest whose host loses its lease, using the keeper's real code for domains,
- * fencing and the watchdog. The guest must neither run nor write once it may have been started elsewhere, or
- * once the keeper has reported it gone.
+ * Simulates one HA-managed Xen guest whose host loses its lease. It uses the real code for domains, fencing
+ * and the watchdog from the keeper, the process that stops guests when the lease expires. The guest must
+ * neither run nor write once it may have been started elsewhere, or once the keeper has reported it gone.
  */
 import { type FenceLease, fenceAction } from '../../src/keeper/fence-action.ts';
 import { Watchdog } from '../../src/keeper/watchdog.ts';
@@ -130,7 +130,8 @@ export async function runSeed(seed: number, turn: Turn): Promise<Outcome> {
   sometimes(0.25, 0, fence_ms, () => {
     keeper.alive = false;
     xen.monitor = 'killed';
-    // As in main.ts, the next keeper takes over the watchdog only after it has destroyed what is left.
+    // As in the real keeper's main.ts, the next keeper takes over the watchdog only after it has destroyed
+    // the domains that are left.
     sometimes(0.7, 100, 4_000, async () => {
       await new XenDomain(guest_uuid, ignore, xen.tools).destroy(() => xen.monitorIs('killed'));
       swept = true;

@@ -1,4 +1,7 @@
-/** A model of one Xen host: the hypervisor, `xl`, dom0's disk backend, and a guest's monitor. */
+/**
+ * A model of one Xen host: the hypervisor, `xl`, dom0's disk backend, and a guest's monitor, which is the
+ * dom0 process that recreates the domain when the guest reboots.
+ */
 import type { XenTools } from '../../src/keeper/xen-domain.ts';
 import type { VirtualTime } from '../cluster/virtual-time.ts';
 

@@ -103,7 +103,10 @@ export interface DiskTemplate {
   readonly evicts_clients?: true;
   /** Returns an error message if one of these parameters has an invalid value, and otherwise undefined. */
   paramsProblem?(params: Params): string | undefined;
-  /** The hypervisor writes both replicas, the secondary one through the disk gate. */
+  /**
+   * The hypervisor writes both replicas. It writes the secondary one through the disk gate, which is Skein's
+   * replication process on each host.
+   */
   readonly disk_gate?: true;
   /**
    * DRBD writes both replicas. The template exists only where the cluster parameter `drbd_enabled` is set.
@@ -353,22 +356,25 @@ export function usesNodeSpace(template: string): boolean {
   return !runsOnAnyNode(template);
 }
 
-/** See {@link DiskTemplate.disk_gate}. */
+/** Whether the template's disks are replicated through the disk gate. See {@link DiskTemplate.disk_gate}. */
 export function usesDiskGate(template: string): boolean {
   return templateOf(template).disk_gate === true;
 }
 
-/** See {@link DiskTemplate.uses_drbd}. */
+/** Whether DRBD replicates the template's disks. */
 export function usesDrbd(template: string): boolean {
   return templateOf(template).uses_drbd === true;
 }
 
-/** See {@link DiskTemplate.providers}. */
+/** Whether the scripts of external storage providers manage the template's volumes. */
 export function usesProviders(template: string): boolean {
   return templateOf(template).providers === true;
 }
 
-/** Whether Skein can use Ganeti's volumes of this template where they are. */
+/**
+ * Whether an import from Ganeti can take over the volumes of this template where they are, without copying
+ * them.
+ */
 export function isTakenInPlace(template: string): boolean {
   return ['plain', 'drbd', 'rbd', 'ext', 'blockdev', 'gluster'].includes(template);
 }

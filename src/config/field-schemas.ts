@@ -61,7 +61,7 @@ export const secretHash = z
   .string()
   .regex(/^[0-9a-f]{64}$/, 'expected a SHA-256 in 64 lower-case hex digits');
 
-/** Where a disk's data is. */
+/** Where a disk's data is. The meaning of the elements depends on the disk template, as in Ganeti. */
 export const logicalId = z.array(z.union([text, z.number()])).max(16);
 
 export const kept = {

@@ -23,7 +23,7 @@ export function jobKey(job: number): string {
   return padded(job, job_digits);
 }
 
-/** Key of a step: `JOB/OP/STEP`, each padded. */
+/** Returns the key of a step, which is one recorded action of a job's opcode: `JOB/OP/STEP`, each padded. */
 export function stepKey(job: number, op: number, step: number): string {
   return `${stepPrefix(job)}${padded(op, op_digits)}/${padded(step, step_digits)}`;
 }

@@ -60,7 +60,9 @@ export const limits = {
   sessions: 2_000,
   sessions_of_user: 20,
   snapshots_per_instance: 32,
-  /** The active alerts, plus the resolved ones of which a target has not been notified yet. */
+  /**
+   * The active alerts, plus the resolved ones of which a webhook or mail recipient has not been notified yet.
+   */
   alerts: 5_000,
   /** The alerts that one command may raise, and also the alerts that it may resolve. */
   alerts_per_change: 500,
@@ -97,7 +99,8 @@ export const limits = {
   filters: 500,
   filter_predicates: 100,
   /**
-   * How long an expired token is remembered, so that a late joiner is told `expired` rather than `unknown`.
+   * How long an expired join token is remembered, so that a host that joins too late gets the error `expired`
+   * rather than `unknown`.
    */
   token_memory_s: 86_400,
 } as const;

@@ -40,7 +40,7 @@ const declared = mergeUnique([
   snapshot_tables,
 ]);
 
-/** The order is part of the state hash, so a new table goes last. */
+/** The names of all tables. Their order is part of the state hash, so a new table goes last. */
 export const table_names = [
   'cluster',
   'groups',

@@ -1,4 +1,8 @@
-/** The public interface of a Raft replica, and the errors that it reports. */
+/**
+ * The public interface of a Raft replica, and the errors that it reports. A member is one node of the Raft
+ * group. Adaptive timing is a mode that all members must support, in which voters detect an unreachable
+ * leader before the election timeout.
+ */
 import type { Configuration, CoreStatus, MemberChange, MemberId, MemberProgress, Role } from './types.ts';
 
 /** Timing, in ticks and milliseconds. Derivations in docs/internals/consensus.md. */
@@ -41,7 +45,10 @@ export class ConsensusError extends Error {
   }
 }
 
-/** What a leader knows about all earlier leaders, on the `now_ms` clock. */
+/**
+ * What a leader knows about when earlier leaders were last in contact with a majority. The times are on the
+ * `now_ms` clock.
+ */
 export interface Predecessors {
   /**
    * No successful heartbeat round of an earlier leader began after this time. Without adaptive timing, it is
@@ -49,9 +56,9 @@ export interface Predecessors {
    */
   readonly quorum_at_ms: number;
   /**
-   * Until this time, an earlier leader that became unreachable may still rely on its last heartbeat round. It
-   * is 0 if that time has passed, if the leader handed over or its connections closed, and without adaptive
-   * timing.
+   * Until this time, an earlier leader that became unreachable may still believe that it leads, because of
+   * its last heartbeat round. It is 0 if that time has passed, if the leader handed over or its connections
+   * closed, and without adaptive timing.
    */
   readonly rely_until_ms: number;
 }

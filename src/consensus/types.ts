@@ -1,6 +1,10 @@
 /**
  * The types that the Raft core, the log store, the replica and their users share. This file has no code. The
  * terms follow Ongaro's thesis, "Consensus: Bridging Theory and Practice" (2014).
+ *
+ * A member is one node of the Raft group. The image is the state machine's state as saved on disk. A round is
+ * one numbered heartbeat of the leader, and a quorum round is one that a majority answered. A relay is a
+ * learner that forwards ("feeds") entries to other learners.
  */
 
 /** A member's number: a positive integer given once and never used again. 0 means "nobody". */
@@ -21,7 +25,7 @@ export interface HardState {
   readonly term: number;
   /** Whom this member voted for in `term`; 0 if nobody. */
   readonly vote: MemberId;
-  /** A hint only: it may lag behind what is really committed. */
+  /** The commit index. It is only a hint, and may lag behind what is really committed. */
   readonly commit: number;
 }
 
@@ -58,7 +62,7 @@ interface Envelope {
   readonly to: MemberId;
   readonly term: number;
   /**
-   * The reason for the damage, which a member with damaged storage adds to every message. At most 200
+   * A description of the damage, which a member with damaged storage adds to every message. At most 200
    * characters are kept. Such a message never counts towards a commit, the confirmation of a read, the
    * leader's check-quorum or an election.
    */
@@ -71,7 +75,7 @@ interface Envelope {
  * towards a quorum until it is removed and added under a new number.
  */
 export interface StorageFault {
-  /** The damaged file, or `state image`. */
+  /** The name of the damaged file, or the text `state image` if the state machine's image is damaged. */
   readonly file: string;
   /** The byte offset of the damage, or 0 if the whole file is affected. */
   readonly offset: number;
@@ -107,13 +111,13 @@ export interface RelayReport {
 }
 
 /**
- * How long a voter has been without contact to a leader, and how long earlier leaders may still consider
- * themselves valid.
+ * How long a voter has been without contact to a leader, and how long earlier leaders may still believe that
+ * they lead.
  */
 export interface Silence {
   /** The voter has had no message from any leader for at least this many ticks. */
   readonly ticks: number;
-  /** A leader that became unreachable may rely on its last quorum round for at most this many more ticks. */
+  /** A leader that became unreachable may believe that it still leads for at most this many more ticks. */
   readonly wait_ticks: number;
 }
 
@@ -130,8 +134,8 @@ export type Message =
        */
       readonly transfer: boolean;
       /**
-       * Asks for the voter's {@link Silence}. Only members with adaptive timing can read the question or the
-       * answer.
+       * Asks for the voter's {@link Silence}. Older releases cannot read the question or the answer, so it is
+       * sent only if all members support it (`ReplicaOptions.adaptive`).
        */
       readonly asks_silence?: true;
     })
@@ -148,8 +152,8 @@ export type Message =
       readonly entries: readonly Entry[];
       readonly commit: number;
       /**
-       * From a relay or another member, not the leader: all entries are committed. The answer goes to the
-       * sender.
+       * Set if the sender is not the leader, but forwards entries on its behalf. All entries are then
+       * committed, and the reply goes to the sender.
        */
       readonly relayed?: true;
     })
@@ -223,7 +227,7 @@ export interface CoreStatus {
   readonly id: MemberId;
   readonly role: Role;
   readonly term: number;
-  /** 0 when unknown. */
+  /** The leader's member number, or 0 if it is unknown. */
   readonly leader: MemberId;
   readonly commit: number;
   readonly applied: number;
@@ -355,7 +359,7 @@ export interface ReplicaEnv {
 export interface SnapshotSpool {
   /** Empties the spool, including anything that an earlier process has left. */
   clear(): Promise<void>;
-  /** Need not be durable. */
+  /** Adds bytes to the spool. They need not be durable. */
   append(bytes: Uint8Array): Promise<void>;
   /**
    * Returns everything that was appended, in chunks of any size. It throws rather than return different data.

@@ -22,7 +22,7 @@ export const wire_limits = {
   frame_bytes: 24 * 1024 * 1024,
   entries: 65_536,
   members: 4096,
-  /** Levels of relays below a relay. */
+  /** The maximum depth of the tree in which learners relay entries to other learners. */
   relay_levels: 4,
   /** Characters of the reason that a member with damaged storage gives. */
   reason: 200,
@@ -35,7 +35,7 @@ export type TransferFrame =
       readonly from: MemberId;
       readonly to: MemberId;
       readonly term: number;
-      /** Chosen by the sender; all frames of one transfer carry it. */
+      /** The transfer's ID, which the sender chooses. All frames of one transfer carry it. */
       readonly transfer: number;
       readonly meta: SnapshotMeta;
     }
@@ -45,10 +45,13 @@ export type TransferFrame =
       readonly to: MemberId;
       readonly term: number;
       readonly transfer: number;
-      /** From 0, without gaps. */
+      /** The chunk's number. Chunks are numbered from 0, without gaps. */
       readonly sequence: number;
       readonly data: Uint8Array;
-      /** SHA-256 of all chunks together, in the last one; empty before. */
+      /**
+       * In the last chunk, the SHA-256 hash of the snapshot's metadata and all chunks. It is empty in the
+       * others.
+       */
       readonly hash: Uint8Array;
     }
   | {
@@ -336,8 +339,8 @@ function packRelay(relay: { leader: MemberId; below: readonly RelayBranch[] }): 
 }
 
 /**
- * Packs a subtree. A leaf becomes its member number, and any other node becomes a list of its number and its
- * children.
+ * Packs a subtree of the learners that relay entries to each other. A leaf becomes its member number, and any
+ * other node becomes a list of its number and its children.
  */
 function packBranch({ id, below }: RelayBranch): unknown {
   return below.length === 0 ? id : [id, ...below.map(packBranch)];

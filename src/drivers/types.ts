@@ -1,8 +1,8 @@
 /**
  * The types that all drivers share. Each kind of driver has its interface in KIND/types.ts. Drivers take
- * plain parameters and return plain results, and know nothing of Raft, jobs or the mesh. Every external
- * program runs from an argument list with a timeout, and its standard error is included in the error. All
- * operations are idempotent.
+ * plain parameters and return plain results, and know nothing of Raft, jobs or the connections between nodes.
+ * Every external program runs from an argument list with a timeout, and its standard error is included in the
+ * error. All operations are idempotent.
  */
 import { type ErrorInfo, withInfo } from '../errors/error-info.ts';
 

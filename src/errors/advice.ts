@@ -1,4 +1,7 @@
-/** Looks up what follows from the reason of an error, in the table of reasons.ts. */
+/**
+ * Looks up the hint, the troubleshooting guide (runbook) and the replacement text for an error. They follow
+ * from its reason, which is a stable, machine-readable code in the table of reasons.ts.
+ */
 import type { Runbook } from '../text/runbook-pages.ts';
 import type { ErrorInfo } from './error-info.ts';
 import { type Reason, type ReasonRow, reasons } from './reasons.ts';
@@ -19,6 +22,9 @@ export function causeOf({ reason, fields }: Caused): Reason {
 
 export const runbookFor = (error: Caused): Runbook | undefined => rowOf({ reason: causeOf(error) }).runbook;
 
-/** Returns the text that a project's member gets, or undefined if the message may be shown. */
+/**
+ * Returns the text that the users of a project (a tenant) get instead of the error's message, or undefined if
+ * they may see the message.
+ */
 export const memberMessageFor = (info: ErrorInfo): string | undefined =>
   rowOf(info).forMembers?.(info.fields);

@@ -1,6 +1,7 @@
 /**
- * Attaches a reason and its fields (reasons.ts) to an error, and reads them. They are the two properties
- * `reason` and `fields` of any error, of whatever class, and of the plain objects in which errors travel.
+ * Attaches a reason (a machine-readable code from reasons.ts) and its fields to an error, and reads them.
+ * They are the two properties `reason` and `fields` of any error, of whatever class, and of the plain objects
+ * in which errors travel.
  */
 import { redactUrls } from '../text/redact.ts';
 import type { Reason, ReasonFields } from './reasons.ts';
@@ -9,10 +10,16 @@ export type ErrorInfo<R extends Reason = Reason> = {
   [Each in R]: { readonly reason: Each; readonly fields: ReasonFields<Each> };
 }[R];
 
-/** Jobs store fields, and many of them repeat what a user has typed. */
+/**
+ * The maximum length of a string field. It is limited because jobs store the fields, and many of them repeat
+ * what a user has typed.
+ */
 export const max_field_chars = 255;
 
-/** The codes of the system, the drivers, the Raft log and Ganeti that say as much as a reason. */
+/**
+ * Maps the error codes of the system, the drivers, the Raft log and Ganeti to reasons, for those codes that
+ * are specific enough.
+ */
 const reasons_by_code: ReadonlyMap<unknown, Reason> = new Map<unknown, Reason>([
   ['ENOSPC', 'no-space'],
   ['EDQUOT', 'no-space'],

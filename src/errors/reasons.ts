@@ -1,6 +1,7 @@
 /**
- * The stable reasons of errors, and everything that follows from one: its typed fields, its hint, its runbook
- * and its text for the members of a project. Programs decide by the reason, so messages can be reworded.
+ * The table of reasons, which are the stable, machine-readable codes of errors. Each reason has typed fields,
+ * and may have a hint, a troubleshooting guide (runbook) and a replacement text for the members of a project
+ * (the users of a tenant). Programs decide by the reason, so messages can be reworded.
  *
  * Reasons and their fields are part of the API and are stored in jobs. Never rename or remove one. A field
  * may only repeat what the message says, because whoever may read the message gets the fields too.
@@ -15,7 +16,8 @@ interface FieldTypes {
 export type FieldType = keyof FieldTypes;
 
 /**
- * Any field can be missing: a released peer sends none, and some are hidden from the members of a project.
+ * Any field can be missing: a node with an earlier release sends none, and some are hidden from the members
+ * of a project.
  */
 type FieldsOf<Types extends Record<string, FieldType>> = {
   readonly [K in keyof Types]?: FieldTypes[Types[K]];

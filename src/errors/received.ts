@@ -1,4 +1,7 @@
-/** Reads the reason of an error that came from another process, another host or a stored job. */
+/**
+ * Reads the machine-readable reason (reasons.ts) of an error that came from another process, another host or
+ * a stored job.
+ */
 import { because, type ErrorInfo } from './error-info.ts';
 import { type FieldType, type Reason, type ReasonRow, reasons } from './reasons.ts';
 import { releasedInfo } from './released-messages.ts';
@@ -13,9 +16,9 @@ function hasType(value: unknown, type: FieldType): boolean {
 }
 
 /**
- * This release always sends a reason, so the message counts only if `sent` has none. A reason of a later
- * release becomes `other`, and fields that do not fit the table are dropped, because another site is
- * untrusted.
+ * Returns the reason and the fields of a received error. This release always sends a reason, so it is derived
+ * from the message only if `sent` has none. An unknown reason of a later release becomes `other`. Fields that
+ * do not fit the table are dropped, because the sender may be another cluster, which is not trusted.
  * @param sent The object that has the properties `reason` and `fields`, if the sender knows them.
  */
 export function receivedInfo(sent: unknown, message: string): ErrorInfo {

@@ -1,7 +1,8 @@
 /**
  * The only file that may match the text of Skein's own messages (`npm run check` refuses that elsewhere).
- * Releases up to 0.2.0 send errors without a reason, jobs store none below feature level 6, and some stored
- * records have only a text. The patterns describe what those releases wrote, so they never change.
+ * Errors normally carry a machine-readable reason. But releases up to 0.2.0 ("released" in the names here)
+ * send errors without one, jobs store none below feature level 6, and some stored records have only a text.
+ * The patterns describe what those releases wrote, so they never change.
  *
  * Those releases also match the messages of this one. released-messages.test.ts pins their wording.
  */
@@ -77,19 +78,25 @@ export function releasedInfo(message: string, code?: unknown): ErrorInfo {
 export const releasedReasons = (lines: readonly string[]): readonly Reason[] =>
   reasonsOf(lines.map((text) => ({ text, reason: releasedInfo(text).reason })));
 
-/** For a storage problem that a released node has reported. */
+/** Derives the reason from the text of a storage problem that a node with an earlier release has reported. */
 export function releasedStorageInfo(text: string): ErrorInfo {
   const percent = Number(/(\d+) % full/.exec(text)?.[1] ?? 0);
   return percent > 0 ? because('pool-nearly-full', { percent }) : releasedInfo(text);
 }
 
-/** For a problem of a released agent or a stored alert. Only these two kinds need more than their kind. */
+/**
+ * Derives the reason of a problem that a node with an earlier release has reported, or of a stored alert. The
+ * text matters for only two kinds of problems; all others get `other`.
+ */
 export function releasedProblemReason(kind: string, text: string): Reason {
   if (kind === 'instance-down') return /Its node \S+ is down/.test(text) ? 'node-down' : 'other';
   return kind === 'storage-failing' ? releasedInfo(text).reason : 'other';
 }
 
-/** For what a released leader says about a waiting job. */
+/**
+ * Parses the text in which a leader with an earlier release explains why a job is waiting. Returns the IDs of
+ * the blocking jobs, and whether the job waits for a slot or a rate limit.
+ */
 export const releasedWait = (why: string): { blockers: readonly number[]; is_queued: boolean } => ({
   blockers: [...why.matchAll(/\(job (\d+)\)/g)].map(([, job]) => Number(job)),
   is_queued: /job slot|rate limit/.test(why),
@@ -100,8 +107,8 @@ export const namesCommand = (message: string): boolean =>
   /\bskein [a-z]+ [a-z]|`instance [a-z]/.test(message);
 
 /**
- * Removes the description of nodes and their guests from a warning. A member's job can resume from a plan
- * that a released leader has recorded with the whole warning.
+ * Removes the description of nodes and their guests from a warning, for the users of a project (a tenant).
+ * Their job can resume from a plan that a leader with an earlier release has recorded with the whole warning.
  */
 export const withoutClusterDetails = (warning: string): string =>
   warning.replace(/(survive the failure of [^:]*|may not be in force yet):.*/s, '$1');
@@ -111,7 +118,8 @@ export const introducesName = (before: string): boolean =>
   /\b(instance|network|image|group|rule of|drive of|eject|used by) "?$/.test(before);
 
 /**
- * Whether the next word names the instance that uses something, which says more than that the name exists.
+ * Whether the next word after this text names the instance that uses something. Showing it would reveal more
+ * than that the name exists.
  */
 export const introducesUser = (before: string): boolean => before.endsWith('by instance ');
 
@@ -126,14 +134,16 @@ export const namesNicCount = (message: string): boolean => /nic.count/i.test(mes
 export const isInstanceLeftOut = (warning: string): boolean => /^instance \S+: /.test(warning);
 
 /**
- * Returns the NBD error number in the disk gate's reason for ending a connection. A gate keeps running during
- * an upgrade, and its native part reports only this text.
+ * Returns the NBD error number from the text in which the disk gate (the process that replicates mirrored
+ * disks) says why it ended a connection. A gate keeps running during an upgrade, and its native part reports
+ * only this text.
  */
 export const nbdErrorIn = (reason: string): string | undefined =>
   /the export answered error (\d+)/.exec(reason)?.[1];
 
-// Stored records that have only a text. Their wording must not change, because every node stores the same
-// text.
+// The functions below match stored records that have only a text. Their wording must not change, because
+// every node stores the same text. A standby is the stopped disaster recovery copy of another cluster's
+// instance.
 
 /** Whether a standby's warning says that one of its NICs is left out. */
 export const isAboutLeftOutNic = (warning: string): boolean => /^NIC \S+ is left out/.test(warning);
@@ -142,7 +152,10 @@ export const isAboutLeftOutNic = (warning: string): boolean => /^NIC \S+ is left
 export const isAboutLostClaim = (warning: string): boolean =>
   /^it cannot (keep the|be renamed)/.test(warning);
 
-/** Whether a standby's last error says that this recovery point could not repair its disks. */
+/**
+ * Whether a standby's last error says that this recovery point (a backup from the other cluster) could not
+ * repair its disks.
+ */
 export const saysCannotRepair = (error: string, point: string): boolean =>
   error.includes(`recovery point ${point} cannot repair them`);
 
@@ -158,17 +171,24 @@ const nodes_in_evidence = [
   /^the keeper of (\S+) has (?:stopped|ended) /,
 ];
 
-/** Returns the name of the former owner in the evidence for a change of owner. */
+/**
+ * Returns the name of an instance's former node from the recorded text that proves that its guest had stopped
+ * there (the evidence for a change of owner).
+ */
 export const nodeInEvidence = (text: string): string | undefined =>
   nodes_in_evidence.map((pattern) => pattern.exec(text)?.[1]).find(Boolean);
 
-// Released wording that scripts depend on, and that is replaced where people read it. These decide nothing.
+// The functions below reword texts for people. The original wording of earlier releases stays in the API,
+// because scripts depend on it. No decision depends on these functions.
 
 /** Returns the text of evidence in the standard terms. */
 export const evidenceText = (text: string): string =>
   text.replace(/(; job \d+) vouched for the copy on /, '$1 accepted the replica on ');
 
-/** Applies `term` to the kind of evidence that an event, an error or a line of `instance why` names. */
+/**
+ * Replaces the name of the kind of evidence (of proof that a guest has stopped) with `term(kind)` in an
+ * event, an error or a line of `instance why`.
+ */
 export const withEvidenceTerm = (text: string, term: (kind: string) => string): string =>
   text.replace(/(?<=^assigned to \S+, epoch \d+ \(|\(the evidence ")\w+|^released(?=: the keeper)/, term);
 
@@ -207,7 +227,7 @@ export function withReplicaCauses(lines: readonly string[]): readonly string[] {
   return [...joined.values()];
 }
 
-/** Whether a note of an import says that a whole object is left out, and not only one of its settings. */
+/** Whether a message of an import says that a whole object is left out, and not only one of its settings. */
 export const isLeftOutNote = (text: string): boolean => text.startsWith('not imported');
 
 // The web interface and the command line
@@ -223,7 +243,7 @@ export const withoutClientWording = (message: string): string =>
 /** Removes the device with which an error begins, for a form that shows the error at that device. */
 export const withoutDevice = (message: string): string => message.replace(/^(nic|disk) \d+: /, '');
 
-/** Whether a released agent has refused an evacuation because of local disks. */
+/** Whether a leader with an earlier release has refused an evacuation because of local disks. */
 export const blamesLocalDisks = (refusal: string): boolean => refusal.includes('cannot be relocated');
 
 // A rolling reboot records its progress only in the log of its job.

@@ -206,8 +206,8 @@ export function policyParts(
 ): GroupIPolicy {
   const { 'disk-templates': theirs, ...rest } = given as { readonly 'disk-templates'?: unknown };
   if (!Array.isArray(theirs)) return rest;
-  // Unless the import is in place, DRBD disks are imported as files and mirrored afterwards, so they need
-  // both templates.
+  // Unless the import takes over Ganeti's volumes where they are (`in_place`), DRBD disks are imported as
+  // files and mirrored afterwards, so they need both templates.
   const meant = theirs.flatMap((each) =>
     typeof each === 'string'
       ? [templateAfter(each, in_place), usesDrbd(each) && !in_place && template_after_drbd]

@@ -49,7 +49,8 @@ const disk = z.looseObject({
   mode: optional(z.enum(['rw', 'ro'])),
   name: optional(z.string()),
   logical_id: list(scalar),
-  // The import without --in-place reads none of these, and must not fail because of them.
+  // An import that copies the disks (without --in-place) reads neither `params` nor `spindles`, so invalid
+  // values in them must not make it fail.
   params: set.catch({}),
   spindles: optional(z.int().min(0)).catch(null),
   children: list(z.looseObject({ dev_type: z.string(), logical_id: list(scalar) })),

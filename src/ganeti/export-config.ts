@@ -9,7 +9,7 @@ import { ConfigError, formatIni, type IniSection, parseIni } from './ini.ts';
 
 export const config_file = 'config.ini';
 
-/** A field is null if it is not set. */
+/** A NIC of an exported instance. A field is null if it is not set. */
 export interface ExportNic {
   readonly mac: string | null;
   readonly ip: string | null;
@@ -47,7 +47,10 @@ export interface ExportConfig {
   readonly private_names: readonly string[];
   readonly tags: readonly string[];
   readonly nics: readonly ExportNic[];
-  /** The instance has security groups or source checks, which this format cannot hold. */
+  /**
+   * Set if the instance's NICs have firewall rules (security groups) or checks of their source addresses,
+   * which this format cannot hold.
+   */
   readonly filtered?: true;
   readonly disks: readonly ExportDisk[];
 }

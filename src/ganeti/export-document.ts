@@ -1,7 +1,7 @@
 /**
  * Exports this cluster's configuration in the format of Ganeti's `config.data`. Anything that Ganeti does not
- * support is left out or mapped to its nearest equivalent, and reported in a note. In the names in this file,
- * "there" means "in Ganeti".
+ * support is left out or mapped to its nearest equivalent, and reported to the user in a note. In the names
+ * in this file, "there" means "in Ganeti".
  */
 
 import { ganetiParameters } from '../config/cluster/cluster-parameters.ts';
@@ -142,8 +142,8 @@ function notePrivate(sets: readonly Params[], about: string, notes: Notes): void
 function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy, enabled: readonly string[]): object {
   const allowed = policy['disk-templates'];
   if (allowed === undefined) return policy;
-  // Skein lets a policy name a template such as plain that is not enabled. Ganeti does not accept that, so it
-  // becomes file.
+  // Skein lets a policy name a template such as `plain` that is not enabled. Ganeti does not accept that, so
+  // such a template is replaced with `file`.
   const there = allowed.map((each) =>
     templateOf(each).level > 1 && !enabled.includes(each) ? 'file' : templateThere(each),
   );
@@ -333,8 +333,8 @@ function instanceThere(
       return {
         uuid,
         mac,
-        // A NIC in a private network gets a separate bridge, because the default bridge would expose its
-        // guest.
+        // A NIC in one of Skein's isolated (VXLAN) networks gets a separate bridge, because the default
+        // bridge would expose its guest.
         nicparams:
           own['mode'] === overlay_mode
             ? { mode: 'bridged', link: privateBridge(own['link']), vlan: '' }

@@ -38,8 +38,8 @@ export interface ImportPlan {
   readonly notes: readonly Note[];
   readonly guests: readonly WaitingGuest[];
   /**
-   * Only for an import in place: the instances that the plan's jobs take over, and those that Ganeti has yet
-   * to release.
+   * Only for an import in place, in which disks stay on Ganeti's volumes: the instances that the plan's jobs
+   * take over, and those that are not due yet, usually because they are not offline in Ganeti.
    */
   readonly takeovers?: Omit<Takeovers, 'fate'>;
   readonly filters: readonly WaitingFilter[];
@@ -158,8 +158,8 @@ function planCluster({ document, present, in_place, trial, notes, step }: Planni
       { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes },
     ]);
   }
-  // If one of Ganeti's node groups is here, an earlier import has set the parameters. Do not overwrite
-  // changes that were made since then.
+  // If this cluster already has one of Ganeti's node groups, an earlier import has set the parameters. Do not
+  // overwrite changes that were made since then.
   if (present.groups.some(({ uuid }) => Object.hasOwn(document.nodegroups, uuid))) return;
   const parameters = clusterParameters(document, trial.present().cluster, notes, in_place !== undefined);
   trial.set({ type: 'cluster-set', time: 0, changes: settled(trial.present().cluster, parameters) });

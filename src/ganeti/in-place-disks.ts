@@ -98,7 +98,8 @@ function drbdPlace(
   const ours = theirs.map((node) => members.get(node)!.uuid);
   const owner = members.get(primary)!.uuid;
   return {
-    // The DRBD secret stays empty here. The takeover job fetches it from Ganeti's master.
+    // The last element, the DRBD secret, stays empty here. The job that takes the instance over fetches it
+    // from Ganeti's master.
     logical_id: [...ours, port, minor_a, minor_b, ''],
     params: { vg, metavg, volume },
     mirror: {

@@ -1,6 +1,6 @@
 /**
  * Converts Ganeti's parameter sets for an import. Parameters that Skein does not support are left out and
- * reported in notes.
+ * reported in notes, which are messages for the user.
  */
 
 import { default_beparams, default_ndparams, default_nicparams } from '../config/defaults.ts';

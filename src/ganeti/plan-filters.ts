@@ -1,11 +1,11 @@
 /**
- * Plans the import of Ganeti's job filters. They are not steps of the plan, and are added only on request. A
- * filter that pauses or rejects jobs could block the jobs that take over the guests.
+ * Plans the import of Ganeti's job filters. The jobs of the import plan do not add them; that happens only on
+ * a separate request. A filter that pauses or rejects jobs could block the jobs that take over the guests.
  */
 import type { JobFilter } from '../config/model.ts';
 import type { Planning } from './planning.ts';
 
-/** A filter that is not imported yet. It gets its watermark when it is added. */
+/** A filter that is not imported yet. It gets its watermark (the highest job ID so far) when it is added. */
 export type WaitingFilter = Omit<JobFilter, 'watermark'>;
 
 /** Returns the filters that this cluster does not have yet, in the order in which they must be added. */

@@ -60,8 +60,8 @@ export function planTakeovers(planning: Planning, instances: readonly GanetiInst
   const present = trial.present();
   const known = new Set(present.instances.map(({ uuid }) => uuid));
   const missing = instances.filter(({ uuid }) => !known.has(uuid));
-  // This second trial also includes the instances that are not due yet, so that a refusal is known before a
-  // guest is stopped.
+  // A second copy of the state, on which all instances are tried, including those that are not taken over
+  // yet. A refusal is thus known before a guest is stopped.
   const later = createTrial(present);
   const taken: PendingGuest[] = [];
   const pending: PendingGuest[] = [];

@@ -47,7 +47,10 @@ export interface Fate {
 export interface Planning {
   readonly document: GanetiDocument;
   readonly present: Present;
-  /** Set for an import in place. If it is undefined, all disks become image files. */
+  /**
+   * Set for an import in place, in which disks stay on Ganeti's volumes. If it is undefined, all disks become
+   * image files.
+   */
   readonly in_place?: InPlace;
   readonly trial: Trial;
   readonly notes: Notes;

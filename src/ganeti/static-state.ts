@@ -1,6 +1,6 @@
 /**
  * Converts the `hv_state` and `disk_state` of the cluster, a group or a node for an import from Ganeti or an
- * export to it.
+ * export to it. These "static state" fields are what operators have recorded about the resources of hosts.
  */
 
 import { disk_state_keys, hv_state_keys } from '../config/defaults.ts';

@@ -85,8 +85,8 @@ export function takeInstance(
       about,
       `its disks lose their secondary replica, because ${given.hypervisor} does not support the template mirror; to keep DRBD, import it in place`,
     );
-  // A DRBD instance is checked against the mirror template, because the last step of its takeover converts it
-  // to that template.
+  // An instance that had DRBD disks is checked against the template `mirror`, because it is converted to that
+  // template after its disks have been imported as files.
   const own = {
     hypervisor: given.hypervisor,
     os: given.os ?? '',

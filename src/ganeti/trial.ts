@@ -22,8 +22,8 @@ export interface Present {
 type Added = Extract<Command, { type: 'network-add' | 'group-add' | 'instance-add' }>;
 type Undated<C> = C extends Command ? Omit<C, 'time' | 'boot'> : never;
 /**
- * An add command as OP_CLUSTER_IMPORT takes it. The time and the node's boot number are filled in when the
- * command is submitted.
+ * A command that adds a network, a node group or an instance, in the form that OP_CLUSTER_IMPORT takes. The
+ * time and the node's boot counter are filled in when the command is submitted.
  */
 export type Addition = Undated<Added>;
 export type InstanceAddition = Extract<Addition, { type: 'instance-add' }>;

@@ -21,7 +21,7 @@ const volumesOf = (disks: readonly Placed[]): string =>
   );
 
 /**
- * Lists the changes since the takeover that could prevent Ganeti from starting the instance, or make it use
+ * Lists the changes since the import that could prevent Ganeti from starting the instance, or make it use
  * outdated data.
  */
 export function wayBackProblems(

@@ -1,10 +1,12 @@
 /**
- * The messages between the agent and the disk gate on the gate's control socket, with one JSON object on each
- * line (docs/internals/mirror.md). Every command has an `id` and gets one reply. Between replies, the gate
- * sends events to all connected clients.
+ * The messages between the node's agent and the disk gate, the process that replicates the writes of mirrored
+ * disks. They travel on the gate's control socket, with one JSON object on each line
+ * (docs/internals/mirror.md). Every command has an `id` and gets one reply. Between replies, the gate sends
+ * events to all connected clients.
  *
  * A disk's epoch is a counter that fences outdated primaries. A release lets the guest write without its
- * secondary replica. The role `replica` is the secondary's, and `close-door` fences its replica.
+ * secondary replica. The role `replica` is the secondary's, and `close-door` makes its gate refuse the
+ * primary.
  */
 import { gate_limits } from './limits.ts';
 
@@ -36,7 +38,10 @@ export interface PrimarySpec extends DiskIdentity {
   readonly socket: string;
   readonly peer: Peer;
   readonly patience_ms: number;
-  /** The gate must refuse a release for this epoch and all lower ones. It is 0 if none was withdrawn. */
+  /**
+   * The highest epoch for which a release (writing without the secondary replica) was withdrawn, or 0 if none
+   * was. The gate must refuse a release for this epoch and all lower ones.
+   */
   readonly withdrawn_epoch: number;
 }
 

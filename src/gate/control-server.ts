@@ -1,7 +1,7 @@
 /**
- * Serves the gate's control socket, which has the mode 0600. An invalid command gets an error reply and
- * changes nothing. A client that sends invalid JSON, or that does not read its replies, loses its connection,
- * and nothing else is affected.
+ * Serves the control socket (mode 0600) of the disk gate, the process that replicates the writes of mirrored
+ * disks. An invalid command gets an error reply and changes nothing. A client that sends invalid JSON, or
+ * that does not read its replies, loses its connection, and nothing else is affected.
  */
 import { chmod } from 'node:fs/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';

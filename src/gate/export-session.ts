@@ -1,12 +1,12 @@
 /**
- * On the secondary node, this relays one connection from the primary's gate to the local NBD export of the
- * replica.
+ * Part of the disk gate, the process that replicates the writes of mirrored disks. On the secondary node,
+ * this relays one connection from the primary's gate to the local NBD server (the export) of the replica.
  *
  * Once `cut` has resolved with true, no request from this connection can reach the disk any more. Requests
  * that the export has begun cannot be canceled, so `cut` waits for their replies. An incomplete request is
  * discarded with the connection. A small write that is the only request in flight is written directly to the
- * file, and `cut` waits for it even if the export has ended. The same holds for all writes once the fast path
- * has the connection.
+ * file, and `cut` waits for it even if the export has ended. The same holds for all writes once the
+ * connection has been handed over to native threads (the fast path).
  */
 import { connect, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -71,7 +71,10 @@ export class ExportSession {
   readonly #ended = Promise.withResolvers<boolean>();
   readonly #sums: ChecksumServer;
   readonly #size_bytes: number;
-  /** Data of an incomplete write. The export cannot begin it yet, and TLS delivers only 16 KiB at a time. */
+  /**
+   * The data of a write that has not arrived completely. It is collected so that it can be passed on in fewer
+   * pieces: TLS delivers only 16 KiB at a time, and the export cannot begin the write yet anyway.
+   */
   readonly #collected: Buffer[] = [];
   #collected_bytes = 0;
   #file: ReplicaFile | null = null;
@@ -145,15 +148,18 @@ export class ExportSession {
     return this.#cut_reason === null;
   }
 
-  /** @param path the file that the export writes */
+  /**
+   * Lets this session write directly to the replica's file, bypassing the export.
+   * @param path the file that the export writes
+   */
   useFile(path: string): void {
     this.#path = path;
     if (this.alive) this.#file ??= ReplicaFile.forWriting(path);
   }
 
   /**
-   * Zeros that fall into a hole are answered at once. Like a comparison, this needs a replica that was
-   * synced.
+   * Makes the session answer write-zeroes requests at once if their range is already a hole in the sparse
+   * file. Use it only if the replica's content is all on stable storage.
    */
   skipHoles(path: string): void {
     this.#holes = new HoleFilter(path, (in_holes, others) => {

@@ -1,6 +1,8 @@
 /**
- * Hands an idle connection between two gates over to native threads (`native/`), with which the secondary
- * caches writes until the guest flushes. The connection cannot be taken back, so it is closed when they end.
+ * The "fast path" of the disk gate, the process that replicates the writes of mirrored disks. It hands an
+ * idle connection between the primary's and the secondary's gate over to native threads (`native/`). With
+ * these, the secondary caches writes until the guest flushes. The connection cannot be taken back, so it is
+ * closed when the threads end.
  */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -8,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { command, requestHeader } from '../drivers/mirror/gate/nbd-wire.ts';
 
 export interface FastPathStatus {
-  /** The size of the write requests so far. */
+  /** The total size of the write requests so far, in bytes. */
   readonly bytes: number;
   /** The number of unanswered writes. Only the primary counts this and the next three fields. */
   readonly in_flight: number;
@@ -17,14 +19,17 @@ export interface FastPathStatus {
   /** How long a write or a sync has waited without progress, if one is waiting. */
   readonly waiting_ms?: number;
   readonly flush_unanswered: 0 | 1;
-  /** On the secondary, the replica has returned an error. */
+  /** It is 1 on the secondary if the replica has returned an I/O error. */
   readonly replica_failed: 0 | 1;
   /** The reason why the fast path has ended. */
   readonly reason: string;
 }
 
 interface Native {
-  /** @param fds the link, and on the primary QEMU's connections for writes and for flushes */
+  /**
+   * @param fds the descriptors of the connection to the other gate, and on the primary also of QEMU's
+   * connections for writes and for flushes
+   */
   start(onEnd: () => void, key: Buffer, path: string, size_bytes: number, ...fds: number[]): object;
   /**
    * Shuts down all sockets but that for flushes.
@@ -41,7 +46,10 @@ interface StreamHandle {
   readStart(): void;
 }
 
-/** The primary sends this as its last message in the gates' own TLS session. */
+/**
+ * The message that tells the secondary to switch to the fast path. The primary sends it as its last message
+ * in the gates' own TLS session.
+ */
 export const fast_path_request: Buffer = requestHeader(command.flush, 0x4000, 0n, 0, 0);
 
 function load(): Native | string {
@@ -63,13 +71,16 @@ const native = loaded as Native;
 export const fast_path_problem: string | null = typeof loaded === 'string' ? loaded : null;
 
 /**
- * Where the hole at `offset` ends, or `offset` if none is known there. It uses a thread of the pool, and
- * never rejects.
+ * Returns where the hole at `offset` of a sparse file ends, or `offset` if no hole is known there. It uses a
+ * thread of Node's pool, and never rejects.
  */
 export const holeEnd = async (path: string, offset: number): Promise<number> =>
   fast_path_problem === null && Number.isSafeInteger(offset) ? await native.holeEnd(path, offset) : offset;
 
-/** A paused socket keeps reading into its buffer, so only its handle can leave the data to a thread. */
+/**
+ * Returns the socket's internal handle. A paused socket keeps reading into its buffer, so only the handle can
+ * stop Node from taking data that is meant for a native thread.
+ */
 const handleOf = (socket: Socket): StreamHandle | null =>
   (socket as unknown as { _handle: StreamHandle | null })._handle;
 

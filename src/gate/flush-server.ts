@@ -1,7 +1,10 @@
 /**
- * The NBD server to which QEMU sends a guest's flushes, because its mirror job does not forward them. A flush
- * is answered when all earlier writes are durable on the secondary, or when the guest may continue without
- * that replica. No other request is served, and no error is ever sent.
+ * The NBD server to which QEMU sends a guest's flushes of a mirrored disk, because QEMU's mirror job does not
+ * forward them. A flush is answered when all earlier writes are durable on the secondary replica, or when the
+ * guest may continue without that replica. No other request is served, and no error is ever sent.
+ *
+ * The connection can be lent to the "fast path": native threads that replicate the disk's writes
+ * (fast-path.ts).
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { HeaderScanner } from '../drivers/mirror/gate/header-scanner.ts';
@@ -53,7 +56,7 @@ export class FlushServer {
 
   /** Answers the waiting flushes, if that is allowed. */
   answer(): void {
-    // Only the fast path knows what is unsynced while it runs.
+    // While the fast path has the connection, only it knows which writes are not yet durable.
     if (this.#lent !== null || !this.#parts.mayAnswer()) return;
     for (const { client, handle } of this.#waiting.splice(0))
       if (!client.dropped && !client.socket.write(writeReply(handle, null))) client.socket.pause();
@@ -68,7 +71,11 @@ export class FlushServer {
     return client.socket;
   }
 
-  /** @param has_unanswered if so, the connection is closed, and QEMU repeats its flushes on another one */
+  /**
+   * Takes QEMU's connection back from the fast path.
+   * @param has_unanswered whether the fast path left a flush unanswered. If so, the connection is closed, and
+   * QEMU repeats its flushes on a new one.
+   */
   takeBack(has_unanswered: boolean): void {
     if (has_unanswered) this.#lent?.drop();
     else if (this.#lent !== null) takeBack(this.#lent.socket);

@@ -1,7 +1,8 @@
 /**
- * The disk gate of one node. It holds the node's primary and secondary disks, and executes the agent's
- * commands for them (docs/internals/mirror.md). The gate stores no configuration. After its restart, the
- * agent configures every disk again, including the epochs that are fenced.
+ * The disk gate: the process on each node that replicates the writes of mirrored disks. It serves the disks
+ * for which the node is primary or secondary, and executes the commands of the node's agent for them
+ * (docs/internals/mirror.md). The gate stores no configuration. After its restart, the agent configures every
+ * disk again, including which outdated primaries must be refused.
  */
 import type { Env } from '../runtime/env.ts';
 import {
@@ -27,13 +28,16 @@ export interface GateOptions {
    */
   readonly listen: Address | null;
   readonly identity: TlsIdentity;
-  /** Listening descriptors that a supervisor holds, by the path of their socket. */
+  /**
+   * The descriptors of listening sockets that the supervising process has passed on, by the path of their
+   * socket.
+   */
   readonly inherited: ReadonlyMap<string, number>;
   readonly env: Env;
 }
 
 export interface Gate {
-  /** Where it listens for peers. */
+  /** The address on which it listens for the gates of other nodes, or null if it does not listen. */
   readonly listen: Address | null;
   close(): Promise<void>;
 }
@@ -114,7 +118,8 @@ export async function startGate(options: GateOptions): Promise<Gate> {
   }
 
   /**
-   * A descriptor is closed when its disk is removed, so it must not be used again if the disk is added later.
+   * Returns the inherited descriptor for a socket path, but only once. It is closed when its disk is removed,
+   * so it must not be used again if the disk is added later.
    */
   function inherit(path: string): number | undefined {
     const fd = inherited.get(path);

@@ -1,9 +1,10 @@
 /**
- * On the secondary, this finds the requests for zeros whose range is a hole already. A resync sends one for
- * every 16 MiB of the primary's holes, and the export would sync each of them.
+ * On the secondary node of a mirrored disk, this finds the NBD write-zeroes requests whose range is already a
+ * hole in the replica's sparse file. They can be skipped. A resync sends one for every 16 MiB of the
+ * primary's holes, and the replica's NBD server would sync the file for each of them.
  *
- * A request is judged only by a search that began after it had arrived, so every earlier write to its range
- * is seen.
+ * A request is judged only by a search for holes that began after it had arrived, so every earlier write to
+ * its range is seen.
  */
 import { holeEnd } from './fast-path.ts';
 import { returnThread, takeThread } from './thread-pool.ts';
@@ -19,7 +20,7 @@ export class HoleFilter {
   #waiting: Buffer[] = [];
   #is_searching = false;
 
-  /** @param path of a replica whose content is all on stable storage */
+  /** @param path the replica's file, whose content must all be on stable storage */
   constructor(path: string, onSorted: OnSorted) {
     this.#path = path;
     this.#onSorted = onSorted;

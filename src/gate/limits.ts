@@ -1,8 +1,12 @@
 /**
- * The limits and timeouts of the disk gate, except those of its fast path. A guest's requests never time out.
+ * The limits and timeouts of the disk gate, the process that replicates the writes of mirrored disks. Its
+ * fast path, the native threads that can take over a connection, has its own limits. A guest's requests never
+ * time out.
  */
 export const gate_limits = {
-  /** The number of primary disks, and also the number of secondary disks. */
+  /**
+   * The maximum number of disks for which a node is primary, and likewise of those for which it is secondary.
+   */
   max_disks: 1024,
   /** The number of unanswered requests of one disk. QEMU's client sends at most 16. */
   max_in_flight: 256,
@@ -11,7 +15,10 @@ export const gate_limits = {
    * would gain nothing.
    */
   max_small_write_bytes: 128 << 10,
-  /** How much of an incomplete write is collected before it is passed to the export. */
+  /**
+   * How much of an incomplete write the secondary collects before it passes the data to the replica's NBD
+   * server.
+   */
   max_collected_bytes: 256 << 10,
   /** A disk's socket serves one connection at a time, and this many others may wait. QEMU needs only one. */
   max_waiting: 4,

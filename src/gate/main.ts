@@ -1,7 +1,7 @@
 /**
- * The entry point of the disk gate, of which each node runs one. It knows only its arguments and the agent's
- * commands, and stores no configuration. It ends on SIGTERM. Writes to its mirrored disks then stall until
- * the agent has configured a new gate.
+ * The entry point of the disk gate, the process on each node that replicates the writes of mirrored disks. It
+ * knows only its arguments and the commands of the node's agent, and stores no configuration. It ends on
+ * SIGTERM. Writes to its mirrored disks then stall until the agent has configured a new gate.
  */
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -80,8 +80,8 @@ function parseDescriptor(text: string): [string, number] {
 
 async function run(): Promise<void> {
   const env = createRealEnv('gate');
-  // The gate has no lease deadlines, so it may use a clock that stops while the host is suspended. That clock
-  // needs no system call.
+  // Unlike the process that fences guests, the gate has no deadline that must expire while the host is
+  // suspended. It may therefore use a clock that stops meanwhile, which needs no system call.
   const gate = await startGate({
     ...parseOptions(process.argv.slice(2)),
     env: { ...env, now_ms: () => performance.now() },

@@ -1,6 +1,7 @@
 /**
- * The messages that two disk gates exchange before NBD begins: the primary's preamble, which names the disk,
- * and the secondary's answer. Each is one JSON object, preceded by its length. This file does no I/O.
+ * The messages that two disk gates (the processes that replicate the writes of mirrored disks) exchange
+ * before NBD begins. They are the primary's preamble, which names the disk, and the secondary's answer. Each
+ * is one JSON object, preceded by its length. This file does no I/O.
  */
 import type { DiskIdentity } from './control-protocol.ts';
 
@@ -25,9 +26,9 @@ type Answer =
   | ({ readonly v: typeof preamble_version; readonly ok: false } & Refusal);
 
 /**
- * An older gate ignores the fields that it does not know.
- * @param sums the primary may request block checksums
- * @param fast_path the primary may hand the connection over to the fast path
+ * Returns the answer that accepts a connection. An older gate ignores the fields that it does not know.
+ * @param sums whether the primary may request block checksums
+ * @param fast_path whether the primary may hand the connection over to native threads (fast-path.ts)
  */
 export const acceptance = (size_bytes: number, sums = false, fast_path = false): Answer => ({
   v: preamble_version,

@@ -1,6 +1,7 @@
 /**
- * One mirrored disk on the node that runs its guest. QEMU sends the requests for the secondary replica to a
- * Unix socket, and the mode decides what happens to them:
+ * One mirrored disk on the node that runs its guest. It is part of the disk gate, the process on each node
+ * that replicates writes. QEMU sends the requests for the secondary replica to a Unix socket, and the mode
+ * decides what happens to them:
  *
  * - `relay` forwards them to the secondary's gate. A newly configured disk begins in this mode.
  * - `hold` leaves them unanswered, so the guest's writes wait.
@@ -10,9 +11,10 @@
  * the secondary lacks. On any failure, the gate therefore closes both connections instead, and the guest
  * waits.
  *
- * The guest's flushes arrive on a second socket (flush-server.ts). Writes that the secondary has not synced
- * when a connection ends are sent again before any other request, whether or not QEMU has reconnected
- * (resend.ts).
+ * Native threads (the fast path) can take over a connection, and the secondary then caches writes until the
+ * guest flushes. The guest's flushes arrive on a second socket (flush-server.ts). Writes that the secondary
+ * has not synced when a connection ends are sent again before any other request, whether or not QEMU has
+ * reconnected (resend.ts).
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -50,9 +52,9 @@ export class PrimaryDisk {
   readonly #flushes: FlushServer;
   readonly #unsynced: UnsyncedRanges;
   readonly #clock: StallClock;
-  /** It watches the requests of QEMU's mirror job. */
+  /** Detects when the requests of QEMU's mirror job have stalled. */
   readonly #watch: StallWatch;
-  /** It watches the unsynced ranges that must be sent again. */
+  /** Detects when the resending of writes that the secondary has not synced has stalled. */
   readonly #sync_watch: StallWatch;
   readonly #backoff: Backoff;
   #spec: PrimarySpec;
@@ -173,7 +175,7 @@ export class PrimaryDisk {
   }
 
   /**
-   * Applies a new epoch, secondary node or address.
+   * Applies a new secondary node, address or epoch (the counter that fences outdated primaries).
    * @throws CommandError, in which case nothing has changed
    */
   update(spec: PrimarySpec): void {
@@ -222,14 +224,18 @@ export class PrimaryDisk {
   }
 
   /**
-   * Sets whether checksums are compared before a large write is sent, if the secondary's gate offers that.
+   * Sets whether checksums are compared before a large write is sent, so that a resync skips data that the
+   * secondary already has. The secondary's gate must offer that.
    */
   compare(on: boolean): void {
     this.#compares = on;
     if (on && this.#relay?.fast_path !== undefined) this.#restart('a resync begins');
   }
 
-  /** Names the local replica, from which unsynced ranges are sent again. */
+  /**
+   * Sets the path of the local replica, which is read when writes that the secondary has not synced must be
+   * sent again.
+   */
   useFile(path: string): void {
     if (path === this.#path) return;
     this.#path = path;

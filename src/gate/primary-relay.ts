@@ -1,7 +1,8 @@
 /**
- * Passes the requests of QEMU's mirror job to the secondary's gate, and the replies back, for one connection.
- * The secondary syncs each of these writes. When the connection is idle and qualifies, it is handed over to
- * the fast path.
+ * Part of the disk gate, the process that replicates the writes of mirrored disks. It passes the requests of
+ * QEMU's mirror job to the secondary's gate, and the replies back, for one connection. The secondary syncs
+ * each of these writes. When the connection is idle and qualifies, it is handed over to native threads (the
+ * fast path), with which the secondary caches writes until the guest flushes.
  */
 import { ChecksumClient } from '../drivers/mirror/gate/checksums.ts';
 import { TransmissionGuard } from '../drivers/mirror/gate/transmission-guard.ts';
@@ -27,7 +28,7 @@ export interface RelayParts {
   readonly flushes: FlushServer;
   /** Whether the secondary is being resynchronized, so that checksums are compared. */
   compares(): boolean;
-  /** The primary replica, if the agent has named it. */
+  /** Returns the path of the primary replica, or null if the node's agent has not supplied it yet. */
   path(): string | null;
   /**
    * Returns whether the fast path may be started. It is false for some time after the fast path has failed.
@@ -45,8 +46,9 @@ export class PrimaryRelay {
   readonly #link: Link;
   readonly #parts: RelayParts;
   /**
-   * It sees only QEMU's requests, so the exchange of checksums does not count as progress. Otherwise a
-   * secondary that can be read but not written would never appear to be stalled.
+   * Tracks the unanswered NBD requests. It sees only QEMU's requests, so the exchange of checksums does not
+   * count as progress. Otherwise a secondary that can be read but not written would never appear to be
+   * stalled.
    */
   readonly #guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'refuse' });
   readonly #sums: ChecksumClient;
@@ -103,7 +105,8 @@ export class PrimaryRelay {
     this.closeFile();
     if (this.#fast_path === null) return;
     const { flush_unanswered } = this.#fast_path.stopNow();
-    // The ranges must be known before the gate answers flushes again.
+    // Load the ranges that the fast path left unsynced. They must be known before the gate answers flushes
+    // again.
     this.#parts.unsynced.load();
     this.#parts.flushes.takeBack(flush_unanswered === 1);
   }
@@ -126,8 +129,9 @@ export class PrimaryRelay {
   }
 
   /**
-   * A resync copies data that the guest has flushed long ago, so it is never cached. Without the primary
-   * replica's path, lost writes could not be sent again.
+   * Returns whether the fast path may be used, with which the secondary caches writes. A resync copies data
+   * that the guest has flushed long ago, so it is never cached. Without the primary replica's path, lost
+   * writes could not be sent again.
    */
   #mayCache(): boolean {
     const { compares, path, mayTryFastPath } = this.#parts;
@@ -152,6 +156,7 @@ export class PrimaryRelay {
   }
 
   /**
+   * Starts to sync the primary replica while the secondary writes, to reduce the latency of small writes.
    * QEMU has already written its own replica, but syncs it only after the secondary has answered. A sync that
    * starts now leaves little for that one to do. No acknowledgement depends on it. It would not help with a
    * block device, whose page cache QEMU bypasses.

@@ -1,7 +1,8 @@
 /**
- * QEMU's NBD connection to a disk's socket. Until the gate sends its greeting, QEMU simply waits, and the
- * gate can still decide how to serve it. After the greeting, the gate must close the connection to change
- * that. Every protocol violation is reported, and nothing is written to a connection that was dropped.
+ * QEMU's NBD connection to the disk gate, the process that replicates the writes of mirrored disks. Until the
+ * gate sends its greeting, QEMU simply waits, and the gate can still decide how to serve it. After the
+ * greeting, the gate must close the connection to change that. Every protocol violation is reported, and
+ * nothing is written to a connection that was dropped.
  */
 import type { Socket } from 'node:net';
 import { ErrorAnswers } from '../drivers/mirror/gate/error-answers.ts';

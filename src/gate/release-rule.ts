@@ -1,8 +1,10 @@
 /**
- * Decides which commands may change the mode of a disk on the primary's gate (docs/internals/mirror.md). The
- * mode `release` lets the guest write without its secondary replica, and is given for one epoch of the disk.
- * Leaving that mode withdraws the release. It is then never accepted again for that epoch or a lower one, so
- * a delayed command cannot stop the mirroring to a replica that is in sync again. This file does no I/O.
+ * Decides which commands may change the mode of a mirrored disk in the primary's disk gate, the process that
+ * replicates its writes (docs/internals/mirror.md). The mode `release` lets the guest write without its
+ * secondary replica. It is given for one epoch of the disk, a counter that rises when a replica goes out of
+ * sync. Leaving that mode withdraws the release. It is then never accepted again for that epoch or a lower
+ * one, so a delayed command cannot stop the mirroring to a replica that is in sync again. This file does no
+ * I/O.
  */
 import { CommandError, type Mode } from './control-protocol.ts';
 

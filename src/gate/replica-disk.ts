@@ -1,7 +1,8 @@
 /**
- * One mirrored disk on its secondary node. It decides which primary may write to the local NBD export of the
- * replica, and fences outdated primaries by their epoch. The agent configures it, and runs the export as a
- * separate process.
+ * One mirrored disk on its secondary node. It is part of the disk gate, the process on each node that
+ * replicates writes. It decides which primary may write to the replica's local NBD server (the export). It
+ * fences outdated primaries by their epoch, a counter that rises when the disk's replicas change. The node's
+ * agent configures it, and runs the export as a separate process.
  *
  * Only one connection at a time reaches the export. A new one is admitted only when no request of the
  * previous one can reach the disk any more, so an old write never overwrites a newer one.
@@ -32,8 +33,8 @@ export class ReplicaDisk {
    */
   #unsettled = false;
   /**
-   * The agent has confirmed that reads from this export return what is on stable storage, so checksums may be
-   * compared.
+   * The agent has confirmed that reads from this export return what is on stable storage. A resync may then
+   * compare checksums, and skip the blocks that match.
    */
   #compares = false;
   /**
@@ -118,7 +119,10 @@ export class ReplicaDisk {
     return this.#compares && !this.#failed && !this.#follows_failure;
   }
 
-  /** Returns why a connection with this preamble is refused, or null if it may be admitted. */
+  /**
+   * Returns why a connection with this preamble (the primary's first message, which names the disk and epoch)
+   * is refused, or null if it may be admitted.
+   */
   refusal(preamble: Readonly<Record<string, unknown>>): Refusal | null {
     const { epoch } = this.#spec;
     const refusal = preambleRefusal(preamble, this.#spec);

@@ -1,7 +1,8 @@
 /**
- * The gate's own descriptor of a replica, for the shortcuts of small writes (docs/internals/mirror.md, "Small
- * writes"). Any operation may be declined, and the caller then does without it. Hung disks can therefore
- * occupy the thread pool without delaying any other disk.
+ * A file descriptor of a mirrored disk's replica, through which small writes are written or synced directly,
+ * to lower their latency (docs/internals/mirror.md, "Small writes"). Any operation may be declined, and the
+ * caller then does without it. Hung disks can therefore occupy the thread pool without delaying any other
+ * disk.
  */
 import fs from 'node:fs';
 import { returnThread, takeThread } from './thread-pool.ts';

@@ -1,7 +1,8 @@
 /**
- * Connects the primary's gate to the secondary's. Nothing is sent before the peer has proven that it has the
- * expected key. The connection is returned only after the secondary has accepted exactly this disk, epoch and
- * size.
+ * Connects the disk gate (the process that replicates the writes of mirrored disks) of a disk's primary node
+ * to that of its secondary. Nothing is sent before the peer has proven that it has the expected key. The
+ * connection is returned only after the secondary has accepted exactly this disk, its size, and its epoch
+ * (the counter that fences outdated primaries).
  */
 import { connect, type TLSSocket } from 'node:tls';
 import { type BlockSum, keyedSum, sha256_sum } from '../drivers/mirror/gate/block-sums.ts';
@@ -33,7 +34,7 @@ export interface Search {
   readonly backoff: Backoff;
   /** Whether the first attempt is delayed too. */
   readonly pause_first: boolean;
-  /** Ends the search. */
+  /** Ends the attempts to connect. */
   readonly signal: AbortSignal;
   onFailure(error: Error): void;
 }
@@ -44,7 +45,7 @@ export interface Link {
   readonly sums: boolean;
   /** The fastest checksum algorithm that both gates support. */
   readonly sum: BlockSum;
-  /** Whether the secondary's gate offers the fast path. */
+  /** Whether the secondary's gate offers to hand the connection over to native threads (fast-path.ts). */
   readonly fast_path: boolean;
 }
 

@@ -1,7 +1,8 @@
 /**
- * Accepts the connections of other nodes' gates to the secondary replicas on this node. A peer whose key no
- * disk expects is disconnected before any of its data is read. No NBD byte is forwarded until the peer's
- * first message, the preamble, has exactly matched a disk that expects this peer.
+ * Accepts connections from the disk gates of other nodes, which replicate the writes of mirrored disks to the
+ * secondary replicas on this node. A peer whose key no disk expects is disconnected before any of its data is
+ * read. No NBD byte is forwarded until the peer's first message, the preamble, has exactly matched a disk
+ * that expects this peer.
  */
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Env } from '../runtime/env.ts';

@@ -1,7 +1,8 @@
 /**
- * Sends the unsynced ranges of an earlier connection again, because the secondary may have lost them. The
- * data is read from the primary replica, and the secondary syncs each write. QEMU's requests wait meanwhile.
- * If the guest overwrites a range during the read, QEMU therefore sends the newer data afterwards.
+ * Sends those ranges of a mirrored disk again that the secondary had not synced when an earlier connection
+ * ended, because it may have lost them. The data is read from the primary replica, and the secondary syncs
+ * each write. QEMU's requests wait meanwhile. If the guest overwrites a range during the read, QEMU therefore
+ * sends the newer data afterwards.
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
@@ -16,8 +17,9 @@ const batch_writes = 16;
 const page_bytes = 4096;
 
 /**
- * It has no timeout of its own, and rejects when `link` is destroyed. On success, the link is paused again.
- * @param onProgress is called whenever ranges have been removed
+ * Sends all ranges in `unsynced`. It has no timeout of its own, and rejects when `link` is destroyed. On
+ * success, the link is paused again.
+ * @param onProgress is called whenever sent ranges have been removed from `unsynced`
  */
 export async function resend(
   unsynced: UnsyncedRanges,
@@ -38,7 +40,8 @@ export async function resend(
         writes.push(Buffer.concat([header, await clock.without(read(range))]));
       }
       await exchange(link, writes);
-      // The next connection may already be sending the same ranges.
+      // Do not remove the ranges after a close, because the next connection may already be sending the same
+      // ones.
       if (link.destroyed) throw new Error('the connection was closed');
       unsynced.remove(writes.length);
       onProgress();

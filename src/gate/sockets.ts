@@ -1,4 +1,7 @@
-/** Socket functions that the primary's and the secondary's side of the gate share. */
+/**
+ * Socket functions that the primary's and the secondary's side of the disk gate share. The gate is the
+ * process that replicates the writes of mirrored disks.
+ */
 import { existsSync, statSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Server, Socket } from 'node:net';
@@ -90,8 +93,8 @@ export async function listenHeld(
   fd: number | undefined,
   onError: (error: Error) => void,
 ): Promise<void> {
-  // If the file is gone, the disk was removed after the gate inherited the descriptor, and no client could
-  // reach that socket.
+  // Use the inherited descriptor only if its socket file still exists. Otherwise the disk was removed after
+  // the gate inherited it, and no client could reach that socket.
   const held = existsSync(path) ? fd : undefined;
   await listenUnix(server, path, held, onError);
   if (held !== undefined) return;

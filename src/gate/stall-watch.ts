@@ -1,7 +1,8 @@
 /**
- * Detects that a guest's requests to its secondary replica make no progress. It only reports that, and never
- * acts. Requests that a broken connection left unanswered still count, because QEMU repeats them. A
- * connection that keeps breaking is therefore a stall too.
+ * Detects that a guest's requests to the secondary replica of its mirrored disk make no progress. It is part
+ * of the disk gate, the process that forwards those requests. It only reports a stall, and never acts.
+ * Requests that a broken connection left unanswered still count, because QEMU repeats them. A connection that
+ * keeps breaking is therefore a stall too.
  */
 import type { Env } from '../runtime/env.ts';
 
@@ -91,7 +92,10 @@ export class StallWatch {
     this.#check('');
   }
 
-  /** The secondary is doing other work that the waiting requests depend on. */
+  /**
+   * Restarts the waiting times, because the secondary has completed other work that the waiting requests
+   * depend on.
+   */
   progressed(): void {
     if (this.#data_since_ms !== null) this.#data_since_ms = this.#env.now_ms();
     if (this.#greeting_since_ms !== null) this.#greeting_since_ms = this.#env.now_ms();

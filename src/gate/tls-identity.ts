@@ -1,7 +1,8 @@
 /**
- * The certificate and key with which a disk gate authenticates itself. A peer is identified only by the
- * fingerprint of its public key, and the issuer, names and dates of its certificate are ignored. Only TLS 1.3
- * is allowed, in which a peer that presents a certificate has proven that it holds the private key.
+ * The certificate and key with which a disk gate, the process that replicates mirrored disks, authenticates
+ * itself to the gates of other nodes. A peer is identified only by the fingerprint of its public key, and the
+ * issuer, names and dates of its certificate are ignored. Only TLS 1.3 is allowed, in which a peer that
+ * presents a certificate has proven that it holds the private key.
  */
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';

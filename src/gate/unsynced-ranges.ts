@@ -1,6 +1,8 @@
 /**
- * The ranges of a disk that the secondary may have had only in its cache when the fast path ended. QEMU's
- * bitmap does not have them, so the primary's gate must send them again.
+ * The ranges of a mirrored disk that the secondary replica may have had only in its cache when the fast path
+ * ended. The fast path consists of native threads that replicate writes without syncing each one. QEMU's
+ * dirty bitmap does not have these ranges, so the primary's disk gate (the replicating process) must send
+ * them again.
  *
  * The fast path records them in a file, which also outlives the gate. That file is never synced. If the host
  * loses power, the guest ends too, and its next start compares the whole disk.
@@ -19,7 +21,10 @@ export const max_range_bytes = 1 << 20;
 
 export class UnsyncedRanges {
   readonly #path: string;
-  /** It stays open, so that the ranges can be read even if the gate has run out of descriptors. */
+  /**
+   * The descriptor of the file of ranges. It stays open, so that the ranges can be read even if the gate has
+   * run out of descriptors.
+   */
   #fd: number | null = null;
   #ranges: Range[] = [];
 

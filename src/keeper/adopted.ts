@@ -1,7 +1,7 @@
 /**
- * A program that a job step runs is the agent's child, because the agent reads its output. The keeper adopts
- * it in order to fence it. This file lets the keeper notice the program's exit, and makes the program die
- * with the keeper, whatever the agent does.
+ * A program that a job runs is a child of the node's agent, because the agent reads its output. The keeper,
+ * the host's supervisor process, adopts it so that it can kill it when the host is fenced. This file lets the
+ * keeper notice the program's exit, and makes the program die with the keeper, whatever the agent does.
  */
 import { spawn } from 'node:child_process';
 import { isRunning } from './proc-stat.ts';

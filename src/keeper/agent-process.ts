@@ -1,8 +1,8 @@
 /**
- * Runs the agent as the keeper's child, with a duplex pipe on descriptor 3. The agent is restarted whenever
- * it exits. It is killed when it stops sending messages. At most one agent runs at a time, and
- * restart-policy.ts limits the rate of restarts. This code must never touch a guest, because guests keep
- * running when the agent dies.
+ * Runs the agent, the node's main process, as a child of the keeper, the host's supervisor process. They talk
+ * over a duplex pipe on descriptor 3. The agent is restarted whenever it exits. It is killed when it stops
+ * sending messages. At most one agent runs at a time, and restart-policy.ts limits the rate of restarts. This
+ * code must never touch a guest, because guests keep running when the agent dies.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
@@ -42,8 +42,9 @@ export interface AgentProcessOptions {
 /** After this time without a message, the agent's heartbeat is overdue. */
 export const quiet_ms = 2_000;
 /**
- * A new agent that has no lease yet is not killed within this time. It may have to read a large Raft log
- * first, and the next agent would be no faster.
+ * A new agent is not killed within this time until it has reported a lease (the node's permission to run
+ * high-availability guests). It may have to read a large Raft log first, and the next agent would be no
+ * faster.
  */
 export const agent_start_timeout_ms = 60_000;
 /**

@@ -6,8 +6,8 @@ import { openSync, readFileSync, readSync } from 'node:fs';
 
 const buffer = Buffer.alloc(64);
 /**
- * The file stays open, because the keeper reads it often and needs the time even if it runs out of
- * descriptors.
+ * The descriptor of `/proc/uptime`. It stays open, because the time is read often, and is needed even if the
+ * process runs out of descriptors.
  */
 let uptime_fd: number | null = null;
 

@@ -1,7 +1,8 @@
 /**
- * Gives the guests' cgroups the cpuset controller of cgroup v2. The keeper writes a guest's first CPUs and
- * its NUMA nodes while the cgroup is still empty. The agent may change the CPUs later. Nobody changes the
- * NUMA nodes, because the kernel would then move the guest's pages, and a freeze could have to wait for that.
+ * Gives the guests' cgroups the cpuset controller of cgroup v2. The keeper, the host's supervisor process,
+ * writes a guest's first CPUs and its NUMA nodes while the cgroup is still empty. The node's agent may change
+ * the CPUs later. Nobody changes the NUMA nodes, because the kernel would then move the guest's pages, and
+ * freezing the guest to fence it could have to wait for that.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,13 +13,14 @@ const read = (dir: string, file: string): string => readFileSync(join(dir, file)
 const isOffered = (dir: string): boolean => read(dir, 'cgroup.controllers').split(' ').includes('cpuset');
 
 /**
- * Call it before the keeper starts any process.
- * @returns `on`, or why guests are bound by their affinity alone
+ * Enables the cpuset controller for the guests' cgroups. Call it before the keeper starts any process.
+ * @returns `on`, or `off:` with the reason. Guests are then bound to CPUs only by their affinity.
  */
 export function enableCpusets({ kind, base, former_base }: Freezer): string {
   if (kind !== 'cgroup-v2') return 'off: no cgroup v2';
   try {
-    // Linux 6.1 forgets a process's affinity (`CPUAffinity=`, `isolcpus`) when the process enters a cpuset.
+    // Read this process's allowed CPUs, to apply them to the cpusets. Linux 6.1 forgets a process's affinity
+    // (`CPUAffinity=`, `isolcpus`) when the process enters a cpuset.
     const allowed = /^Cpus_allowed_list:\s*(\S+)/m.exec(read('/proc/self', 'status'))?.[1] ?? '';
     const is_in_unit = former_base !== undefined;
     if (is_in_unit && isOffered(dirname(base))) enableInUnit(dirname(base), allowed);
@@ -45,8 +47,8 @@ function enableInUnit(unit: string, allowed: string): void {
 }
 
 /**
- * Does nothing without the controller. An empty list means all, and clears what an earlier guest of that name
- * left.
+ * Sets the CPUs and NUMA nodes of the cgroup `dir`. It does nothing without the controller. An empty list
+ * means all, and clears what an earlier guest of that name left.
  */
 export function setCpuset(dir: string, { cpus, mems }: Cpuset = { cpus: '', mems: '' }): void {
   if (dir === '' || !existsSync(join(dir, 'cpuset.cpus'))) return;

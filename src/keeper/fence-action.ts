@@ -1,12 +1,13 @@
 /**
- * Pure functions that decide how the keeper fences processes (docs/internals/fencing.md, "Rules for the
- * node").
+ * Pure functions that decide how the keeper, the host's supervisor process, fences processes
+ * (docs/internals/fencing.md, "Rules for the node").
  *
- * A protected process, such as an HA-managed guest, may run only under the host's lease, because another host
- * may take over afterwards. The fence time is the lease's deadline plus half of the grace period. From then
- * on, every protected process is frozen if it is proven to be paused, and killed otherwise. While HA is
- * disarmed, the keeper passes no process to `fenceAction`. Thawing needs a valid lease. The decisions must
- * rely only on what the agent has proved, never on what it intended.
+ * A protected process, such as an HA-managed guest, may run only under the host's lease, a time-limited
+ * permission that the node's agent renews with the cluster. Another host may take over afterwards. The fence
+ * time is the lease's deadline plus half of the grace period. From then on, every protected process is frozen
+ * if it is proven to be paused, and killed otherwise. While HA is disarmed (turned off), the keeper passes no
+ * process to `fenceAction`. Thawing needs a valid lease. The decisions must rely only on what the agent has
+ * proved, never on what it intended.
  */
 
 export interface FenceLease {
@@ -25,8 +26,8 @@ export interface FenceProcess {
   readonly name: string;
   readonly protected: boolean;
   /**
-   * The process is proven to be paused: the agent has reported that the guest is stopped, or the kernel has
-   * confirmed the freeze of a held guest, whose I/O need not be drained.
+   * The process is proven to be paused. Either the agent has reported that the guest is stopped, or the
+   * kernel has confirmed the freeze of a guest that is `held`, whose I/O need not be drained.
    */
   readonly paused_proven: boolean;
   readonly frozen: boolean;
@@ -86,7 +87,7 @@ export const agent_timeout_ms = 10_000;
 export const hung_ms = 4_000;
 
 /**
- * Returns how long the agent may go without a message after its last one at `heard_ms`.
+ * Returns how long the agent may go without a message, given that its last one came at `heard_ms`.
  * @param guards whether protected guests exist and fencing is on
  */
 export function agentPatienceMs(heard_ms: number, lease: FenceLease, guards: boolean): number {
@@ -138,7 +139,8 @@ export function nextLease(
 }
 
 /**
- * Deadlines of the lease or the master IP that are further away than this are ignored. Otherwise a mistake by
- * the leader, such as a wrong unit of time, would turn off fencing on this host.
+ * Deadlines that are further away than this are ignored. That applies to the lease, and to the permission to
+ * hold the cluster's floating address (the master IP). Otherwise a mistake by the leader, such as a wrong
+ * unit of time, would turn off fencing on this host.
  */
 export const max_ahead_ms = 600_000;

@@ -1,8 +1,8 @@
 /**
- * Proves that the watchdog resets this host in time (`skein node fence-test`). The keeper pets the watchdog
- * once, and then keeps writing the elapsed time to disk until the host is reset. The next boot reads the last
- * value. If that value is not close to the watchdog's timeout, as after a manual reboot, the test proves
- * nothing.
+ * Proves that the watchdog timer resets this host in time (`skein node fence-test`). The keeper, the host's
+ * supervisor process, pets the watchdog (restarts its countdown) once. It then keeps writing the elapsed time
+ * to disk until the host is reset. The next boot reads the last value. If that value is not close to the
+ * watchdog's timeout, as after a manual reboot, the test proves nothing.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import type { Watchdog } from './watchdog.ts';
 import type { WatchdogFacts } from './watchdog-device.ts';
 
 export interface FenceTest extends Pick<WatchdogFacts, 'identity' | 'timeout_ms'> {
-  /** The number of the boot in which the test ran. */
+  /** The value of the node's boot counter when the test ran. */
   readonly boot: number;
   /**
    * The last recorded time since the pet. The reset came at most {@link stamp_ms} and one disk write later.

@@ -1,7 +1,8 @@
 /**
- * Freezes and kills all processes of a guest together. It uses a cgroup if the host has a writable hierarchy
- * (version 2, or else version 1), and otherwise sends signals to the process group. Everything is
- * synchronous, because the keeper must fence the guests before it handles the agent's next message.
+ * Freezes and kills all processes of a guest together, for the keeper (the host's supervisor process). It
+ * uses a cgroup if the host has a writable hierarchy (version 2, or else version 1), and otherwise sends
+ * signals to the process group. Everything is synchronous, because the keeper must fence the guests before it
+ * handles the next message from the node's agent.
  *
  * The directories are `skein-<hash of the data directory>/<name>`. They are below the cgroup of the keeper's
  * systemd unit if that is delegated, and otherwise at the root of the hierarchy.
@@ -123,8 +124,8 @@ function kernelThreadsGroup(base: string): string {
 }
 
 /**
- * The agent calls this for a keeper that does not move kernel threads itself. Such a keeper has its groups at
- * the root.
+ * Moves the kernel threads out of a guest's cgroup, so that it can be frozen. The agent calls this for an
+ * older keeper that does not do so itself. Such a keeper has its groups at the root of the hierarchy.
  */
 export function prepareFreeze(data_dir: string, name: string): void {
   const v2 = v2Root();

@@ -1,8 +1,8 @@
 /**
- * Keeps the listening Unix sockets of a child process open while it restarts, so that clients wait and are
- * not refused. The child sends each socket to the keeper over Node's IPC channel. The next process with the
- * same name inherits them, with the arguments `--fd N=PATH`. The keeper has only raw handles, so it never
- * accepts a connection.
+ * Lets the keeper, the host's supervisor process, keep the listening Unix sockets of a child open while that
+ * child restarts. Clients then wait and are not refused. The child sends each socket to the keeper over
+ * Node's IPC channel. The next process with the same name inherits them, with the arguments `--fd N=PATH`.
+ * The keeper has only raw handles, so it never accepts a connection.
  */
 import { statSync } from 'node:fs';
 

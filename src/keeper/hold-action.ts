@@ -1,8 +1,9 @@
 /**
- * Decides when the keeper holds (freezes) guests on its own (docs/internals/fencing.md, "A missing agent").
- * Protected guests that still run at the fence time are killed, and an agent that has crashed, hangs or is
- * still starting pauses none. The keeper does not try to find out why a guest still runs, and holds every one
- * shortly before the lease expires.
+ * Decides when the keeper, the host's supervisor process, holds (freezes) guests on its own
+ * (docs/internals/fencing.md, "A missing agent"). Protected (HA-managed) guests may run only while the host
+ * has a lease from the cluster, and are killed if they still run shortly after it expires. The node's agent
+ * normally pauses them before that, but not if it has crashed, hangs or is still starting. The keeper does
+ * not try to find out why a guest still runs, and holds every one shortly before the lease expires.
  */
 import type { FenceLease, FenceProcess } from './fence-action.ts';
 
@@ -12,13 +13,17 @@ export interface HoldActions {
   readonly next_ms: number | null;
 }
 
-/** A working agent pauses its guests at 0.65 of the lease, and gets some time to do so. */
+/**
+ * The share of the lease's duration before which the keeper holds no guest. A working agent pauses its guests
+ * at 0.65 of the lease, and gets some time to do so.
+ */
 const earliest_share = 0.75;
 
 /**
- * Guests are held one grace period before the lease expires. They would be killed half a period after it, so
- * the kernel has one and a half periods to freeze them. A grace period that is long beside the lease must not
- * pause guests between two renewals, so they are held later then.
+ * Returns when running guests are held. That is one grace period (`guard_slack_ms`) before the lease expires.
+ * They would be killed half a period after it, so the kernel has one and a half periods to freeze them. If
+ * the grace period is long compared with the lease, they are held later, so that they are not paused between
+ * two renewals.
  * @param leased_ms when the keeper accepted this lease
  */
 export function holdAtMs(lease: FenceLease, leased_ms: number): number {
@@ -26,7 +31,10 @@ export function holdAtMs(lease: FenceLease, leased_ms: number): number {
   return Math.max(lease.deadline_ms - lease.guard_slack_ms, Math.min(earliest_ms, lease.deadline_ms));
 }
 
-/** @param guests the processes of guests, without the programs of job steps */
+/**
+ * Returns the names of the guests to hold now, and when to check again.
+ * @param guests the processes of guests, without the programs that jobs run
+ */
 export function holdAction(now_ms: number, hold_at_ms: number, guests: readonly FenceProcess[]): HoldActions {
   const running = guests.filter((guest) => guest.protected && !guest.paused_proven && !guest.held);
   if (running.length === 0) return { hold: [], next_ms: null };

@@ -1,6 +1,7 @@
 /**
- * Gives the keeper real-time priority and prevents the host from suspending, so that fencing happens on time.
- * Both use standard programs. A failure is logged, but does not stop the keeper.
+ * Gives the keeper, the supervisor process that fences the host's guests, real-time priority, and prevents
+ * the host from suspending, so that fencing happens on time. Both use standard programs. A failure is logged,
+ * but does not stop the keeper.
  *
  * The keeper's memory is not locked, because Node cannot do that and no other program can do it on Node's
  * behalf. If the keeper waits for swap for too long, the watchdog resets the host.

@@ -1,7 +1,8 @@
 /**
- * The agent's end of the pipe to its keeper. Messages leave in the order of the calls, so that a spawn or a
- * lease is judged by what was known when it was asked for. Every request ends with an answer, a timeout or
- * the closing of the pipe.
+ * The node agent's end of the pipe to its keeper, the supervisor process that starts and fences guests.
+ * Messages leave in the order of the calls, so the keeper never handles a request before an update that
+ * preceded it, such as a lease renewal. Every request ends with an answer, a timeout or the closing of the
+ * pipe.
  */
 
 import type { Duplex } from 'node:stream';

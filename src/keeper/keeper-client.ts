@@ -1,6 +1,8 @@
 /**
- * The agent's client of its keeper, the supervisor process that fences the guests when the host's lease
- * expires. An agent whose keeper is gone must exit (`onClosed`), because nothing would enforce its lease.
+ * The node agent's client of its keeper, the supervisor process that starts the guests. The keeper fences
+ * (freezes or kills) the HA-managed ones when the host's lease, its time-limited permission to run them,
+ * expires. It also removes the master IP, the cluster's floating address, from a host that no longer leads.
+ * An agent whose keeper is gone must exit (`onClosed`), because nothing would enforce its lease.
  */
 
 import { Socket } from 'node:net';
@@ -26,14 +28,15 @@ export interface KeeperClient extends ProcessKeeper {
   readonly watchdog: Welcome['watchdog'];
   readonly fence_test: Welcome['fence_test'];
   /**
-   * The ownership epochs of guests that the keeper has given up for failover, and refuses to start in this
-   * boot.
+   * The guests that the keeper has given up for failover, each with its ownership epoch (a counter that rises
+   * when the instance changes owner). The keeper refuses to start them under those epochs until the host
+   * reboots.
    */
   readonly released: Welcome['released'];
   readonly armed: boolean;
   /**
    * The processes that earlier agents had left when this one connected: guests, and others such as the disk
-   * gate.
+   * gate, which replicates mirrored disks.
    */
   readonly processes_at_start: readonly KeptProcess[];
   /**
@@ -80,7 +83,8 @@ export interface KeeperClient extends ProcessKeeper {
    */
   setPeers(node: string, urls: readonly string[]): void;
   /**
-   * Raises the boot number for the next agent. Rejects while there are guests, and if the keeper is too old.
+   * Raises the host's boot counter above `above`, for the next agent. Rejects while there are guests, and if
+   * the keeper is too old.
    */
   raiseBoot(above: number): Promise<void>;
   /**
@@ -220,8 +224,8 @@ function createClient(
     try {
       prepareFreeze(data_dir, name);
     } catch {
-      // The keeper must be asked all the same. If it then cannot prove the guest frozen, it kills it and logs
-      // that.
+      // Ignore the error, because the freeze must be requested anyway. If the keeper then cannot prove that
+      // the guest is frozen, it kills the guest and logs that.
     }
   }
 

@@ -1,9 +1,11 @@
 /**
- * Reads and writes `keeper.json`, the state that must survive the keeper's death. Each change is written to a
- * new file, synced and renamed, and the directory is synced, before the change is announced.
+ * Reads and writes `keeper.json`, the state that must survive the death of the keeper, the host's supervisor
+ * process. Each change is written to a new file, synced and renamed, and the directory is synced, before the
+ * change is announced.
  *
- * An unreadable file stops the keeper. Guests are owned by one numbered boot of a host, so a guessed boot
- * number that is too low could revive an old ownership and let a guest run twice.
+ * The file holds the boot number, which counts the host's boots. An unreadable file stops the keeper. Guests
+ * are owned by one numbered boot of a host, so a guessed boot number that is too low could revive an old
+ * ownership and let a guest run twice.
  */
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
@@ -16,11 +18,14 @@ import type { Released } from './release.ts';
 export interface KeeperFile {
   readonly boot: number;
   readonly boot_id: string;
-  /** The master address that this host may hold; null when it certainly does not. */
+  /**
+   * The cluster's floating address (the master IP) if this host may hold it, or null if it certainly does
+   * not.
+   */
   readonly master: MasterIpParams | null;
   /**
-   * The ownership epochs of guests that were given up for failover in this boot. It is absent if there are
-   * none.
+   * The guests that were given up for failover in this boot, each with its ownership epoch (a counter that
+   * rises when the instance changes owner). It is absent if there are none.
    */
   readonly released?: Released;
 }
@@ -110,13 +115,17 @@ export function writeWhole(path: string, value: object): void {
   }
 }
 
-/** Whether the process may run only in one numbered boot: a guest, or the program of a job step. */
+/**
+ * Whether the process may run only in one numbered boot. That applies to guests, and to the programs of jobs
+ * that are fenced like guests.
+ */
 export function isBoundToBoot(process: Pick<KeptProcess, 'name' | 'protected'>): boolean {
   return process.protected || process.name.startsWith('guest/');
 }
 
 /**
- * Returns the file with a boot number above `above` and above its own. Releases are dropped, as in a reboot.
+ * Returns the file with a boot number above `above` and above its own. The record of guests given up for
+ * failover is cleared, as in a reboot.
  * @throws Error if one of the processes belongs to the present number
  */
 export function withRaisedBoot<File extends Pick<KeeperFile, 'boot' | 'released'>>(
@@ -132,7 +141,8 @@ export function withRaisedBoot<File extends Pick<KeeperFile, 'boot' | 'released'
 }
 
 /**
- * Opens the file for this boot: the number rises exactly when the boot id changed. Durable when it returns.
+ * Returns the file for the current boot. Its boot number is raised if, and only if, the kernel's boot id has
+ * changed. The change is durable when this returns.
  */
 export function beginBoot(
   data_dir: string,

@@ -1,5 +1,6 @@
 /**
- * Allows only one keeper for each data directory, because two would not know of each other's guests.
+ * Allows only one keeper (the supervisor process that starts the guests) for each data directory, because two
+ * would not know of each other's guests.
  *
  * The lock file holds the pid, the process's start time and the kernel's boot id, so that a stale file never
  * blocks a new keeper. The start time detects a reused pid. The boot id is needed because a host may give out

@@ -1,11 +1,12 @@
 /**
- * The messages on the pipe between the agent and the keeper, one JSON object per line. The keeper is the
- * parent of the agent and of the guests. When the host's lease expires, it fences (freezes or kills) the
- * protected guests, unless fencing is turned off.
+ * The messages on the pipe between the node's agent and the keeper, one JSON object per line. The keeper is
+ * the parent of the agent and of the guests. When the host's lease expires, it fences (freezes or kills) the
+ * protected (HA-managed) guests, unless fencing is turned off. The master IP is the cluster's floating
+ * address, which only the leader may hold.
  *
- * To hold a guest is to freeze it until the agent asks to thaw it. A release is the keeper's promise that a
- * guest is gone and will not start here again under the same ownership epoch, so that it can fail over at
- * once.
+ * To hold a guest is to freeze it until the agent asks to thaw it. An ownership epoch is a counter that rises
+ * when an instance changes owner. A release is the keeper's promise that a guest is gone and will not start
+ * here again under the same epoch, so that it can fail over at once.
  *
  * Deadlines are milliseconds on the host's boot-time clock, which includes suspended time. They are never
  * durations from receipt, so a delayed message extends nothing.
@@ -20,10 +21,13 @@ import type { WatchdogFacts } from './watchdog-device.ts';
 
 export const keeper_protocol_version = 1;
 /**
- * Rises when keepers learn something that an older one, which outlives an upgrade, cannot do. 2: it moves
- * kernel threads out of a guest's cgroup, resets the OOM score of guests, keeps them in its unit, and can use
- * an IPMI watchdog. 3: it holds the guests during a slow reload. 4: it holds them whenever the agent is
- * missing.
+ * The keeper keeps running across an upgrade, so it may be older than the agent. This number tells the agent
+ * what it can do:
+ *
+ * - 2: It moves kernel threads out of a guest's cgroup, resets the OOM score of guests, keeps them in its
+ *   systemd unit, and can use an IPMI watchdog.
+ * - 3: It holds the guests during a slow restart of the agent.
+ * - 4: It holds them whenever the agent is missing.
  */
 export const keeper_revision = 4;
 
@@ -68,8 +72,8 @@ export type FromKeeper =
       /** The keeper can fence Xen domains. An older keeper would ignore `ProcessSpec.domain`. */
       readonly domains?: true;
       /**
-       * The boot number. It rises when the kernel's boot id changes or with `raise-boot`, and is on disk
-       * before it is sent.
+       * The host's boot counter. It rises when the kernel's boot id changes or with `raise-boot`, and is on
+       * disk before it is sent.
        */
       readonly boot: number;
       readonly boot_id: string;
@@ -89,7 +93,7 @@ export type FromKeeper =
       readonly ok: boolean;
       readonly value: unknown;
       readonly error: string;
-      /** The keepers of releases up to 0.2.0 send no reason. */
+      /** The machine-readable details of the error. Keepers of Skein 0.2.0 and earlier do not send them. */
       readonly info?: ErrorInfo;
     }
   | {
@@ -120,7 +124,7 @@ export type SyncRequest = { readonly type: 'sync'; readonly id: number };
 export type MasterDropped = {
   readonly type: 'master-dropped';
   readonly params: MasterIpParams;
-  /** '' when the stop script succeeded. */
+  /** The error of the script that removes the address, or '' if it succeeded. */
   readonly error: string;
 };
 
@@ -152,15 +156,16 @@ export type HoldRequest = {
 export type LetGoRequest = { readonly type: 'let-go'; readonly id: number; readonly name: string };
 
 /**
- * Asks the keeper to fence a job step's program like a guest, which needs a valid lease. The program does
- * nothing until the reply has come.
+ * Asks the keeper to fence a program that the agent has started for a job, as it would a guest. That needs a
+ * valid lease. The program does nothing until the reply has come.
  */
 export type AdoptRequest = { readonly type: 'adopt'; readonly id: number; readonly pid: number };
 
 /**
- * Gives this boot a number above `above` and above its present one, because the data directory has gone back
- * in time. It is refused while there are guests, because a higher number proves to the cluster that they are
- * gone. The reply comes when the number is on disk. The agent must then restart.
+ * Raises the boot counter above `above` and above its present value. That is needed when the data directory
+ * has gone back in time, as after a restore. It is refused while there are guests, because a higher number
+ * proves to the cluster that they are gone. The reply comes when the number is on disk. The agent must then
+ * restart.
  */
 export type RaiseBootRequest = { readonly type: 'raise-boot'; readonly id: number; readonly above: number };
 

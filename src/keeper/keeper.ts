@@ -1,9 +1,10 @@
 /**
- * The keeper supervises the agent and the guests, and enforces the deadlines of the host's lease and of the
- * master IP. It holds (freezes) the protected guests that still run shortly before the lease expires, so that
- * a missing agent does not kill them. Shortly after the lease expires, it fences (freezes or kills) every
- * protected process, whatever the agent does, unless HA is disarmed. It checks the lease before it handles
- * any message, and must never wait for the agent.
+ * The keeper is the process that supervises the node's agent and the guests. It enforces the deadlines of the
+ * host's lease (its permission to run protected, that is HA-managed, guests) and of the master IP (the
+ * cluster's floating address). It holds (freezes) the protected guests that still run shortly before the
+ * lease expires, so that a missing agent does not kill them. Shortly after the lease expires, it fences
+ * (freezes or kills) every protected process, whatever the agent does, unless HA is disarmed (turned off). It
+ * checks the lease before it handles any message, and must never wait for the agent.
  *
  * A guest's tag is `uuid:epoch`, which names one ownership of an instance. A release is the keeper's signed
  * promise that the guest is gone and that its tag will not start here again. It lets other nodes start the
@@ -93,8 +94,8 @@ export class Keeper {
   readonly #master: MasterGuard;
   readonly #watchdog: Watchdog;
   /**
-   * It is false while an agent of release 0.1.0 is connected, which would never thaw a guest that is held
-   * from now on.
+   * Whether the agent thaws guests that the keeper holds from now on. It is false while an agent of Skein
+   * 0.1.0 is connected, which never would.
    */
   #agent_thaws = true;
   /** When a lease message was last accepted. */
@@ -368,7 +369,7 @@ export class Keeper {
     this.#options.log(told ? 'released' : 'no other node accepted the release', { tags });
   }
 
-  /** The other nodes get no release, so they wait for the failover timeout. */
+  /** Logs a failed release. The other nodes then wait for the failover timeout. */
   #notReleased(error: Error): void {
     this.#options.log('cannot release the guests; their failover waits for the timeout', {
       error: error.message,
@@ -587,8 +588,9 @@ export class Keeper {
 }
 
 /**
- * Excludes the programs of job steps, which have no tag. They have no epoch to release, and die with their
- * agent, so a quick restart of the agent does not help them.
+ * Whether the process is a protected guest. That excludes the protected programs of jobs, which have no tag.
+ * They have no epoch to release, and die with their agent, so a quick restart of the agent does not help
+ * them.
  */
 function isGuardedGuest(process: KeptProcess): boolean {
   return process.protected && process.tag !== '';

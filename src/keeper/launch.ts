@@ -1,7 +1,8 @@
 /**
- * Starts a guest's process so that it dies with the keeper, which must be there to fence it. `setpriv` sets a
- * parent-death signal. A shell then checks that the keeper was still alive at that point, joins the guest's
- * cgroup, drops the keeper's protection from the OOM killer, and executes the guest's program.
+ * Starts a guest's process so that it dies with the keeper, the supervisor process that must be there to
+ * fence it. `setpriv` sets a parent-death signal. A shell then checks that the keeper was still alive at that
+ * point, joins the guest's cgroup, drops the keeper's protection from the OOM killer, and executes the
+ * guest's program.
  *
  * The parent-death signal survives these execs, because none of them changes privileges. A sandbox, which
  * does change them, sets the signal again. Any other program that changes them loses the signal (see

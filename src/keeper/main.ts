@@ -1,10 +1,10 @@
 /**
  * The entry point of `skeind`: keeper --data DIR --run DIR -- AGENT_ARGV...
  *
- * The keeper is the parent of the agent and of the guests. On SIGTERM it gives the agent 10 s to stop,
- * removes the master IP and kills the guests, which must not outlive it. On SIGHUP it restarts the agent from
- * the installed files, and the guests keep running, unless a slow restart forces it to pause the HA-managed
- * ones.
+ * The keeper is the parent of the node's agent and of the guests. On SIGTERM it gives the agent 10 s to stop,
+ * removes the master IP (the cluster's floating address) and kills the guests, which must not outlive it. On
+ * SIGHUP it restarts the agent from the installed files, and the guests keep running, unless a slow restart
+ * forces it to pause the HA-managed ones.
  */
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -50,7 +50,10 @@ function parseArguments(argv: readonly string[]): Arguments {
   return { data_dir: resolve(data_dir), run_dir: resolve(run_dir), agent_argv };
 }
 
-/** Tests that kill an agent again and again do not wait for the back-off that protects a real host. */
+/**
+ * Reads a shorter limit for the agent's restart delay from the environment. Tests that kill an agent
+ * repeatedly set it, so that they do not wait for the back-off that protects a real host.
+ */
 function testRestartDelay(env: NodeJS.ProcessEnv): { readonly most_restart_delay_ms?: number } {
   const text = env['SKEIN_TEST_RESTART_MS'];
   if (env['SKEIN_TEST'] !== '1' || text === undefined) return {};

@@ -1,5 +1,6 @@
 /**
- * Ensures that a host that no longer leads the cluster gives up the master IP. The address is recorded on
+ * Ensures that a host that no longer leads the cluster gives up the master IP, the cluster's floating
+ * address. This runs in the keeper, the process that supervises the node's agent. The address is recorded on
  * disk before the agent may add it. The keeper removes it when its deadline passes or the agent is gone, and
  * retries until that succeeds. If the keeper dies, the next keeper finds the record and removes the address.
  * The keeper never adds it.

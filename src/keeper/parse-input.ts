@@ -1,6 +1,7 @@
 /**
- * Validates the agent's messages. It uses no schema library, because the keeper must stay small. An invalid
- * message changes nothing, and the error says what is wrong with it.
+ * Validates the messages that the node's agent sends to the keeper, its supervisor process. It uses no schema
+ * library, because the keeper must stay small. An invalid message changes nothing, and the error says what is
+ * wrong with it.
  */
 import type { MasterIpParams } from '../drivers/master-ip/types.ts';
 import type { Cpuset, KeptDomain, ProcessSpec } from '../drivers/process/types.ts';
@@ -145,7 +146,8 @@ function cpuset(value: unknown): Cpuset {
 function keptDomain(value: unknown): KeptDomain {
   const fields = object(value, 'domain');
   const uuid = string(fields, 'uuid');
-  // Xen prints it in this form. With another, a running domain would seem to be gone.
+  // The UUID must have the form in which Xen prints it. Otherwise it would not be found in Xen's list, and a
+  // running domain would seem to be gone.
   if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(uuid) || /^[0-]+$/.test(uuid))
     throw new BadField(`uuid is ${JSON.stringify(uuid)}, expected a UUID in lower case that is not dom0's`);
   return { uuid, hypervisor: string(fields, 'hypervisor') };

@@ -1,7 +1,8 @@
 /**
- * The processes that the keeper has started or adopted. A protected process may run only under the host's
- * lease, and is fenced (frozen or killed) when the lease expires, unless HA is disarmed. For a Xen guest, the
- * process monitors a domain, which must be paused or destroyed with it.
+ * The processes that the keeper, the host's supervisor process, has started or adopted from the node's agent.
+ * A protected process, such as an HA-managed guest, may run only under the host's lease from the cluster. It
+ * is fenced (frozen or killed) when the lease expires, unless HA is disarmed (turned off). For a Xen guest,
+ * the process monitors a domain, which must be paused or destroyed with it.
  *
  * - Each name has at most one process.
  * - No protected process starts without a valid lease.
@@ -32,7 +33,10 @@ export interface ProcessExit {
   readonly code: number | null;
   readonly signal: string | null;
   readonly log_tail: string;
-  /** Set after a SIGKILL: `keeper` if the keeper has sent it, and otherwise the ID that the process had. */
+  /**
+   * It is set only after a SIGKILL. It is `keeper` if the keeper sent the signal. Otherwise it is the
+   * process's pid, with which the agent can check whether the OOM killer sent it.
+   */
   readonly killed?: 'keeper' | number;
 }
 
@@ -56,7 +60,10 @@ interface Entry {
    * does not.
    */
   held: boolean;
-  /** The keeper is draining the guest's I/O. A thaw now could be followed by its `stop`. */
+  /**
+   * The keeper is draining the guest's I/O before it freezes the guest. A thaw must be refused meanwhile,
+   * because the keeper's `stop` command to the hypervisor could still follow it.
+   */
   is_being_held?: boolean;
   /**
    * The held guest was seen to run no code, although some threads still wait for I/O in the kernel. This is
@@ -138,8 +145,8 @@ export class ProcessTable {
   }
 
   /**
-   * Makes a job step's program a protected process, with all its future children. It must have no children
-   * yet.
+   * Makes a program that the agent has started for a job a protected process, with all its future children.
+   * It must have no children yet.
    * @throws Error without a lease, or if the process does not exist
    */
   adopt(pid: number): void {
@@ -292,7 +299,8 @@ export class ProcessTable {
     let waited_ms = 0;
     for (let step_ms = 2; this.#entries.get(name) === entry; step_ms = Math.min(step_ms * 2, 100)) {
       if (waited_ms >= timeout_ms) {
-        // The reason `killed-but-blocked` promises that the guest runs no code, which is not certain here.
+        // Do not report the reason `killed-but-blocked` here. It promises that the guest runs no code, which
+        // is not certain while its Xen domain has not halted.
         if (entry.domain?.halted === false)
           throw new Error(
             `the Xen domain of ${name} was not destroyed within ${timeout_ms / 1000} s, and may be running`,
@@ -358,7 +366,8 @@ export class ProcessTable {
   }
 
   /**
-   * Holds a guest without the agent's help. It counts as held at once, so that the agent later resumes it.
+   * Freezes a guest that the agent has not asked to freeze, because the lease is about to expire. It counts
+   * as held at once, so that the agent later resumes it.
    */
   async holdUnasked(name: string): Promise<void> {
     const entry = this.#entries.get(name);
@@ -374,7 +383,7 @@ export class ProcessTable {
         async (fenced_io) => {
           is_drained = true;
           entry.is_being_held = false;
-          // Its name may belong to a new process by now.
+          // Skip a dying process, because its name may belong to a new process by now.
           if (!entry.dying) await this.hold(name, fenced_io);
         },
       );

@@ -1,6 +1,7 @@
 /**
- * Extends the agent's heartbeat timeout by the time that it has waited for a processor. Such an agent is not
- * hung, and a replacement would wait as well and add to the load.
+ * The node's agent is killed as hung if it sends no heartbeat to its supervisor in time. This extends that
+ * timeout by the time that the agent has waited for a processor. Such an agent is not hung, and a replacement
+ * would wait as well and add to the load.
  */
 
 /** The heartbeat timeout is extended by at most this much. */

@@ -1,11 +1,12 @@
 /**
- * A release is the keeper's promise that it has killed some guests and will never start them again under the
- * same ownership epochs. It lets them fail over without waiting for the failover timeout
+ * A release is a promise by the keeper, the host's supervisor process. It says that the keeper has killed
+ * some guests and will never start them again under the same ownership epochs (counters that rise when an
+ * instance changes owner). It lets them fail over without waiting for the failover timeout
  * (docs/internals/fencing.md, "Evidence").
  *
  * Before a release is sent, the processes are gone, their writes are flushed, and the promise is on disk. The
- * local agent may be dead, so the keeper signs the release with the host's key and posts it to other agents,
- * on the HTTP port where they publish their identity.
+ * local node's agent may be dead, so the keeper signs the release with the host's key and posts it to the
+ * agents of other nodes, on the HTTP port where they publish their identity.
  */
 import { execFile } from 'node:child_process';
 import { createPrivateKey, sign } from 'node:crypto';
@@ -77,7 +78,10 @@ export async function flushDisks(
 const shared_types =
   /^(nfs|cifs|smb|ceph|fuse|gluster|ocfs2|gfs2|lustre|beegfs|gpfs|panfs|orangefs|afs|9p|virtiofs)/;
 
-/** @param mounts as /proc/self/mounts has them */
+/**
+ * Returns the mount points of the file systems that other hosts may mount too.
+ * @param mounts the text of /proc/self/mounts
+ */
 export function sharedMounts(mounts: string): readonly string[] {
   return mounts.split('\n').flatMap((line) => {
     const [, path = '', type = ''] = line.split(' ');
@@ -127,7 +131,7 @@ export async function tellRelease(
   const { request } = await import('node:http');
   const post = (url: string): Promise<boolean> =>
     new Promise((resolve) => {
-      // The default agent would use a proxy if NODE_USE_ENV_PROXY is set.
+      // Do not use Node's default HTTP agent, which would go through a proxy if NODE_USE_ENV_PROXY is set.
       const call = request(url, { method: 'POST', agent: false, timeout: request_timeout_ms }, (response) => {
         response.resume();
         resolve(response.statusCode === 200);

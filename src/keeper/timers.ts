@@ -1,6 +1,9 @@
 import type { Env } from '../runtime/env.ts';
 
-/** Real timers. The keeper does not load the rest of the agent's environment, because it must stay small. */
+/**
+ * Real timers for the keeper, the host's supervisor process. It does not load the rest of the node agent's
+ * `Env`, because it must stay small.
+ */
 export const timers: Pick<Env, 'after'> = {
   after(delay_ms, fn) {
     const timer = setTimeout(fn, delay_ms);

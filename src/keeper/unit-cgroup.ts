@@ -1,7 +1,7 @@
 /**
- * Finds the cgroup of the systemd service that this keeper is the main process of. Only with `Delegate=yes`
- * does systemd leave the groups below it alone; in any other unit it may move their processes, which would
- * take them out of the freezer.
+ * Finds the cgroup of the systemd service whose main process is this keeper, the supervisor that starts the
+ * guests. Only with `Delegate=yes` does systemd leave the cgroups below it alone. In any other unit it may
+ * move their processes, which could then no longer be frozen together.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -30,7 +30,8 @@ export function delegatedCgroup(): string | null {
     // process.
     return properties.includes('Delegate=yes') && properties.includes(`MainPID=${process.pid}`) ? path : null;
   } catch {
-    // Groups at the root of the hierarchy fence just as well. The keeper logs which place it uses.
+    // On any error, the guests' cgroups go to the root of the hierarchy, where they can be frozen and killed
+    // just as well. The keeper logs which place it uses.
     return null;
   }
 }

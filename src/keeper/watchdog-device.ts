@@ -1,8 +1,8 @@
 /**
  * Finds the host's watchdog device, sets its timeout, and judges whether fencing can rely on it. Opening the
  * device starts the watchdog, which then resets the host unless it is petted (written to) within each
- * timeout. A watchdog that cannot be stopped again (nowayout) is not used, because it would reset the host
- * whenever skeind is stopped.
+ * timeout. The keeper, the main process of skeind, does that. A watchdog that cannot be stopped again
+ * (nowayout) is not used, because it would reset the host whenever skeind is stopped.
  */
 import { execFileSync } from 'node:child_process';
 import {

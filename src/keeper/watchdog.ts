@@ -1,10 +1,11 @@
 /**
- * Decides when the keeper pets the watchdog, which otherwise resets the host (docs/internals/fencing.md,
- * "Rules for the node"). Protected processes are those that may run only under the host's lease.
+ * Decides when the keeper, the host's supervisor process, pets the watchdog timer, which otherwise resets the
+ * host (docs/internals/fencing.md, "Rules for the node"). Protected processes, such as HA-managed guests, may
+ * run only while the host has a lease from the cluster.
  *
- * Unless HA is disarmed, the watchdog runs from before the first protected process starts until the last one
- * is proven to be gone. Once the lease and its grace period have expired, it is petted only while every
- * protected process is proven to be frozen.
+ * Unless HA is disarmed (turned off), the watchdog runs from before the first protected process starts until
+ * the last one is proven to be gone. Once the lease and its grace period have expired, it is petted only
+ * while every protected process is proven to be frozen.
  *
  * Each pet directly follows a reading of the clock, so a keeper that stalls between the two pets too late at
  * most once. The failover timeout includes a second watchdog timeout for that case.
@@ -130,8 +131,8 @@ export class Watchdog {
   }
 
   /**
-   * An IPMI controller fails requests while it restarts. That must not end the keeper, and all guests with
-   * it.
+   * Pets or stops the watchdog, and only logs a failure. An IPMI controller fails requests while it restarts.
+   * That must not end the keeper, and all guests with it.
    */
   #try(action: 'pet' | 'stop'): void {
     try {

@@ -1,8 +1,9 @@
 /**
- * Pauses and destroys Xen domains for the keeper (docs/internals/fencing.md, "Xen domains"). A domain is not
- * a process, so it does not die with the keeper or with its monitor, the process that creates it. Only Xen's
- * own list is proof that it is gone. While `xl` hangs or fails nothing is proven, and the watchdog resets the
- * host if the lease expires.
+ * Pauses and destroys Xen domains for the keeper, the supervisor process that fences the host's guests
+ * (docs/internals/fencing.md, "Xen domains"). A domain is not a process, so it does not die with the keeper
+ * or with its monitor, the process that creates it. Only Xen's own list is proof that it is gone. While `xl`
+ * hangs or fails nothing is proven, and the watchdog resets the host if its lease to run HA-managed guests
+ * expires.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,7 +26,7 @@ const look_ms = 10;
 const longest_look_ms = 1_000;
 const sweep_timeout_ms = 120_000;
 
-/** Why a protected domain must not run on a host with this watchdog; '' if it may. */
+/** Returns why an HA-managed domain must not run on a host with this watchdog, or '' if it may. */
 export function domainRefusal(watchdog: Pick<WatchdogFacts, 'identity'> | null): string {
   // softdog stops with dom0, while the other domains keep running.
   if (watchdog !== null && !/^software watchdog/i.test(watchdog.identity)) return '';
@@ -44,7 +45,7 @@ export class XenDomain {
    * once, and leaves other programs' pauses in place.
    */
   readonly #paused_ids = new Set<number>();
-  /** A pause must not overtake an earlier `xl unpause`. */
+  /** Runs pauses and unpauses in order, because a pause must not overtake an earlier `xl unpause`. */
   #queue: Promise<void> = Promise.resolve();
   #halted = false;
 
@@ -157,7 +158,10 @@ export class DomainRecords {
     this.#prefix = `${boot}.`;
   }
 
-  /** Call it when the boot gets another number, which happens only while there are no domains. */
+  /**
+   * Call it when the host's boot counter is raised without a reboot, which happens only while there are no
+   * domains.
+   */
   setBoot(boot: number): void {
     this.#prefix = `${boot}.`;
   }

@@ -1,8 +1,8 @@
 /**
- * Byte streams between two members, which carry consoles. A stream starts with a hello that names its
+ * Byte streams between two cluster nodes, which carry consoles. A stream starts with a hello that names its
  * purpose, and then carries raw bytes in frames. Flow control reaches from end to end: when the reader
  * pauses, the writer's `write` starts to return false. If the writer keeps writing anyway, the stream is
- * aborted, so that the agent does not run out of memory.
+ * aborted, so that the process does not run out of memory.
  */
 
 import type { CarrierStream, MeshEnv } from './carrier.ts';

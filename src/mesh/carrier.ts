@@ -1,8 +1,8 @@
 /**
- * The interface between the mesh and the network below it, which is called a carrier. A carrier provides
- * authenticated connections with ordered byte streams. libp2p is one carrier and the simulated network is
- * another, and all code above them (framing, calls, pings, redialling) is shared. A carrier proves who the
- * remote peer is, but does not decide what the peer may do.
+ * The interface between the mesh (the connections between the cluster's nodes) and the network below it,
+ * which is called a carrier. A carrier provides authenticated connections with ordered byte streams. libp2p
+ * is one carrier and the simulated network is another, and all code above them (framing, calls, pings,
+ * redialling) is shared. A carrier proves who the remote peer is, but does not decide what the peer may do.
  */
 import type { ReplicaEnv } from '../consensus/types.ts';
 import type { MeshProtocol } from './limits.ts';
@@ -64,8 +64,8 @@ export interface Carrier {
   readonly peer_id: string;
   readonly addresses: readonly string[];
   /**
-   * Opens a new connection, and never reuses one. A dial does not wait for a dial on the other network.
-   * Rejects with {@link DialError}.
+   * Opens a new connection, and never reuses one. Hosts may share a primary and a secondary network, and a
+   * dial on one does not wait for a dial on the other. Rejects with {@link DialError}.
    */
   dial(
     peer_id: string,

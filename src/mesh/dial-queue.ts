@@ -11,7 +11,10 @@ export type Dial = (done: () => void) => void;
 
 export class DialQueue {
   readonly #env: MeshEnv;
-  /** Each link has at most one entry. */
+  /**
+   * The dials that wait for a slot. The link to a peer always passes the same function, so it has at most one
+   * entry.
+   */
   readonly #waiting = new Set<Dial>();
   #running = 0;
   #starting = false;
@@ -26,7 +29,7 @@ export class DialQueue {
   }
 
   #startNext(): void {
-    // A dial may be done before it returns.
+    // This guards against recursion, because a dial may call `done` before it returns.
     if (this.#starting) return;
     this.#starting = true;
     for (const dial of this.#waiting) {

@@ -1,7 +1,7 @@
 /**
- * Queries that go to every node. A non-voter sends them through a voter, which is connected to every node
- * already, and so saves a handshake with each. The node sees the voter as the caller, so only methods that
- * read and that do not care who asks may be listed here.
+ * Forwards the queries that go to every node. A node that does not vote in Raft sends them through a voter,
+ * which is connected to every node already, and so saves a handshake with each. The receiving node sees the
+ * voter as the caller, so only methods that read and that do not care who asks may be listed here.
  */
 import { z } from 'zod';
 import { type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';

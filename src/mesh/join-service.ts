@@ -177,7 +177,10 @@ export async function requestJoin(
   throw new RpcError(code, `cannot join through ${peer_id}: ${failures.join('; ')}`);
 }
 
-/** A peer that is not open for joining ends the connection after the handshake, or refuses the stream. */
+/**
+ * Opens the stream for the join request, and throws a {@link DialError} if that fails. A peer that is not
+ * open for joining ends the connection after the handshake, or refuses the stream.
+ */
 async function openJoinStream(connection: CarrierConnection, signal: AbortSignal): Promise<CarrierStream> {
   try {
     return await connection.openStream(join_protocol, signal);

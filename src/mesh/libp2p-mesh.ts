@@ -9,8 +9,8 @@ export interface CreateMeshOptions {
   /** From `loadOrCreateIdentity`. */
   readonly private_key: PrivateKey;
   /**
-   * This host's member number, or 0 while it is in no cluster. `setPeers` replaces it if the list contains
-   * this host's peer ID.
+   * This host's Raft member number, or 0 while it is in no cluster. `setPeers` replaces it if the list
+   * contains this host's peer ID.
    */
   readonly self_member: number;
   /** Multiaddrs; port 0 takes a free one (see `RawMesh.addresses`). */

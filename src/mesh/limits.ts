@@ -1,6 +1,7 @@
 /**
- * All size limits, counts and timeouts of the mesh. Every queue and every wait in the mesh is bounded by one
- * of them.
+ * All size limits, counts and timeouts of the mesh, which connects the cluster's nodes (members). Every queue
+ * and every wait in the mesh is bounded by one of them. In a full mesh, all pairs of nodes stay connected.
+ * Otherwise only some links are standing (always open), and the others are opened on demand.
  */
 export const mesh_limits = {
   /** Largest frame on the raft and rpc streams. Snapshot chunks are at most 1 MiB; the rest is headroom. */
@@ -10,7 +11,10 @@ export const mesh_limits = {
    * it needs and newer frames are more useful.
    */
   raft_queue_bytes: 8 * 1024 * 1024,
-  /** Unsent rpc requests and notes per peer; beyond it calls fail with `busy` and notes are dropped. */
+  /**
+   * The limit of unsent RPC requests and progress messages for each peer. Beyond it, calls fail with `busy`
+   * and progress messages are dropped.
+   */
   rpc_queue_bytes: 8 * 1024 * 1024,
   /**
    * The limit of unsent RPC frames of any kind. A peer that lets this many answers pile up is not reading,
@@ -49,8 +53,8 @@ export const mesh_limits = {
   /** How many Raft frames may wait for a link to open. */
   backlog_frames: 8,
   /**
-   * A link on demand is closed after this long without use. It must exceed `linger_ms` and the heartbeat of
-   * relays.
+   * A link on demand is closed after this long without use. It must exceed `linger_ms`, and the heartbeat
+   * interval of the nodes that relay Raft entries to others.
    */
   idle_close_ms: 15_000,
   /** A link that was up this long starts again with the shortest redial delay. */
@@ -85,7 +89,7 @@ export const mesh_limits = {
   max_timeout_factor: 3,
   /**
    * With two networks, both connections are tested when a frame has had no reply for this long. It exceeds
-   * the renewal interval.
+   * the usual interval between a node's lease renewals.
    */
   doubt_ms: 1200,
   /**
@@ -117,7 +121,7 @@ export const mesh_limits = {
   max_visitors: 32,
   visitor_ms: 15_000,
   join_frame_bytes: 64 * 1024,
-  /** The answer lists every node, with about 120 bytes each. */
+  /** The size limit of the answer to a join request, which lists every node with about 120 bytes each. */
   join_answer_bytes: 1024 * 1024,
   join_max_active: 4,
   join_timeout_ms: 10_000,

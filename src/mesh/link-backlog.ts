@@ -1,6 +1,6 @@
 /**
- * The calls and Raft frames that wait for a link to open. Nothing in it has been sent, and both parts are
- * bounded.
+ * The calls and Raft frames that wait for the connection to another node to open. Nothing in it has been
+ * sent, and both parts are bounded.
  */
 import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';

@@ -1,12 +1,14 @@
 /**
- * One connection to a member, with its two long-lived streams for Raft and RPC. The session is *open* once
- * the peer's hello has arrived. It ends, together with all its calls, in any of these cases:
+ * One connection to another node of the cluster (a member), with its two long-lived streams for Raft and RPC.
+ * The session is *open* once the peer's hello has arrived. It ends, together with all its calls, in any of
+ * these cases:
  * - Either stream or the connection closes.
  * - The peer violates the protocol.
  * - Nothing has been received for too long.
  * - The Raft stream has been blocked for as long, even if the RPC stream still answers.
  *
- * A peer of another cluster generation is *refused*: the two sides exchange their hellos and nothing else.
+ * A peer of another cluster generation (a counter of forced cluster recoveries) is *refused*: the two sides
+ * exchange their hellos and nothing else.
  *
  * The session has one timer, which is set to its next deadline, so an idle session costs nearly nothing. An
  * idle on-demand session is *released*: this side stops using it and asks the peer to close it, which the
@@ -52,7 +54,7 @@ export class LinkSession {
   readonly #rpc_channel: FrameChannel;
   #state: 'greeting' | 'open' | 'refused' | 'ended' = 'greeting';
   #heard_ms: number;
-  /** When the first frame since `heard_ms` was sent. */
+  /** When the first frame was sent after the last one was received (`heard_ms`). Null if none was. */
   #unanswered_ms: number | null = null;
   /** When the session ends unless the peer answers the ping that was sent. */
   #give_up_ms: number | null = null;
@@ -214,7 +216,10 @@ export class LinkSession {
     this.#rpc_channel.send(encodeRpcFrame({ kind: 'prefer' }));
   }
 
-  /** Sets the timer again after the kind of the link has changed. */
+  /**
+   * Sets the timer again after the kind of the link has changed, which determines whether it stays open while
+   * idle and how often it is pinged.
+   */
   kindChanged(): void {
     this.#checkBy(this.#parts.env.now_ms());
   }
@@ -255,7 +260,8 @@ export class LinkSession {
 
   #signaled(kind: 'request' | 'release' | 'keep'): void {
     const now_ms = this.#parts.env.now_ms();
-    // The two ends see the last use at slightly different times.
+    // Half of the idle time is enough here, because the two ends see the last use at slightly different
+    // times.
     const idle = now_ms - this.#used_ms >= mesh_limits.idle_close_ms / 2 && !this.#busy;
     if (kind !== 'release') {
       this.#used_ms = now_ms;

@@ -1,7 +1,8 @@
 /**
- * The links to one member: one on the primary network, and one on the secondary network if both hosts have
- * that (docs/internals/mesh.md, "Two networks"). The member is up while either is connected, and both always
- * lead to the same agent process. Calls and frames that find neither open wait here.
+ * The links to one other node of the cluster (a member): one on the primary network, and one on the secondary
+ * network if both hosts have that (docs/internals/mesh.md, "Two networks"). The member is up while either is
+ * connected, and both always lead to the same agent process. Calls and frames that find neither open wait
+ * here.
  */
 import type { CarrierConnection, CarrierStream } from './carrier.ts';
 import { type LinkProtocol, link_protocols, mesh_limits } from './limits.ts';
@@ -174,8 +175,8 @@ export class MemberLinks {
   }
 
   /**
-   * A call that is sent into a failed network has an unknown outcome, and would fail its job. A ping costs
-   * less.
+   * Sends the call only after a quiet connection has answered a ping. A call that is sent into a failed
+   * network has an unknown outcome, and would fail its job.
    */
   #confirmFirst<T>(session: LinkSession, options: CallOptions, use: SessionUse<T>): Promise<T> {
     if (this.#unconfirmed.empty) session.confirm(() => this.#sendUnconfirmed());
@@ -215,7 +216,8 @@ export class MemberLinks {
 
   #planNetworks(): void {
     const { addresses, secondary_address } = this.#peer;
-    // An agent of a full mesh takes any further connection for a sign that its peer has restarted.
+    // No secondary link is used while all nodes are connected to all others (a full mesh), because a node in
+    // that mode takes any further connection for a sign that its peer has restarted.
     if (secondary_address === undefined || this.#kind === 'full' || this.#is_old_release) {
       this.#dropSecondary();
       this.#primary.setAddresses(addresses);
@@ -270,7 +272,8 @@ export class MemberLinks {
   }
 
   /**
-   * A former primary address may have become the secondary one. Both connections would then fail together.
+   * Ends the primary connection if its address has become the peer's secondary one. Both connections would
+   * otherwise use the same network, and fail together.
    */
   #separateNetworks(): void {
     const { addresses, secondary_address = '' } = this.#peer;
@@ -287,7 +290,8 @@ export class MemberLinks {
       this.#parts.onPeer(this.member, false);
       return;
     }
-    // The peer may be dead, and an idle connection would hide that for a minute.
+    // Ping the remaining connection. The peer may be dead, and an idle connection would hide that for a
+    // minute.
     left.challenge();
     this.#choice.switchTo(other);
     if (!this.#unconfirmed.empty) left.confirm(() => this.#sendUnconfirmed());

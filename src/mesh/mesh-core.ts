@@ -1,6 +1,7 @@
 /**
- * The implementation of the mesh, on top of any carrier (the network below it). It admits peers, keeps the
- * links to the members, and provides calls, byte streams and the join protocol. It guarantees two things:
+ * The implementation of the mesh, which connects the cluster's nodes (members), on top of any carrier (the
+ * network below it). It admits peers, keeps the links to the members, and provides calls, byte streams and
+ * the join protocol. It guarantees two things:
  * - A peer that is not in the last `setPeers` can use only the join protocol, and only while joining is open.
  * - A member is reported up only while both its streams are open, and is reported down as soon as either
  *   fails.
@@ -37,8 +38,8 @@ export interface MeshCoreOptions {
    */
   readonly generation: number;
   /**
-   * By default, the host is in the first generation of its cluster, and does not report peers of other
-   * generations.
+   * Supplies the cluster's generation, which counts its forced recoveries. By default, the host is in the
+   * first generation, and does not report peers of other generations.
    */
   readonly cluster?: MeshCluster;
 }

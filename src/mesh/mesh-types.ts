@@ -1,7 +1,8 @@
 /**
- * The interface of the mesh, which is the network between the agents. It provides authenticated connections
- * between members, with one long-lived stream for each pair and purpose, and remote calls. It is implemented
- * over libp2p, and in memory for sim/ and tests.
+ * The interface of the mesh, which is the network between the agents (the Skein daemons) of the cluster's
+ * nodes. A node is called a member here, and is identified by its Raft member number. The mesh provides
+ * authenticated connections between members, with one long-lived stream for each pair and purpose, and remote
+ * calls. It is implemented over libp2p, and in memory for sim/ and tests.
  */
 import type { Transport } from '../consensus/types.ts';
 import type { Topology } from './standing-links.ts';
@@ -49,8 +50,8 @@ export interface HostClaim {
   readonly machine: { readonly id: string; readonly boot_id: string };
   readonly name: string;
   /**
-   * The boot number of its node that the host may claim according to its own copy of the cluster state, or 0
-   * if there is none.
+   * The value of its node's boot counter that the host may claim according to its own copy of the cluster
+   * state, or 0 if there is none.
    */
   readonly rightful_boot: number;
 }
@@ -151,8 +152,9 @@ export interface RawMesh {
   onPeer(handler: (member: number, up: boolean) => void): () => void;
   /**
    * Calls `method` on a member (itself too, without the network). Rejects with {@link RpcError}. `onNote`
-   * gets what the handler sends before its answer. Every call has a timeout; notes extend nothing. It waits
-   * for one attempt to connect, unless the link is standing and known to be down.
+   * gets the progress messages that the handler sends before its answer. Every call has a timeout, which
+   * these messages do not extend. It waits for one attempt to connect, unless the link is standing and known
+   * to be down.
    */
   call(member: number, method: string, params: unknown, options: CallOptions): Promise<unknown>;
   /**

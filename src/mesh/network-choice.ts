@@ -1,6 +1,6 @@
 /**
- * Chooses which of two connections to a member carries new frames and calls (docs/internals/mesh.md, "Two
- * networks").
+ * Chooses which of two connections to another node, one on each network, carries new frames and calls
+ * (docs/internals/mesh.md, "Two networks").
  *
  * A connection is judged only by comparison: it has failed if it stays silent while the peer answers on the
  * other one. A stalled or dead peer answers on neither, so it causes no switch. A needless switch loses
@@ -145,7 +145,10 @@ export class NetworkChoice {
     });
   }
 
-  /** Answers are counted instead of time, because a process that was stalled has not read its sockets yet. */
+  /**
+   * Switches away from the silent network, and later ends its connection, as the other one keeps answering.
+   * Answers are counted instead of time, because a process that was stalled has not read its sockets yet.
+   */
   #compare(test: Test, silent: MeshNetwork): void {
     const { env, sessionOn, dial } = this.#parts;
     const other = otherNetwork(silent);

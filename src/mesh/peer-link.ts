@@ -1,12 +1,13 @@
 /**
- * The link to one member on one network: it gets a connection when its kind or a caller asks for one
- * (docs/internals/mesh.md).
+ * The link to one other node (a member) on one network (docs/internals/mesh.md). Depending on its kind, it is
+ * standing (always connected), or connects when a caller needs it.
  *
- * In a full mesh only the lower peer ID dials. The other side may *knock*: an authenticated connection that
- * carries nothing and means "dial me now", so that a restarted host does not wait for the end of a back-off.
- * Otherwise either side dials. If both do, the lower peer ID greets on only one of the connections, so only
- * one ever carries a call. A newer connection replaces the one in use, unless it is from before the peer
- * restarted, or from a host that is not admitted although it has the peer's key (`MeshHosts`).
+ * In a full mesh, where all nodes are connected to each other, only the lower peer ID dials. The other side
+ * may *knock*: an authenticated connection that carries nothing and means "dial me now", so that a restarted
+ * host does not wait for the end of a back-off. Otherwise either side dials. If both do, the lower peer ID
+ * greets on only one of the connections, so only one ever carries a call. A newer connection replaces the one
+ * in use, unless it is from before the peer restarted, or from a host that is not admitted although it has
+ * the peer's key (`MeshHosts`).
  */
 
 import { Backoff } from '../runtime/backoff.ts';
@@ -90,7 +91,10 @@ export class PeerLink {
   /** When this side greeted on a connection that it had dialled; null once that connection has ended. */
   #outbound: { readonly session: LinkSession; readonly since_ms: number; readonly address: string } | null =
     null;
-  /** Since when connections have been failing; null before the first attempt, and after a release. */
+  /**
+   * Since when connections have been failing. Null before the first attempt, while a connection is open, and
+   * after an idle connection was closed.
+   */
   #down_since_ms: number | null = null;
   /** The end of the back-off. */
   #retry_ms = 0;
@@ -157,7 +161,8 @@ export class PeerLink {
       now_ms - Math.max(this.#knocked_ms, this.#down_since_ms ?? this.#made_ms) >
       mesh_limits.knock_again_ms
     )
-      // The peer may have missed that the feature level was lowered, and then does not dial by itself.
+      // Knock again, because the peer may have missed that the cluster has returned to a full mesh (when its
+      // feature level was lowered), and then does not dial by itself.
       this.#knock();
   }
 
@@ -174,7 +179,7 @@ export class PeerLink {
       this.#dialNow();
       return;
     }
-    // A dial from this side would now be a second handshake.
+    // Postpone this side's own dial, which would only be a second handshake with the same peer.
     this.#retry_ms = now_ms + mesh_limits.young_dial_ms;
     const half = this.#halfOf(connection);
     connection.onClose(() => {
@@ -197,7 +202,10 @@ export class PeerLink {
     return this.#kind === 'full' && !this.#lower;
   }
 
-  /** A caller does not wait for a standing link that is known to be down. */
+  /**
+   * Whether a caller should wait for this link to connect. It does not wait for a standing link that is known
+   * to be down.
+   */
   get worth_waiting(): boolean {
     if (this.#current !== null || this.#kind === 'on-demand') return true;
     return this.#kind !== 'full' && this.#down_since_ms === null;

@@ -1,7 +1,8 @@
 /**
- * Calls to a member that can only be reached through a third member (docs/internals/mesh.md, "Calls through a
- * peer"). The mesh does not search for such a route. The agent sets a route that has just carried a granted
- * lease renewal. A host that is refused as a clone of another gets no lease, so it gets no route either.
+ * Calls to a node (member) that can only be reached through a third node (docs/internals/mesh.md, "Calls
+ * through a peer"). The mesh does not search for such a route. The agent sets a route over which a renewal of
+ * the node's lease has just been granted. A host that is refused as a clone of another gets no lease, so it
+ * gets no route either.
  */
 import { z } from 'zod';
 import type { MeshEnv } from './carrier.ts';

@@ -1,6 +1,7 @@
 /**
- * Decides which links a host keeps open although it has nothing to send (docs/internals/mesh.md). The rule is
- * symmetric, so two hosts with the same members and voters agree about their link.
+ * Decides which links to other nodes (members) a host keeps open although it has nothing to send
+ * (docs/internals/mesh.md). Such a link is called standing. The rule is symmetric, so two hosts with the same
+ * members and Raft voters agree about their link.
  */
 import { mesh_limits } from './limits.ts';
 
@@ -38,8 +39,9 @@ export function standingLinks(
 }
 
 /**
- * A host that is not in the list has no neighbours. Such a host is still replaying the Raft log from before
- * it joined.
+ * Returns the nearest members on both sides of `self`, with all member numbers arranged in a ring. A host
+ * that is not in the list has no neighbours. Such a host is still replaying the Raft log from before it
+ * joined.
  */
 function ringNeighbours(self: number, members: readonly number[]): readonly number[] {
   const ring = members.toSorted((a, b) => a - b);

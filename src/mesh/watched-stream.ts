@@ -1,7 +1,13 @@
-/** Reports the end of a byte stream to its link, which must stay open until then. */
+/**
+ * Reports the end of a byte stream to the connection that carries it, which must not be closed as idle until
+ * then.
+ */
 import type { CarrierStream } from './carrier.ts';
 
-/** Returns the same stream. `onEnd` may be called more than once. */
+/**
+ * Returns a wrapper of the stream that calls `onEnd` when it closes or is aborted. `onEnd` may be called more
+ * than once.
+ */
 export function watchStream(stream: CarrierStream, onEnd: () => void): CarrierStream {
   return {
     get writable(): boolean {

@@ -43,7 +43,8 @@ function endingText(ending: GuestEnding): string {
 }
 
 /**
- * Returns why the guest ended in its current epoch, if its node has reported that.
+ * Returns why the guest ended, if its node has reported that for the instance's current epoch (a counter of
+ * its ownership changes).
  * @param report The report of the instance's node.
  */
 export function reportedEnding(

@@ -16,7 +16,7 @@ interface HaltTraits {
    * guest is expected to resume it.
    */
   readonly resume_after_s?: number;
-  /** The verb of `skein instance` that makes the guest run if nothing else does. */
+  /** The subcommand of `skein instance` that makes the guest run if nothing else does. */
   readonly remedy: 'startup' | 'reboot';
 }
 

@@ -35,7 +35,10 @@ export interface HostProblem {
    * failures are shown as one problem.
    */
   readonly over?: 'primary' | 'secondary';
-  /** The agents of these peers, by their UUIDs, can be reached only over the other network. */
+  /**
+   * The network that has failed, and the UUIDs of the nodes whose agents can be reached only over the other
+   * network.
+   */
   readonly network?: { readonly name: 'primary' | 'secondary'; readonly peers: readonly string[] };
   /**
    * The problem is only advice, and nothing has failed. `cluster verify` and `host check` show it, but it
@@ -46,7 +49,7 @@ export interface HostProblem {
    * The agents are connected although this path fails, for example because the peer opened the connection.
    */
   readonly is_bypassed?: true;
-  /** A failover prefers other nodes. */
+  /** If set, a failover prefers other nodes to this one as its destination. */
   readonly avoid?: true;
   /** The UUIDs of networks in which guests on this node cannot reach all others. */
   readonly cuts_off?: readonly string[];
@@ -104,6 +107,9 @@ export interface ProbeReport {
 /** The name of the probe that finds out which guests could start on its host. */
 export const start_checks = 'start checks';
 
-/** Whether the problem says that the agent of its node has no connection to that of its `peer`. */
+/**
+ * Returns whether the problem means that the Skein agent (the daemon) of its node has no connection to the
+ * agent of its `peer`.
+ */
 export const cutsAgents = ({ id, is_bypassed }: HostProblem): boolean =>
   id.startsWith('agent-port/') && !is_bypassed;

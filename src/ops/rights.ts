@@ -24,7 +24,10 @@ export interface RightsCheck {
 type Permit = (check: RightsCheck, op: OpInput) => OpInput;
 
 interface ObjectRights {
-  /** The token needs `kind:verb` for the object that the parameter `KIND_name` names. */
+  /**
+   * The caller needs the right `kind:verb`, such as `instance:modify`, for the object that the parameter
+   * `KIND_name` names.
+   */
   readonly kind: NamedKind;
   readonly verb: RightVerb;
   /**
@@ -33,7 +36,10 @@ interface ObjectRights {
    * (`hvparams`, `ndparams`).
    */
   readonly params?: readonly string[];
-  /** `new_name` names a copy, so the token needs `export` for the original instead of `remove`. */
+  /**
+   * Set if the parameter `new_name` names a copy and not a renamed object. The caller then needs the right
+   * `export` for the original instead of `remove`.
+   */
   readonly copies?: true;
   /** Makes further checks. */
   readonly permit?: Permit;

@@ -1,9 +1,11 @@
 /**
- * The types of opcodes, and the ports through which the job engine reaches the rest of the system.
+ * The types of opcodes, and the interfaces (ports) through which the job engine reaches the rest of the
+ * system.
  *
- * An opcode is a durable function that runs on the leader. Everything that it does or reads goes through
- * {@link OpContext}, and is recorded in the Raft log before the next step begins. A new leader replays the
- * function from the top, and gets the recorded results instead of repeating the steps.
+ * An opcode is a durable function that runs on the leader. Everything that it does or reads is a step: it
+ * goes through {@link OpContext}, and is recorded in the Raft log before the next step begins. A step that
+ * runs on a node is a remote call, which is called a verb. A new leader replays the function from the top,
+ * and gets the recorded results instead of repeating the steps.
  */
 
 import type { StateView } from '../config/api.ts';
@@ -52,11 +54,14 @@ export type Question =
       readonly filter: readonly unknown[] | null;
     };
 
-/** The requests that jobs make to another site. */
+/**
+ * The requests that jobs make to another site, which is a cluster that is paired with this one for disaster
+ * recovery. A standby is the stopped copy of an instance at the site that does not run it.
+ */
 export interface SitePorts {
   /**
-   * Exchanges the instances' roles with the other site now. Resolves with null once its answer has been
-   * applied, or with a description of the problem.
+   * Tells the other site now which site is the primary of each instance, and learns its view. Resolves with
+   * null once its answer has been applied, or with a description of the problem.
    */
   contact(site: string): Promise<string | null>;
   /** Checks whether the given standbys at the local site would work. */
@@ -79,7 +84,8 @@ export interface SitePorts {
    */
   outOfSync(site: string, instances: string[]): Promise<readonly string[]>;
   /**
-   * Begins or continues the comparison of the standbys at that site. Null if its feature level is too low.
+   * Has the other site begin or continue to compare the disks of its standbys with their checksums. Resolves
+   * with null if its feature level is too low.
    */
   verify(site: string, instances: string[], since: number | null): Promise<StandbyChecks | null>;
 }
@@ -128,8 +134,8 @@ export interface OpsPorts {
    */
   ping(node_uuid: string, signal: AbortSignal): Promise<void>;
   /**
-   * Waits a few seconds for a node to apply the current network filters, and returns the reasons why it has
-   * not. It never rejects.
+   * Waits a few seconds for a node to apply the current packet filters of its guests' NICs, and returns
+   * messages that say why it has not. It never rejects.
    */
   filterProblems(node_uuid: string): Promise<readonly string[]>;
   /** Absent in tests without a second site. */
@@ -149,8 +155,9 @@ export interface OpsPorts {
   /** Live data of nodes, as of their last lease renewal; undefined when the leader has none. */
   live(node_uuid: string): LiveNode | undefined;
   /**
-   * Returns the fencing evidence that allows the leader to act on this node's loss right now, or null if
-   * there is none. With `instance_uuid`, it also counts if the node has given up that instance.
+   * Returns the proof (fencing evidence) that this node's guests have stopped, which allows the leader to act
+   * on the node's loss right now. Returns null if there is none. With `instance_uuid`, it also counts if the
+   * node has given up that instance.
    */
   evidence(node_uuid: string, instance_uuid?: string): import('../config/model.ts').Evidence | null;
   /**
@@ -287,7 +294,10 @@ export interface LiveNode extends DiskSpace {
     /** Why the attempts to resync fail. */
     readonly stall_cause?: string;
   }[];
-  /** The write path of each primary replica on this node that is connected to its secondary, by disk UUID. */
+  /**
+   * How writes reach the secondary replica, for each mirrored disk on this node that is connected to its
+   * secondary. The keys are disk UUIDs.
+   */
   readonly write_paths?: Readonly<Record<string, WritePath>>;
   readonly os: readonly string[];
   /** The feature levels that the node's agent supports. If undefined, it supports only level 1. */
@@ -307,9 +317,15 @@ export interface LiveNode extends DiskSpace {
   readonly ailing?: string;
   /** One sentence for each storage directory that hangs or fails. Undefined if there are none. */
   readonly storage_problems?: readonly string[];
-  /** The reason of each storage problem. Releases up to 0.2.0 do not report them. */
+  /**
+   * The machine-readable reason for each entry of `storage_problems`. Releases up to 0.2.0 do not report
+   * them.
+   */
   readonly storage_reasons?: readonly ErrorInfo[];
-  /** The network filters and services that fail, or were just repaired. Undefined if there are none. */
+  /**
+   * Messages about the packet filters and the services for guests, such as DHCP and DNS, that fail on this
+   * node or were just repaired. Undefined if there are none.
+   */
   readonly network_problems?: readonly string[];
   /** The NICs of running guests that the node cannot restore. Undefined if there are none. */
   readonly broken_nics?: readonly BrokenNic[];
@@ -319,7 +335,10 @@ export interface LiveNode extends DiskSpace {
   readonly copies?: readonly NodeCopy[];
   /** The results of the host's health checks. Undefined if it runs an earlier release. */
   readonly probes?: ProbeReport;
-  /** The guests that shut themselves down on this node, each with its epoch. Undefined if there are none. */
+  /**
+   * The guests that shut themselves down on this node, each with the epoch (the instance's ownership counter)
+   * under which it ran. Undefined if there are none.
+   */
   readonly ended?: readonly { readonly uuid: string; readonly epoch: number }[];
   /**
    * Why guests that should run on this node have ended. An entry stays until its guest runs again. Undefined

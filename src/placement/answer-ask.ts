@@ -1,10 +1,11 @@
 /**
  * Answers the placement requests of a live cluster: it finds nodes for a new instance, finds another node for
- * an instance that must move, or checks whether an instance may be on a given node.
+ * an instance that must move, or checks whether an instance may be on a given node. It works on a "table",
+ * which is a model of the nodes' resources and instances.
  *
  * allocate.ts makes the choice. Among the nodes with enough capacity, it prefers those that keep the cluster
- * N+1 redundant, and then the lowest cluster score. An instance that must move may exceed a node's soft
- * limits if it fits nowhere else.
+ * N+1 redundant, and then the lowest cluster score (the best balance). An instance that must move may exceed
+ * a node's soft limits if it fits nowhere else.
  */
 
 import {
@@ -200,7 +201,8 @@ function placeOnUsable(
     const found = avoided.size === 0 ? null : searchWithout(avoided, may_force);
     return found?.nodes?.length ? found : null;
   };
-  // A health check may be wrong or outdated, so the last search does not exclude any node because of one.
+  // The searches avoid fewer and fewer nodes. A health check may be wrong or outdated, so the last search
+  // does not exclude any node because of one.
   const answer =
     (with_problem.size > with_obstacle.size
       ? (preferring(with_problem.union(unlike), false) ?? preferring(with_problem, true))
@@ -393,8 +395,8 @@ export function withoutPolicies(cluster: PlacementCluster): PlacementCluster {
 }
 
 /**
- * Opens a redundancy check. Unlike the htools, a live cluster does not count offline or drained nodes as
- * failover targets.
+ * Starts an N+1 redundancy check. Unlike Ganeti's placement tools, a live cluster does not count offline or
+ * drained nodes as failover targets.
  */
 function judged({ table, residents, nodes }: Placing, options: RedundancyOptions): Redundancy {
   return openRedundancy(table, residents, nodes, options);

@@ -60,8 +60,8 @@ export type Admission = 'off' | 'warn' | 'refuse';
 /** An instance that is on no node yet. */
 export type WantedInstance = Omit<PlacementInstance, 'primary' | 'secondary'> & {
   /**
-   * The parameter `storage` of its disks, if they have their own. It selects the pool whose space the view
-   * shows.
+   * The disk parameter `storage` (files or logical volumes), if the instance's disks set it themselves. It
+   * selects the storage pool whose free space the view shows.
    */
   readonly storage?: string;
 };
@@ -126,7 +126,7 @@ export type PlacementAsk = AllocateAsk | RelocateAsk | AdmitAsk;
 export interface PlacementAnswer {
   /** The primary node, followed by the secondary if there is one. Null if no node is suitable. */
   readonly nodes: readonly { readonly node: string; readonly name: string }[] | null;
-  /** The score of the examined part of the cluster with the instance placed. Lower is better. */
+  /** The imbalance of the examined part of the cluster with the instance placed. Lower is better. */
   readonly score: number | null;
   /** If no node is suitable, why each examined node was refused, sorted by name. Otherwise it is empty. */
   readonly refused: readonly NodeRefusal[];
@@ -135,7 +135,10 @@ export interface PlacementAnswer {
    * already could not before.
    */
   readonly unsafe: string | null;
-  /** Whether soft limits (ratios, exclusion tags) were ignored, because no node satisfied them. */
+  /**
+   * Whether soft limits were ignored, because no node satisfied them. These are overcommit ratios, and tags
+   * that keep instances on different nodes.
+   */
   readonly forced: boolean;
 }
 

@@ -41,7 +41,10 @@ export interface Search {
   /** Returns why a node that generally accepts instances is excluded for this one, or null. */
   readonly refusalOf: (node: number) => Refusal | null;
   readonly admission: Admission;
-  /** The failure that the {@link admission} check assumes. */
+  /**
+   * The failure, such as that of any one node, that the cluster must still survive if {@link admission} is
+   * not `off`.
+   */
   readonly loss: Loss;
   readonly may_force: boolean;
 }

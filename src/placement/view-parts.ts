@@ -1,7 +1,7 @@
 /**
- * A placement view whose instances are stored separately for each node, so that the code that builds or sends
- * it can skip the nodes on which nothing has changed. The code that runs the search joins the parts with
- * `joinView`.
+ * A placement view (the description of the cluster that placement works on) whose instances are stored
+ * separately for each node. The code that builds or sends it can thus skip the nodes on which nothing has
+ * changed. The code that runs the search joins the parts with `joinView`.
  */
 import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
 import type { PlacementView } from './placement-ask.ts';

@@ -5,8 +5,8 @@ export const backoffDelay = (first: number, most: number, step: number, factor: 
   Math.min(most, first * factor ** step);
 
 /**
- * Counts the steps of {@link backoffDelay}. With `random`, each delay has a jitter of up to a quarter, so
- * that a hundred hosts that lost the same peer do not come back in step.
+ * Returns a longer delay on each call, as {@link backoffDelay} does. With `random`, each delay has a jitter
+ * of up to a quarter, so that a hundred hosts that lost the same peer do not all retry at once.
  */
 export class Backoff {
   readonly #min_ms: number;

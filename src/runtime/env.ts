@@ -23,9 +23,9 @@ export interface Env {
   secret(length: number): Uint8Array;
   log(level: LogLevel, message: string, fields?: Record<string, unknown>): void;
   /**
-   * Logs the reason and exits. The status is normally 70, after which the keeper restarts the agent only a
-   * few times. If `cause` is a full disk (71) or an unsupported feature level (72), the keeper keeps
-   * restarting it.
+   * Logs the reason and exits. The status is normally 70, after which the keeper (the supervisor process)
+   * restarts the agent only after its longest delay. A `cause` that is a full disk (71) or an unsupported
+   * feature level (72) has a status of its own (restart-policy.ts).
    */
   fatal(reason: string, cause?: unknown): void;
 }

@@ -1,6 +1,6 @@
 /**
- * Chooses the agent's exit status after a fatal error. The keeper keeps restarting an agent whose disk is
- * full, because space may be freed, but gives up on one whose disk is broken (see restart-policy.ts).
+ * Chooses the agent's exit status after a fatal error. The status tells the keeper (the supervisor process)
+ * whether an administrator can fix the cause, as with a full disk (see restart-policy.ts).
  */
 import { UnknownLevel } from '../config/levels.ts';
 import { isDiskFull } from '../drivers/process/data-reserve.ts';
@@ -8,7 +8,7 @@ import { disk_full_status, fatal_status, unknown_level_status } from './restart-
 
 export { isDiskFull };
 
-/** The status for `env.fatal`. */
+/** Returns the exit status that `env.fatal` uses for this cause. */
 export function fatalStatus(cause: unknown): number {
   return endStatus(cause) ?? fatal_status;
 }

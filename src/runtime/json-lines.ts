@@ -1,6 +1,7 @@
 /**
- * Reads and writes one JSON object per line, which is the format between the agent and the keeper in both
- * directions. A line that is longer than the limit ends the connection instead of filling memory.
+ * Reads and writes one JSON object per line, which is the format between the agent and its supervisor process
+ * (the keeper) in both directions. A line that is longer than the limit ends the connection instead of
+ * filling memory.
  */
 
 export const max_line_bytes = 1_048_576;

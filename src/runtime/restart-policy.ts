@@ -1,6 +1,7 @@
 /**
- * Decides when the keeper restarts an agent that has exited. The delay doubles from 0.1 s to 10 s. The keeper
- * never stops trying, because only an agent can resume the guests that were paused for lack of one.
+ * Decides when the keeper (the host's supervisor process) restarts an agent that has exited. The delay
+ * doubles from 0.1 s to 10 s. The keeper never stops trying, because only an agent can resume the guests that
+ * were paused for lack of one.
  */
 
 /** The agent's exit status for a broken invariant or a failed disk (EX_SOFTWARE of sysexits.h). */
@@ -46,15 +47,18 @@ export const failover_delay_ms = 45_000;
 const failover_interval_ms = 900_000;
 
 /**
- * The host's HA-managed guests. There are none while HA is disarmed, and they are paused if the lease is
- * about to expire.
+ * The state of the host's HA-managed guests. It is `none` while HA is switched off (disarmed), and `paused`
+ * if the lease is about to expire.
  */
 export type GuardedGuests = 'none' | 'running' | 'paused';
 
 export interface RestartState {
   /** The delay before the next restart after an ordinary exit. */
   readonly delay_ms: number;
-  /** For how long the failures have paused guests. The wait for a failover sets it back to below zero. */
+  /**
+   * For how long the agent's failures have kept guests paused. After a long wait for a failover it is
+   * negative, which postpones the next such wait.
+   */
   readonly failing_ms: number;
 }
 
@@ -68,8 +72,10 @@ export interface RestartDecision {
 }
 
 /**
- * @param status the exit status, or null if a signal ended the agent
- * @param most_ms the longest delay after an ordinary exit or a full disk
+ * Decides how long to wait before the agent is started again.
+ *
+ * @param status The exit status, or null if a signal ended the agent.
+ * @param most_ms The longest delay after an ordinary exit or a full disk.
  */
 export function nextRestart(
   state: RestartState,

@@ -1,4 +1,4 @@
-/** Knows how the background tasks of one agent fare, for its metrics and its health problems. */
+/** Records the outcomes of one agent's background tasks, for its metrics and its health problems. */
 import { isDiskFull } from '../drivers/process/data-reserve.ts';
 
 interface Task {
@@ -18,7 +18,10 @@ export interface TaskReport {
 export interface Tasks {
   ran(task: Task, name: string, error: Error | null, raises_problem: boolean): void;
   stopped(task: Task): void;
-  /** One for each name of the tasks that have run. If several share a name, it describes the worst. */
+  /**
+   * Returns one report for each name of the tasks that have run. If several tasks share a name, it describes
+   * the worst.
+   */
   reports(): readonly TaskReport[];
 }
 
@@ -26,7 +29,10 @@ interface Outcome extends Omit<TaskReport, 'failures'> {
   readonly first_failure_ms: number;
 }
 
-/** A problem needs both, so that neither an election nor one failure of a rare task raises it. */
+/**
+ * A task is reported as a health problem only after both this many failures and `least_failing_ms`, so that
+ * neither a leader election nor one failure of a rare task raises one.
+ */
 const least_failures = 3;
 const least_failing_ms = 300_000;
 
@@ -37,7 +43,7 @@ export function createTaskRegistry(env: { now_ms(): number; wall_s(): number }):
       const [last, now_ms] = [outcomes.get(task), env.now_ms()];
       const first_failure_ms = last && task.failures() > 1 ? last.first_failure_ms : now_ms;
       const is_lasting = task.failures() >= least_failures && now_ms - first_failure_ms >= least_failing_ms;
-      // A full disk has its own problem.
+      // A full disk is already reported as a health problem of its own.
       const problem = error && is_lasting && raises_problem && !isDiskFull(error) ? error.message : null;
       const success_s = error ? (last?.success_s ?? null) : env.wall_s();
       outcomes.set(task, { name, success_s, problem, first_failure_ms });

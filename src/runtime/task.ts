@@ -13,33 +13,39 @@ type Next = Pause | void;
 export interface TaskSpec {
   /** The pause after a run. A function returns null while there is nothing to do. */
   readonly every_ms?: number | (() => Pause);
-  /** The pause before the first run, if it differs. */
+  /** The pause before the first run, if it differs from `every_ms`. */
   readonly first_ms?: Pause;
-  /** The pause after a failed run, if it differs. */
+  /** The pause after a failed run, if it differs from `every_ms`. */
   readonly retry_ms?: number | (() => number);
-  /** How to log a failure, or a function that deals with it. Without this, an error is an uncaught one. */
+  /**
+   * How to log a failure, or a function that handles it. Without this, an error becomes an uncaught
+   * exception.
+   */
   readonly on_failure?: readonly [level: LogLevel, message: string] | ((error: Error) => void);
-  /** Why its failures raise no health problem: they are expected, or already have one. */
+  /**
+   * If set, the task's failures raise no health problem. The text says why: they are expected, or are
+   * reported elsewhere.
+   */
   readonly no_problem?: string;
-  /** It may return the next pause. The signal is aborted when the task stops. */
+  /** Does the work once, and may return the next pause. The signal is aborted when the task stops. */
   run(signal: AbortSignal): Next | Promise<Next>;
 }
 
 export interface Task {
   readonly signal: AbortSignal;
-  /** It neither runs nor has a timer. */
+  /** Whether the task is neither running nor scheduled to run. */
   isIdle(): boolean;
   /** The number of failed runs since the last success. */
   failures(): number;
-  /** Runs it now, or after the delay at the latest. If it is running then, one more run follows. */
+  /** Runs the task now, or after the delay at the latest. If it is running then, one more run follows. */
   wake(delay_ms?: number): void;
   /** Starts the pause of `every_ms` again, unless the task is running. */
   reschedule(): void;
   /** Like {@link reschedule}, but only if the task is idle. */
   resume(): void;
-  /** Logs the error and makes the run a failed one, for a run that goes on with its other work. */
+  /** Logs the error and counts the current run as failed, for a run that goes on with its other work. */
   fail(error: unknown, fields?: Record<string, unknown>): void;
-  /** It does not wait for a run that is under way. */
+  /** Stops the task, without waiting for a run that is under way. */
   stop(): void;
 }
 
@@ -48,18 +54,28 @@ export type TaskEnv = Pick<Env, 'after'> & Partial<Pick<Env, 'log' | 'tasks'>>;
 /** A failure that repeats is logged again after this many runs. */
 const runs_per_log = 100;
 
-/** It goes by name, so that a program with a task need not load Raft and the feature levels. */
+/**
+ * Whether the error must end the agent. It compares the error's name and not its class, so that a program
+ * with a task need not load Raft and the feature levels.
+ */
 export const endsAgent = (error: unknown): boolean =>
   error instanceof Error && (error.name === 'InvariantError' || error.name === 'UnknownLevel');
 
 const pauseOf = (pause: TaskSpec['every_ms']): Pause =>
   typeof pause === 'function' ? pause() : (pause ?? null);
 
-/** @param name a constant for the label of its metrics, or null for a task that has none */
+/**
+ * Starts a background task.
+ *
+ * @param name A constant that labels the task's metrics, or null for a task without metrics.
+ */
 export function startTask(env: TaskEnv, name: string | null, spec: TaskSpec): Task {
   const stopped = new AbortController();
   const { signal } = stopped;
-  /** By their delay. The first one that fires cancels the others. */
+  /**
+   * The functions that cancel the pending timers, by their delay. The first timer that fires cancels the
+   * others.
+   */
   const timers = new Map<number, () => void>();
   const logged = new Set<string>();
   let is_running = false;
@@ -114,7 +130,7 @@ export function startTask(env: TaskEnv, name: string | null, spec: TaskSpec): Ta
     if (failures % runs_per_log === 0) logged.clear();
     const usual = (error && spec.retry_ms) ?? spec.every_ms;
     const pause = typeof chosen === 'number' || chosen === null ? chosen : pauseOf(usual);
-    // The work that failed is gone, and no later run would clear the failure.
+    // The task has nothing left to do, so no later run would clear the failure.
     if (pause === null && usual !== undefined) failures = 0;
     if (name !== null) env.tasks?.ran(task, name, error, spec.no_problem === undefined);
     if (is_woken) run();

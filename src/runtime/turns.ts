@@ -1,18 +1,21 @@
-/** Acts on one thing take turns, in the order they were asked for; acts on different things do not wait. */
+/**
+ * A set of queues by name. Operations on the same name run one at a time, in the order of the calls.
+ * Operations on different names do not wait for each other.
+ */
 
 export interface Turns {
-  /** Runs `act` once every earlier act on `name` has settled, however it settled. */
+  /** Runs `act` once every earlier operation on `name` has succeeded or failed. */
   take<T>(name: string, act: () => Promise<T>): Promise<T>;
   busy(name: string): boolean;
 }
 
-/** The turns on a single thing. */
+/** A queue that runs operations one at a time, in the order of the calls. */
 export interface Queue {
-  /** Runs `act` once every earlier act has settled, however it settled. */
+  /** Runs `act` once every earlier operation has succeeded or failed. */
   take<T>(act: () => Promise<T>): Promise<T>;
-  /** The number of acts that run or wait. Callers use it to bound the queue. */
+  /** The number of operations that are running or waiting. Callers use it to bound the queue. */
   size(): number;
-  /** Resolves when the acts that were asked for so far have settled. It never rejects. */
+  /** Resolves when all operations that were queued so far have settled. It never rejects. */
   settled(): Promise<void>;
 }
 

@@ -8,7 +8,8 @@ import type { Env } from './env.ts';
 
 /**
  * Settles as `act` does, or rejects after the timeout.
- * @param what names the work in the error, or makes the error
+ *
+ * @param what Names the work in the timeout's error, or creates that error.
  */
 export function within<T>(
   after: Env['after'],

@@ -3,7 +3,7 @@
 import { filledLines, TextError } from './decode.ts';
 
 export interface Checksum {
-  /** As OpenSSL names it. */
+  /** The name of the hash algorithm, as OpenSSL spells it. */
   readonly algorithm: string;
   readonly hex: string;
   readonly file: string | undefined;
@@ -53,7 +53,7 @@ const plainName = (name: string): string =>
     .replace(/[-_ ]/g, '')
     .replace(/^blake2b$/, 'blake2b512');
 
-/** Null if the line has no checksum. */
+/** Returns the checksum in the line, or null if it has none. */
 export function checksumInLine(line: string): Checksum | null {
   if (line.length > most_line_chars) return null;
   // GNU's tools begin the line with a backslash if the file name has one.

@@ -18,15 +18,18 @@ export class TextError extends Error {
 
 export interface DecodeOptions {
   /**
-   * Bytes that are not UTF-8 become {@link undecodable}, and the caller refuses the lines where that matters.
-   * For files that must not stop working because of a comment in Latin-1.
+   * If true, bytes that are not UTF-8 become {@link undecodable}, and the caller refuses the lines where that
+   * matters. This is for files that must not stop working because of a comment in Latin-1.
    */
   readonly lenient?: boolean;
 }
 
 export const undecodable = '\ufffd';
 
-/** Without a byte order mark, UTF-16 shows by the zero bytes of its first two characters. */
+/**
+ * Detects the encoding. Without a byte order mark, UTF-16 is recognized by the zero bytes of its first two
+ * characters.
+ */
 function encodingOf([a, b, c, d]: Uint8Array): string {
   if ((a === 0 && b === 0 && d) || (a && c === 0 && d === 0 && (b === 0 || b === 0xfe))) return 'utf-32';
   if ((a === 0xff && b === 0xfe) || (a && b === 0 && c && d === 0)) return 'utf-16le';
@@ -61,26 +64,42 @@ function characters(bytes: Uint8Array, lenient: boolean): string {
   throw new TextError(`it is not UTF-8 (line ${line}): save it as UTF-8, or convert it with iconv`);
 }
 
-/** Text with `\n` as its line end and no byte order mark. @throws TextError */
+/**
+ * Returns the text with `\n` as its line end and no byte order mark.
+ *
+ * @throws TextError
+ */
 export function decodeText(bytes: Uint8Array, { lenient = false }: DecodeOptions = {}): string {
   const text = characters(bytes, lenient);
   const lines = text.includes('\n') ? text.replace(/\r{1,2}(\n|$)/g, '$1') : text.replaceAll('\r', '\n');
-  // Files that were joined with cat have a mark where each of them began.
+  // Files that were joined with cat have a byte order mark where each of them began.
   return lines.replace(/(?<=^|\n)\ufeff+/g, '');
 }
 
-/** @param whole false if more may follow. @throws TextError */
+/**
+ * Refuses an input that is larger than `max_bytes`.
+ *
+ * @param whole False if more bytes may follow.
+ * @throws TextError
+ */
 export function checkSize(size: number, max_bytes: number, whole = true): void {
   if (size > max_bytes) throw new TextError(tooLarge(whole ? size : null, max_bytes), true);
 }
 
-/** `node:fs/promises`, or the calls that are made in the storage helper. */
+/**
+ * The file access that decoding needs: `node:fs/promises`, or the same calls made in the storage helper
+ * process.
+ */
 export interface Files {
   stat(path: string): Promise<{ readonly size: number }>;
   readFile(path: string): Promise<Uint8Array>;
 }
 
-/** A file that is too large is not read. @throws TextError, and what `files` throws */
+/**
+ * Reads and decodes a file. A file that is too large is not read.
+ *
+ * @throws TextError, and what `files` throws
+ */
 export async function decodeFile(
   files: Files,
   path: string,
@@ -91,7 +110,11 @@ export async function decodeFile(
   return decodeText(await files.readFile(path), options);
 }
 
-/** Stops reading as soon as there are more than `max_bytes`. @throws TextError, and what the source throws */
+/**
+ * Reads and decodes a stream. It stops reading as soon as there are more than `max_bytes`.
+ *
+ * @throws TextError, and what the source throws
+ */
 export async function decodeStream(source: AsyncIterable<Uint8Array>, max_bytes: number): Promise<string> {
   const chunks: Uint8Array[] = [];
   let size = 0;

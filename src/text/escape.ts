@@ -14,14 +14,17 @@ const ascii_controls = /[\u0000\u0002-\u0008\u000b\u000c\u000e-\u001b]|\r(?!\n)/
  */
 const other_controls = /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
 
-/** Text that cannot move the cursor or start an escape sequence. JSON keeps its value. */
+/**
+ * Returns the text in a form that cannot move the cursor or start an escape sequence. If the text is JSON, it
+ * still parses to the same value.
+ */
 export function printable(text: string): string {
   return text
     .replace(ascii_controls, '?')
     .replace(other_controls, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** Text that stays on its line: each control character becomes `?`. */
+/** Returns the text as one line: each control character becomes `?`. */
 export function oneLine(text: string): string {
   return text.replace(/[\p{Cc}\u2028\u2029]/gu, '?');
 }

@@ -1,13 +1,13 @@
 /** Recognises files that people mistake for text or for a raw disk image, by their first bytes. */
 
 export interface FileFormat {
-  /** With its article: `a qcow2 image`. */
+  /** The name with its article, such as `a qcow2 image`. */
   readonly name: string;
   /** What to do with such a file. */
   readonly advice: string;
   /** Present if the format is text. A file with a NUL byte is then not reported as this format. */
   readonly is_text?: true;
-  /** The program that Skein unpacks it with, where it is a disk image. */
+  /** The program with which Skein unpacks a disk image that is compressed in this format. */
   readonly decompressor?: string;
   /** Present if Skein can take a disk image out of it. */
   readonly archive?: 'tar' | 'zip';
@@ -75,7 +75,7 @@ const formats: readonly Entry[] = [
   ],
 ];
 
-/** null if the bytes are in none of the known formats. */
+/** Returns the format of the bytes, or null if it is none of the known formats. */
 export function fileFormatOf(bytes: Uint8Array): FileFormat | null {
   const head = String.fromCharCode(...bytes.subarray(0, 512));
   const found = formats.find(([signature]) => signature.test(head));

@@ -1,4 +1,4 @@
-/** Counters and dropped packets in words, for the command line and the web interface. */
+/** Describes firewall counters and dropped packets in words, for the command line and the web interface. */
 
 type Packet = Readonly<
   Record<'source' | 'destination' | 'source_mac' | 'icmp_type', string | null> &
@@ -25,7 +25,10 @@ export const causeText = ({
   readonly rule: string;
 }): string => (group === null ? rule : `rule "${rule}" of ${group}`);
 
-/** Only the first packet of an allowed connection passes the rules. */
+/**
+ * An `allow` rule counts connections and not packets, because only the first packet of an allowed connection
+ * passes the rules.
+ */
 export const countText = (action: string, count: number): string =>
   `${count.toLocaleString('en')} ${action === 'allow' ? 'connection' : 'packet'}${count === 1 ? '' : 's'}`;
 
@@ -36,7 +39,10 @@ interface Total {
   readonly count: number;
 }
 
-/** Returns the text for any rule. The totals leave out the rules that nothing has matched. */
+/**
+ * Returns a function that gives the count of any rule as text. Rules that nothing has matched are missing
+ * from `totals`, and count as 0.
+ */
 export function totalTexts(
   totals: readonly Total[],
 ): (group: string, action: string, rule: string) => string {

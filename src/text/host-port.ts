@@ -5,7 +5,10 @@ export interface HostPort {
   readonly port: number;
 }
 
-/** An IPv6 address needs brackets if a port follows it. */
+/**
+ * Parses `HOST` or `HOST:PORT`, and returns null if the text is invalid. An IPv6 address needs brackets if a
+ * port follows it.
+ */
 export function parseHostPort(text: string, default_port = 0): HostPort | null {
   const bracketed = /^[\da-f]*:[\da-f]*:[\da-f:.]*$/i.test(text) ? `[${text}]` : text;
   const match = /^(?:\[([\da-f:.]{2,45})\]|([a-z\d][a-z\d.-]{0,239}))(?::(\d{1,5}))?$/i.exec(bracketed);

@@ -16,15 +16,25 @@ export const input_limits = {
   cluster_file: 256 * bytes_per_mib,
 } as const;
 
-/** Levels of JSON. Code that walks through a value needs a stack frame for each. */
+/** The maximum nesting of JSON. Code that walks through a value needs a stack frame for each level. */
 export const max_json_depth = 128;
 
-/** Objects and lists in one request. Parsing cannot be interrupted, and they are what makes it slow. */
+/**
+ * The maximum number of objects and lists in one request. Parsing cannot be interrupted, and they are what
+ * makes it slow.
+ */
 export const max_request_containers = 50_000;
-/** Keys of one object in a request. Each copy of a larger object would take tens of milliseconds. */
+/**
+ * The maximum number of keys of one object in a request. Each copy of a larger object would take tens of
+ * milliseconds.
+ */
 export const max_request_keys = 10_000;
 
-/** The reason for a refusal. @param bytes null if the size is unknown, as with a pipe */
+/**
+ * Returns the message for an input that is too large.
+ *
+ * @param bytes Null if the size is unknown, as with a pipe.
+ */
 export function tooLarge(bytes: number | null, max_bytes: number): string {
   const found = bytes === null ? 'it is too large' : `it is too large (${bytes} bytes)`;
   return `${found}: expected ${max_bytes / bytes_per_mib} MiB at most`;

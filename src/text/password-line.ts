@@ -1,4 +1,4 @@
-/** How a password is taken from a file or a pipe. No error repeats the content. */
+/** Reads a password from a file or a pipe. No error repeats the content. */
 import { checkSize, decodeText, filledLines, TextError } from './decode.ts';
 import { input_limits } from './input-limits.ts';
 
@@ -6,7 +6,8 @@ import { input_limits } from './input-limits.ts';
 export function passwordLine(text: string): string | null {
   const [first] = filledLines(text);
   if (first === undefined) return null;
-  // Keeping the space and dropping it could each set a password that nobody knows.
+  // Refuse a space at either end, because both keeping and dropping it could set a password that nobody
+  // knows.
   if (first.line !== first.line.trim())
     throw new TextError(
       `it has a space at the start or end of line ${first.number}, which may or may not be part of the password`,

@@ -5,7 +5,12 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { checkSize, decodeText } from './decode.ts';
 
-/** @param path a path, or 0 for the standard input. @throws TextError, and what `fs` throws */
+/**
+ * Reads and decodes a text file.
+ *
+ * @param path A path, or 0 for the standard input.
+ * @throws TextError, and what `fs` throws
+ */
 export function readTextFileSync(path: string | 0, max_bytes: number): string {
   return decodeText(readBytesSync(path, max_bytes));
 }

@@ -9,7 +9,10 @@ export const redacted = '<redacted>';
 const secret_words = 'password|passwd|passphrase|secret|token|[_-]pw|(?:access|api|private|secret)[_-]?key';
 const secret_name = new RegExp(`^cloud-init-user-data|(?:${secret_words})(?:[_-]hash)?$`, 'i');
 const secret_assignment = new RegExp(`((?:${secret_words})=)[^\\s,]+`, 'gi');
-/** User data has spaces and line breaks, so nothing tells where it ends. */
+/**
+ * Matches cloud-init user data up to the end of the text. It has spaces and line breaks, so nothing tells
+ * where it ends.
+ */
 const quoted_user_data = /(cloud[_-]init[_-]user[_-]data[\w-]{0,32}(?:=|\\?":)).+/is;
 const encrypted = /(?:sealed1|skein-site-1):[\w-]+/g;
 

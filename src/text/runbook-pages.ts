@@ -7,7 +7,10 @@ export interface Signs {
   readonly kinds: readonly string[];
 }
 
-/** By the name of the page in docs/runbooks. The reasons of errors name their runbooks in src/errors. */
+/**
+ * The keys are the names of the pages in docs/runbooks. Errors with a machine-readable reason name their
+ * runbooks in src/errors instead.
+ */
 export const runbooks = {
   'quorum-lost': { title: 'Quorum is lost', kinds: ['quorum-lost', 'no-quorum'] },
   'copied-host': { title: 'A host was copied, or has new hardware', kinds: ['node-copied'] },
@@ -32,7 +35,8 @@ export const runbooks = {
     title: 'A guest does not start',
     kinds: ['instance-down', 'OP_INSTANCE_STARTUP', 'OP_INSTANCE_REBOOT'],
   },
-  // The others cannot tell a failing agent from a dead host, so the page of that case leads here.
+  // Other nodes cannot tell a failing agent from a dead host, so no kind selects this runbook. The runbook
+  // for a dead host links to it.
   'agent-fails': { title: 'An agent keeps failing', kinds: [] },
   'site-lost': { title: 'A site is lost', kinds: ['site-unreachable', 'site-diverged'] },
 } as const satisfies Readonly<Record<string, Signs>>;

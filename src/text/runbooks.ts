@@ -16,11 +16,14 @@ export interface Trouble {
   readonly kind?: string | undefined;
   readonly reason?: Reason | undefined;
   readonly fields?: object;
-  /** It counts only for a problem without a reason. */
+  /** The problem's message. It is used only if the problem has no `reason`. */
   readonly text?: string;
 }
 
-/** The reason names the cause, so it counts before the kind, which may only name an effect. */
+/**
+ * Returns the runbook for a problem, or null. The machine-readable reason names the cause, so it takes
+ * precedence over the kind, which may only name an effect.
+ */
 export function runbookOf({ kind = '', text = '', reason, fields = {} }: Trouble): Runbook | null {
   const entries = Object.entries<Signs>(runbooks) as [Runbook, Signs][];
   return (
@@ -30,7 +33,12 @@ export function runbookOf({ kind = '', text = '', reason, fields = {} }: Trouble
   );
 }
 
-/** A mistyped name or parameter is no failure of the operation itself. @param code Ganeti's error code */
+/**
+ * Describes a failed opcode for `runbookOf`. A mistyped name or parameter is no failure of the operation
+ * itself, so it does not select the opcode's runbook.
+ *
+ * @param code Ganeti's error code.
+ */
 export function failedOp(op_id: string, code: string, info: ErrorInfo): Trouble {
   return ['unknown_entity', 'wrong_input'].includes(code) ? info : { kind: op_id, ...info };
 }
@@ -38,7 +46,10 @@ export function failedOp(op_id: string, code: string, info: ErrorInfo): Trouble 
 export const manual_path = '/ui/manual/';
 
 /**
- * @param manual_url where a node serves the manual. Without one, the link is the file of the Debian package.
+ * Returns the link to a runbook.
+ *
+ * @param manual_url Where a node serves the manual. If it is null, the link is the file of the Debian
+ * package.
  */
 export function runbookLink(runbook: Runbook, manual_url: string | null): string {
   return manual_url === null

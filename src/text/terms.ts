@@ -39,7 +39,10 @@ export const resourceCommand = (resource: string): string =>
 /** Returns the standard term for a node's health, or for one word of its field `condition`. */
 export const conditionTerm = (name: string): string => conditions[name] ?? name;
 
-/** Returns the standard term for the kind of evidence on which an instance got a new owner. */
+/**
+ * Returns the standard term for a kind of evidence, which is the proof that allowed an instance to be
+ * assigned to a new node.
+ */
 export const evidenceTerm = (kind: string): string => evidence_kinds[kind] ?? kind;
 
 /**

@@ -4,7 +4,10 @@
 
 import { isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
 
-/** The parser's own messages may quote the data, which often holds passwords. */
+/**
+ * Explanations by the parser's error code. Its own messages are not used, because they may quote the data,
+ * which often holds passwords.
+ */
 const yaml_reasons: Readonly<Record<string, string>> = {
   TAB_AS_INDENT: 'it is indented with a tab',
   BAD_INDENT: 'the indentation is wrong, or a bracket is not closed',

@@ -1,4 +1,7 @@
-/** Talks to the burn-in guest over its serial console. Every command is safe to repeat. */
+/**
+ * Talks to the test program in a guest of `skein cluster burnin` over its serial console. Every command is
+ * safe to repeat.
+ */
 import { randomInt } from 'node:crypto';
 import { backoffDelay } from '../../../src/runtime/backoff.ts';
 import { createQueue } from '../../../src/runtime/turns.ts';

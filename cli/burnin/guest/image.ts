@@ -1,4 +1,7 @@
-/** The disk image of the burn-in guest. It needs a BIOS, a virtio disk and a serial console. */
+/**
+ * The disk image of the small test guest that `skein cluster burnin` runs. It needs a BIOS, a virtio disk and
+ * a serial console.
+ */
 import { program_base64 } from './program.ts';
 
 export const least_disk_mib: number = 2;

@@ -1,7 +1,7 @@
 /**
- * The messages on the guest's console. Each is a line of eight hexadecimal 32-bit numbers: a tag, a kind,
- * five values and a checksum. A request begins with `?`. An answer begins with `!` and repeats the request's
- * tag.
+ * The messages on the serial console of the test guest that `skein cluster burnin` runs. Each is a line of
+ * eight hexadecimal 32-bit numbers: a tag, a kind, five values and a checksum. A request begins with `?`. An
+ * answer begins with `!` and repeats the request's tag.
  */
 
 /** source/main.c has these two lists in the same order. */

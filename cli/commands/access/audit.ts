@@ -25,7 +25,7 @@ interface AuditOptions extends Pick<Method['params'], 'object' | 'user' | 'proje
   readonly details?: boolean;
 }
 
-/** Returns seconds since 1970. */
+/** Parses an age such as `7d` or a UTC time, and returns the time in seconds since 1970. */
 function parseTime(text: string | undefined, flag: string, now_ms: number): number | undefined {
   if (text === undefined) return undefined;
   if (/^\d+[smhdw]$/.test(text)) return now_ms / 1000 - parseDuration(text, flag);

@@ -1,4 +1,7 @@
-/** `skein realm test`: shows the steps of a login, and the rights that it would give. */
+/**
+ * `skein realm test`: shows the steps of a login through a realm (an LDAP directory or an OpenID Connect
+ * provider), and the rights that the login would give.
+ */
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { printable } from '../../../src/text/escape.ts';
 import { askSecret } from '../../runtime/ask-secret.ts';

@@ -1,4 +1,7 @@
-/** `skein realm`: single sign-on with OpenID Connect and LDAP (docs/guide/single-sign-on.md). */
+/**
+ * `skein realm`: manages realms, which are the OpenID Connect providers and LDAP directories through which
+ * users log in (docs/guide/single-sign-on.md).
+ */
 
 import { type Command, Option } from 'commander';
 import { type PresetName, preset_names } from '../../../src/node/base/api/api-data.ts';

@@ -1,4 +1,7 @@
-/** What `skein alert list` and `skein alert target list` print. */
+/**
+ * Formats the output of `skein alert list` and `skein alert target list`. A target is a webhook or a mail
+ * server that receives alerts.
+ */
 
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { runbookLink, runbookOf, type Trouble } from '../../../src/text/runbooks.ts';

@@ -1,6 +1,6 @@
 /**
- * `skein alert`: shows the current problems of the cluster, and manages the targets that receive alerts
- * (docs/guide/alerts.md).
+ * `skein alert`: shows the current problems of the cluster, and manages the targets (webhooks and mail
+ * servers) that receive alerts (docs/guide/alerts.md).
  */
 
 import { resolve } from 'node:path';
@@ -18,7 +18,10 @@ import type { Session } from '../../runtime/session.ts';
 import { deliveryLines, problemLines, targetLines } from './alert-lines.ts';
 import { recipients, type TargetOptions, targetSettings } from './target-options.ts';
 
-/** This is longer than the agent's own timeout for a mail server. */
+/**
+ * How long to wait for the result of a test message. It is longer than the agent's own timeout for a mail
+ * server, so that the agent can report that timeout.
+ */
 const test_timeout_ms = 60_000;
 const formats = ['json', 'teams', 'ntfy', 'alertmanager'];
 const severities = ['warning', 'critical'];

@@ -1,4 +1,7 @@
-/** `skein backup browse` and `extract`. */
+/**
+ * `skein backup browse` and `skein backup extract`: list and fetch single files from the backup of an
+ * instance.
+ */
 
 import { connect, type Socket } from 'node:net';
 import { resolve } from 'node:path';
@@ -75,8 +78,8 @@ function progressOptions(session: Session, onSocket?: (path: string) => void): C
 }
 
 /**
- * Repeats a remote read once if the connection to its node is lost. Only one other node is tried, because
- * each node must copy the whole backup first.
+ * Repeats a read through the remote API once if the connection to the answering node is lost. Only one other
+ * node is tried, because each node must copy the whole backup first.
  */
 async function onceMoreIfLost<T>(session: Session, read: () => Promise<T>): Promise<T> {
   try {

@@ -1,4 +1,7 @@
-/** `skein backup create`, `verify`, `restore` and `delete`. */
+/**
+ * `skein backup create`, `verify`, `restore` and `delete`. A target is a directory or an S3 bucket that
+ * stores backups.
+ */
 
 import type { Command } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
@@ -55,8 +58,8 @@ async function findBackups(
     { instance, ...defined({ target }) },
     { timeout_ms: 600_000 },
   );
-  // Recovery points received from another site would nearly always be the newest. They are therefore used
-  // only if the instance has no ordinary backup.
+  // Reserved targets hold the copies that another cluster (a site) replicates to this one. These would nearly
+  // always be the newest, so they are used only if the instance has no ordinary backup.
   const of_sites = targets.filter(({ reserved }) => reserved).map(({ name }) => name);
   const has_backup = backups.some((each) => !of_sites.includes(each.target) && !each.other_instance);
   const ignored = ids.length === 0 && has_backup ? of_sites : [];
@@ -93,8 +96,8 @@ export async function findBackup(
 }
 
 /**
- * Warns about each backup that belongs to another instance with the same name. It is only a warning, because
- * the user of the CLI has all rights.
+ * Prints a warning for each backup that belongs to another instance with the same name. It does not refuse
+ * such a backup.
  */
 export function tellOwners(session: Session, backups: readonly ListedBackup[]): void {
   for (const each of backups)
@@ -108,7 +111,8 @@ export function tellOwners(session: Session, backups: readonly ListedBackup[]): 
  */
 function seriesParams(backups: readonly ListedBackup[], options: BackupOptions): object {
   const { instance, target, former_name } = backups[0]!;
-  // The owner of a backup whose manifest cannot be read is unknown.
+  // The UUID is empty if the backup's manifest cannot be read. Its owner is then unknown, so it is treated
+  // like the backup of another instance.
   const of_any =
     options.otherInstance || backups.some((each) => each.other_instance || each.instance_uuid === '');
   return {
@@ -209,8 +213,8 @@ async function remove(
   options: BackupOptions & { readonly all?: boolean },
 ): Promise<ExitStatus> {
   const { all = false, target } = options;
-  // Without IDs, `--all` or `--target`, this is Ganeti's command that removes exports. As in Ganeti, `remove`
-  // does not ask for confirmation.
+  // Without IDs, `--all` or `--target`, this is Ganeti's command that removes exports, which are copies of an
+  // instance stored on nodes. As in Ganeti, `remove` does not ask for confirmation.
   if (ids.length === 0 && !all && target === undefined) {
     const loss = `This will delete the exports of ${name} from all nodes. Its backups in targets are kept; to delete those, give their IDs or --all.`;
     await confirm(session, loss, options.force === true || session.called.at(-1) === 'remove');

@@ -1,4 +1,7 @@
-/** `skein backup list`: the backups in the targets, followed by the exports on the nodes. */
+/**
+ * `skein backup list`: lists the backups in the backup targets (directories and S3 buckets), and then the
+ * exports, which are Ganeti-style copies of instances stored on nodes.
+ */
 
 import type { Command } from 'commander';
 import { hasReason } from '../../../src/errors/error-info.ts';
@@ -68,7 +71,10 @@ function warn(session: Session, { backups, targets }: Listing): ExitStatus {
   return unread.length > 0 ? exit_status.failure : exit_status.ok;
 }
 
-/** Returns an empty listing if the agent is from an earlier release that has no backup targets. */
+/**
+ * Handles an error of `backup.list`. It returns an empty listing if the agent is from an earlier release that
+ * lacks this method, and rethrows any other error.
+ */
 const withoutTargets = (error: unknown): Listing => {
   if (hasReason(error, 'unknown-method')) return { backups: [], targets: [] };
   throw error;

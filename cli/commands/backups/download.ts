@@ -10,7 +10,10 @@ import type { Write } from './output-file.ts';
 
 type Extract = ApiMethods['backup.extract'];
 
-/** The node may first have to finish another request for the same backup. */
+/**
+ * How long to wait for the download to start. It is long, because the node may first have to finish another
+ * request for the same backup.
+ */
 const start_timeout_ms = 300_000;
 const silence_ms = 60_000;
 

@@ -1,4 +1,7 @@
-/** The options that encrypt and compress a backup target. */
+/**
+ * The options that turn on encryption and compression for a backup target, which is a directory or an S3
+ * bucket that stores backups.
+ */
 
 import type { Command } from 'commander';
 import { age_key_expected, parseAgeKey } from '../../../src/text/age-key.ts';

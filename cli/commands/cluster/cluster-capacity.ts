@@ -19,7 +19,10 @@ export async function capacity(session: Session, options: CapacityOptions): Prom
   else for (const line of capacityLines(report, report.losses.length === 1)) session.print(line);
 }
 
-/** @param all also report failures after which every instance can be restarted */
+/**
+ * Formats the capacity report: the free capacity of each node group, and the effect of node failures.
+ * @param all also report failures after which every instance can be restarted
+ */
 export function capacityLines(report: ClusterReport, all: boolean): readonly string[] {
   const groups = report.groups.flatMap((group) => {
     const head = `Group ${group.name} (${group.alloc_policy}): ${group.usable} of ${counted(group.nodes, 'node')} can take instances`;

@@ -1,4 +1,7 @@
-/** `skein cluster`: its name, master IP, feature level and job queue. */
+/**
+ * The subcommands of `skein cluster` that manage its name, its job queue, its master IP (the address that
+ * follows the leader) and its feature level (which enables the features of a new release).
+ */
 import type { Command } from 'commander';
 import { tooOldNodes } from '../../../src/config/nodes/node-versions.ts';
 import { parseWhole } from '../../options/key-values.ts';

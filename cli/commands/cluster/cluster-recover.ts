@@ -1,7 +1,7 @@
 /**
- * `skein cluster recover`: starts a new generation of a cluster that has permanently lost the majority of its
- * voters. It reports what will be lost and the risks, and continues only after the user has typed the
- * cluster's name.
+ * `skein cluster recover`: restarts a cluster that has permanently lost the majority of its Raft voters, with
+ * this node as the only voter. The result is called a new generation of the cluster. The command reports what
+ * will be lost and the risks, and continues only after the user has typed the cluster's name.
  */
 import type { Command } from 'commander';
 import type { AgentStatus, RecoverLook } from '../../../src/node/base/api/api-data.ts';
@@ -157,8 +157,8 @@ async function recover(session: Session, options: RecoverOptions): Promise<void>
 }
 
 /**
- * Records a manual fence confirmation for these nodes after a recovery. It has the same effect as `--off`
- * during the recovery.
+ * Records, after a recovery, the administrator's confirmation that these nodes are powered off, so that their
+ * instances can be restarted elsewhere. It has the same effect as `--off` during the recovery.
  */
 async function confirmOff(session: Session, off: readonly string[]): Promise<void> {
   for (const node of off) await session.call('recover.word', { node });

@@ -31,7 +31,10 @@ export function readText(option: string, path: string, hint: string): string {
   }
 }
 
-/** @throws CliError if the file is invalid. The message never reveals the file's content. */
+/**
+ * Reads the cluster domain secret from a file of one line.
+ * @throws CliError if the file is invalid. The message never reveals the file's content.
+ */
 function readSecret(path: string): string {
   const [first, ...more] = filledLines(readText('--cluster-domain-secret', path, example));
   if (first === undefined || more.length > 0)

@@ -80,8 +80,9 @@ function verifyOp(options: VerifyOptions): OpInput {
 }
 
 /**
- * Prints what a verification found. Its result is a list of [etype, ecode, kind, name, text], alone or beside
- * a verdict.
+ * Prints what a verification found. The result of `op` is a list of findings, or an object that holds this
+ * list and a boolean for overall success. Each finding is [severity, error code, kind of object, name of
+ * object, text].
  */
 function printFindings(
   session: Session,

@@ -1,6 +1,6 @@
 /**
- * Turns the options of `skein cluster init` into the parameters of the API call. A lab cluster starts from
- * the same settings.
+ * Turns the options of `skein cluster init` into the parameters of the API call. The test clusters of
+ * `skein lab` start from the same settings.
  */
 import { Command } from 'commander';
 import { default_host_settings } from '../../../src/node/base/api/api-data.ts';
@@ -19,7 +19,10 @@ export interface InitOptions extends IPolicyOptions {
 
 export type InitSettings = Omit<ClusterInitParams, 'cluster_name' | 'node_name'>;
 
-/** @throws CliError if the value of an option is invalid */
+/**
+ * Returns the settings that the options ask for.
+ * @throws CliError if the value of an option is invalid
+ */
 export function initSettings(options: InitOptions): InitSettings {
   const ipolicy = ipolicyOf(options) as ClusterInitParams['ipolicy'];
   // The API call has a separate field for each of these parameters. All other parameters go into `settings`.

@@ -19,8 +19,8 @@ type Verb = 'init' | 'modify';
 const unit_ms: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /**
- * Parses the value of an HA parameter. Times may have a unit. A value that is not a number is passed on as
- * text, and the agent reports it if it is invalid.
+ * Parses the value of a high-availability (HA) parameter. Times may have a unit, and become milliseconds. A
+ * value that is not a number is passed on as text, and the agent reports it if it is invalid.
  */
 function haValue(key: string, text: string): string | number {
   const [, amount, unit = ''] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text) ?? [];
@@ -48,7 +48,7 @@ function haParams(text: string): Record<string, string | number> {
 
 const words = (text: string): readonly string[] => text.split(',').filter((word) => word !== '');
 
-/** Reads the text of an option, or all its texts if it may be repeated. */
+/** A parser for the text of an option, or for all its texts if the option may be repeated. */
 type Reader =
   | ((text: string, option: string) => unknown)
   | { readonly repeated: (texts: readonly string[]) => unknown };

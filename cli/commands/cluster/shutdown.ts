@@ -70,8 +70,8 @@ async function shutDownCluster(session: Session, options: ShutdownOptions): Prom
     show(view, event);
     if (event.type === 'powering-off') [is_powering_off, missed] = [true, event.missed];
   };
-  // The host may be switched off before its agent answers. `isOver` then prevents a retry, which would shut
-  // the cluster down again when the host is back.
+  // The host may be switched off before its agent answers, and `callAgain` repeats calls whose connection is
+  // lost. `isOver` prevents that retry, which would shut the cluster down again when the host is back.
   const options_of_call = { timeout_ms: null, onEvent, isOver: () => is_powering_off };
   await session.callAgain('cluster.shutdown', { timeout_s }, options_of_call).catch((error: unknown) => {
     if (!(is_powering_off && error instanceof ApiCallError && error.code === 'unknown-outcome')) throw error;

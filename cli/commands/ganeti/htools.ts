@@ -1,7 +1,8 @@
 /**
  * `skein htools hbal ARGS…`: offers Ganeti's placement tools (htools) as subcommands of `skein`. All
  * arguments after the tool's name are passed to the tool unchanged, and so are its output and exit status on
- * the way back. This file only looks up the tool, and chooses the agent that `-L` connects to.
+ * the way back. This file only looks up the tool, and chooses the agent from which the tools' option `-L`
+ * reads the live cluster.
  */
 import type { Command } from 'commander';
 import type { World } from '../../htools/program.ts';

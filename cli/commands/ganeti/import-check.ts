@@ -1,6 +1,7 @@
 /**
- * Asks each imported instance's node whether its storage directory is ready and QEMU accepts its command
- * line, while the guest still runs under Ganeti.
+ * Checks, during an import from Ganeti, that the guests would start under Skein while they still run under
+ * Ganeti. It asks each instance's node whether its storage directory is ready and QEMU accepts its command
+ * line.
  */
 import type { PendingGuest } from '../../../src/ganeti/planning.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -10,7 +11,7 @@ const timeout_ms = 60_000;
 export interface CheckedGuests {
   /** Names of the instances that would not start. */
   readonly refused: ReadonlySet<string>;
-  /** For standard error: the problems, and what could not be checked. */
+  /** Messages for standard error: the problems that were found, and what could not be checked. */
   readonly lines: readonly string[];
 }
 
@@ -38,7 +39,8 @@ export async function checkGuests(session: Session, guests: readonly PendingGues
         const which = missing || at === on_node.length - 1 ? name : `${on_node.length - at} instances`;
         const why = missing ? 'it is not imported yet (--yes)' : (error as Error).message;
         lines.push(`warning: ${which} on ${node} could not be checked with QEMU: ${why}`);
-        // A node that does not answer would cost a timeout for each of its instances.
+        // Skip the node's remaining instances. A node that does not answer would cost a timeout for each of
+        // them.
         if (!missing) return;
       }
     }

@@ -1,4 +1,7 @@
-/** `skein import undo`: gives an instance that was taken over in place back to Ganeti. */
+/**
+ * `skein import undo`: gives an instance back to Ganeti. It applies to instances that were taken over in
+ * place, which means that their disks were not copied.
+ */
 import type { Command } from 'commander';
 import { ganeti_config_path } from '../../../src/ganeti/takeover-steps.ts';
 import { wayBackProblems } from '../../../src/ganeti/way-back.ts';

@@ -125,8 +125,8 @@ function readInPlace(
 }
 
 /**
- * Throws unless the instance is already imported or this plan takes it over. Otherwise a script would go on
- * to start an instance that was not taken over.
+ * Throws unless the instance is already imported, or this plan takes it over from Ganeti. Otherwise a script
+ * would go on to start an instance that still belongs to Ganeti.
  */
 function needTakenOver(plan: ImportPlan, name: string, is_here: boolean): void {
   if (is_here || plan.takeovers?.taken.some((guest) => guest.name === name)) return;

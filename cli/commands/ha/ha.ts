@@ -1,6 +1,6 @@
 /**
- * `skein ha`: shows the state of high availability, and can disarm it for a while, such as for network
- * maintenance.
+ * `skein ha`: shows the state of high availability (HA). It can also disarm HA, which turns off fencing and
+ * failover for a while, such as for network maintenance.
  */
 
 import type { HaStatus } from '../../../src/node/base/api/api-data.ts';

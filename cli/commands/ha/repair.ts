@@ -13,7 +13,10 @@ import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/
 import { type Target, tagsOfTarget, targetOf } from '../cluster/tag.ts';
 
 const suspend_tag = 'ganeti:watcher:autorepair:suspend';
-/** The prefix must match the tag that src/config/ha/watcher-pause.ts reads. */
+/**
+ * The prefix of the tag that records Ganeti's `gnt-cluster watcher pause`. The end time of the pause follows
+ * it. It must match the tag that src/config/ha/watcher-pause.ts reads.
+ */
 const pause_prefix = 'ganeti:watcher:pause:until:';
 
 function parseTarget(words: readonly string[], verb: string): Target {
@@ -108,8 +111,8 @@ async function status(session: Session): Promise<void> {
   if (session.globals.json) session.printJson(rows.map(([what, state]) => ({ what, state })));
   else if (rows.length === 0) session.print('No repairs are running or suspended.');
   else {
-    // Only the table uses the display words. The JSON output keeps the raw value of the node's `health`
-    // field.
+    // `conditionText` replaces the raw value of a node's `health` field with a word for people. Only the
+    // table does that, and the JSON output keeps the raw value.
     const shown = rows.map(([what, state]) => [what, conditionText(state)]);
     session.printLines(formatTable(columns, shown, { headers: true, separator: null }));
   }

@@ -185,7 +185,8 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
     terminal.stdin.resume();
   }
   try {
-    // A guest that was started paused must be resumed, even if nobody reads its console.
+    // `endWithOutput` makes the process exit when standard output is closed. Call it only after the resume,
+    // because a guest that was started paused must be resumed even if nobody reads its console.
     const woken = Promise.resolve(result.started_paused && resumePaused(session, name));
     const [who] = await Promise.all([
       Promise.race([done.promise, relay()]),

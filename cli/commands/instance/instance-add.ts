@@ -130,8 +130,8 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   }
   if (options.guest === 'windows')
     Object.assign(op, windowsGuest(op.hypervisor, op.hvparams as Params | undefined));
-  // Most installers need a graphical console. It listens on localhost, so the user reaches it through an SSH
-  // tunnel to the node.
+  // Most installers need a graphical console, so turn on VNC. It listens on localhost, and the user reaches
+  // it through an SSH tunnel to the node.
   if (options.iso !== undefined && !/vnc_bind_address|spice_bind/.test(options.hypervisorParameters ?? ''))
     op.hvparams = { vnc_bind_address: '127.0.0.1', ...(op.hvparams as object) };
   Object.assign(op, os);

@@ -65,8 +65,8 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.runtimeMemory !== undefined) op.runtime_mem = parseSize(options.runtimeMemory, '-m');
   Object.assign(op, osParametersWithImage(options));
   if (options.userData !== undefined) {
-    // User data is stored in either a text or a binary parameter. Clear both, so that the new data replaces
-    // either kind.
+    // Cloud-init user data is stored in either a text or a binary OS parameter. Clear both, so that the new
+    // data replaces either kind.
     const cleared = Object.fromEntries(user_data_params.map((name) => [name, null]));
     op.osparams_private = { ...cleared, ...(op.osparams_private as object) };
   }

@@ -1,4 +1,7 @@
-/** `skein instance export`. Its XML and tar libraries are loaded only when it runs. */
+/**
+ * `skein instance export`: writes an instance to an OVA file. The XML and tar libraries are loaded only when
+ * the command runs.
+ */
 import type { Command } from 'commander';
 import type { ExportOptions } from '../../ovf/export-instance.ts';
 import { addExamples } from '../../runtime/examples.ts';

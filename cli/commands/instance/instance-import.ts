@@ -1,4 +1,7 @@
-/** `skein instance import`. Its XML and tar libraries are loaded only when it runs. */
+/**
+ * `skein instance import`: creates instances from an OVA file or an OVF descriptor. The XML and tar libraries
+ * are loaded only when the command runs.
+ */
 import type { Command } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import { collect } from '../../options/collect.ts';

@@ -120,8 +120,8 @@ function disks(row: Row): readonly Fact[] {
       ['  Inherited', assignments(inherited)],
     ];
   });
-  // The field `mirror` keeps its older wording, because scripts read it. Only the displayed text is
-  // translated.
+  // The field `mirror` describes the state of disk replication. It keeps the wording of earlier releases,
+  // because scripts read it, so `mirrorText` rewords it for display.
   const replication = mirrorText(String(row.mirror ?? ''));
   return [
     ['Template', row.disk_template],

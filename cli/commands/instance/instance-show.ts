@@ -14,14 +14,17 @@ import type { Session } from '../../runtime/session.ts';
 import { plainText } from './console.ts';
 import { instanceInfoLines } from './instance-info.ts';
 
-/** Enough for the message of a Linux panic and the stack trace that follows it. */
+/**
+ * How many console lines are shown. This is enough for the message of a Linux panic and the stack trace that
+ * follows it.
+ */
 const console_lines = 60;
 const console_line_chars = 200;
 const console_timeout_ms = 5_000;
 
 /**
- * Returns the last console lines from before the guest ended, made safe to print. Errors are ignored, because
- * `skein instance why` is also useful without these lines.
+ * Returns the last lines that the guest wrote to its serial console before it stopped, made safe to print.
+ * Errors are ignored, because `skein instance why` is also useful without these lines.
  */
 async function lastConsoleLines(session: Session, instance: string): Promise<readonly string[]> {
   const { base64 } = await session

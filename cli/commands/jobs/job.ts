@@ -29,7 +29,10 @@ interface SelectOptions {
 }
 
 interface CancelOptions extends SelectOptions {
-  /** The values of the options that only `gnt-job` has (see ganeti/options.ts). */
+  /**
+   * The values of the options that only the Ganeti-compatible `gnt-job` has (see ganeti/options.ts): `--kill`
+   * and `--yes-do-it`.
+   */
   readonly params?: { readonly kill?: boolean; readonly confirmed?: boolean };
 }
 
@@ -105,7 +108,10 @@ async function cancel(
   return answers.every(({ canceled }) => canceled) ? exit_status.ok : exit_status.failure;
 }
 
-/** @param announce if false, it waits without printing the job's progress, as `gnt-job wait` does */
+/**
+ * Waits for a job to end, and returns an exit status that says whether it succeeded.
+ * @param announce if false, it waits without printing the job's progress, as `gnt-job wait` does
+ */
 async function watch(session: Session, id: number, announce: boolean): Promise<ExitStatus> {
   if (session.globals.ganeti && !session.globals.json && announce) {
     const head = `Output from job ${id} follows`;
@@ -121,7 +127,7 @@ async function watch(session: Session, id: number, announce: boolean): Promise<E
   return reportEnd(session, job, session.globals.json === true);
 }
 
-/** Puts the submitter after the job's ID and status. */
+/** Returns the fields of a job for display, with the submitter inserted after the job's ID and status. */
 function withSubmitter(lines: Row, { submitter }: Row): Row {
   return {
     'Job ID': lines['Job ID'],

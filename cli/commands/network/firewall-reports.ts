@@ -1,6 +1,6 @@
 /**
- * `skein firewall counters` and `skein firewall log`: show how often an instance's rules have matched, and
- * which of its packets are dropped.
+ * `skein firewall counters` and `skein firewall log`: show how often the firewall rules of an instance have
+ * matched, and which of its packets are dropped.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-/** `skein firewall status`: shows what each host enforces. */
+/** `skein firewall status`: shows which packet filters each host enforces on the NICs of its guests. */
 
 import type { Command } from 'commander';
 import { formatTable } from '../../output/table.ts';

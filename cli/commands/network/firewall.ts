@@ -67,7 +67,10 @@ function infoLines(row: Row, totalOf: ReturnType<typeof totalTexts> | null): rea
   ];
 }
 
-/** The rules are shown even if their counters cannot be read. */
+/**
+ * Prints security groups with the match counts of their rules. The rules are shown even if the counts cannot
+ * be read.
+ */
 async function showInfo(session: Session, groups: readonly string[], stale: boolean): Promise<void> {
   const totals =
     stale || session.globals.json

@@ -1,4 +1,7 @@
-/** The options of `network add` and `network modify` for filters, DHCP and private networks. */
+/**
+ * The options of `network add` and `network modify` for packet filters, DHCP and DNS, and private (VXLAN
+ * overlay) networks.
+ */
 
 import type { Command } from 'commander';
 import { collect } from '../../options/collect.ts';

@@ -79,8 +79,8 @@ async function groupsOf(session: Session, names: readonly string[]): Promise<rea
 }
 
 /**
- * Returns the VXLAN ID of a private network, or null. It is the network's link, which a `connect` that
- * changes only the rate limits must specify again.
+ * Returns the VXLAN ID of a private (overlay) network, or null for other networks. The ID is the `link`
+ * parameter of the network's NICs, so a `connect` that changes only the rate limits must send it again.
  */
 async function vniOf(session: Session, network: string): Promise<unknown> {
   const [row] = await session.query('network', [network], false);

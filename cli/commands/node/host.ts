@@ -37,8 +37,8 @@ async function askAgent(
 export async function warnOfHostProblems(session: Session): Promise<void> {
   let findings: readonly Finding[];
   try {
-    // Skip the health checks. A host that has just joined has no lease yet, and the other nodes may not know
-    // it.
+    // Skip the agent's periodic health checks (probes), which would fail now. A host that has just joined has
+    // no permission (lease) to run guests yet, and the other nodes may not know it.
     findings = await askAgent(session, { probes: false });
   } catch (error) {
     if (!(error instanceof ApiCallError)) throw error;

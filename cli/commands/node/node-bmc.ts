@@ -21,10 +21,16 @@ interface SetOptions {
   readonly cipher?: string;
 }
 
-/** The timeout allows for test logins to the BMC from this node and from six other voters. */
+/**
+ * The timeout allows for test logins to the management controller (BMC) from this node and from six other
+ * Raft voters.
+ */
 const set_timeout_ms = 150_000;
 
-/** The errors do not quote the text, because it may contain a password. */
+/**
+ * Parses an address such as `ipmi://HOST:PORT`. The errors do not quote the text, because it may contain a
+ * password.
+ */
 function parseBmcAddress(text: string) {
   const url = URL.parse(text);
   const protocol = (['ipmi', 'redfish'] as const).find((one) => url?.protocol === `${one}:`);

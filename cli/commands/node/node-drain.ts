@@ -76,7 +76,10 @@ export function describeGoDown(command: Command): Command {
     .option('--shutdown-timeout <time>', 'how long to wait for a guest to shut down (default: 2m)');
 }
 
-/** Runs `skein node prepare-shutdown`. The service manager calls it before it stops `skeind`. */
+/**
+ * Runs `skein node prepare-shutdown`, which moves or stops the guests of a host that is about to shut down.
+ * The service manager calls it before it stops the agent (`skeind`).
+ */
 export async function goDownCommand(
   session: Session,
   name: string | undefined,

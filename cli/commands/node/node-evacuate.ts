@@ -18,7 +18,9 @@ export interface EvacuateOptions extends SubmitOptions {
   readonly to?: string;
   readonly allowRestart?: boolean;
   readonly earlyRelease?: boolean;
-  /** Only `drain` has this option. */
+  /**
+   * What to do with instances whose disks exist only on this node. Only `skein node drain` has this option.
+   */
   readonly localDisks?: LocalAction;
   readonly force?: boolean;
 }
@@ -143,7 +145,11 @@ async function dryRunOf(session: Session, name: string, options: EvacuateOptions
   return exit_status.ok;
 }
 
-/** @param needs_local_disks A released agent does not send it. */
+/**
+ * Builds the error for an evacuation that was refused, with a hint on what to try next.
+ * @param needs_local_disks the instances that need the option `--local-disks`. An agent of an earlier release
+ * does not send this list, so the text of the refusal is examined instead.
+ */
 function refusalError(refused: string, node: string, needs_local_disks?: readonly string[]): CliError {
   const is_local = needs_local_disks ? needs_local_disks.length > 0 : blamesLocalDisks(refused);
   const next = is_local

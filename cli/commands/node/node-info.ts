@@ -28,8 +28,8 @@ function summary(row: Row): readonly Fact[] {
 }
 
 function availability(row: Row): readonly Fact[] {
-  // The fields `watchdog` and `word` (the manual fence confirmation) keep their older wording, because
-  // scripts read them. Only the displayed text is translated.
+  // The fields `watchdog` and `word` (an operator's confirmation that the host is powered off) keep the
+  // wording of earlier releases, because scripts read them. They are reworded only for display.
   const fencing = watchdogText(String(row.watchdog ?? ''));
   const confirmed_by = String(row.word ?? '').replace(/^off, says /, 'by ');
   return [

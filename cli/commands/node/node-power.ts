@@ -1,4 +1,7 @@
-/** `skein node power` and `skein node health`: Ganeti's out-of-band commands. */
+/**
+ * `skein node power` and `skein node health`: Ganeti's out-of-band commands, which reach a host through its
+ * management controller or a script, without its agent.
+ */
 import type { Command } from 'commander';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { parseWhole } from '../../options/key-values.ts';
@@ -93,11 +96,13 @@ export async function powerCommand(
 
 /**
  * Returns the opcodes that mark the nodes offline, as Ganeti does before it powers them off. They never set
- * `force`, because `-f` here only skips the confirmation and must not abandon any instance.
+ * `force`, because `-f` here only skips the confirmation, and must not mark a node offline at the cost of its
+ * instances.
  */
 async function markOffline(session: Session, names: readonly string[]): Promise<readonly OpInput[]> {
   const rows = await session.query('node', names, false, ['name', 'master', 'offline']);
-  // The job will refuse to power off the leader, and no node should have been marked offline by then.
+  // The job will refuse to power off the leader. Mark nothing offline in that case, so that the failed job
+  // changes nothing.
   if (rows.some(({ master }) => master === true)) return [];
   return rows
     .filter(({ offline }) => offline !== true)

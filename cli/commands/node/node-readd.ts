@@ -10,8 +10,8 @@ const poll_ms = 500;
 
 const isDown = ({ health }: Row): boolean => health === 'lost' || health === 'fenced';
 /**
- * Whether the node is unreachable but not declared lost. If HA was disarmed for a node by its shutdown, it
- * stays in this state however long it is unreachable.
+ * Whether the node is unreachable but not yet declared lost. A planned shutdown turns off automatic failover
+ * for the node, which then stays in this state however long it is unreachable.
  */
 const isUnreachable = ({ condition }: Row): boolean => String(condition).startsWith('suspect');
 const isConfirmedOff = ({ word }: Row): boolean => typeof word === 'string';

@@ -101,8 +101,8 @@ export function nodeModifyOp(name: string, options: ModifyOptions): OpInput {
 }
 
 /**
- * Handles `--readd` for a node that is up. Such a node catches up by itself, so only its offline and drained
- * flags need to be cleared.
+ * Handles `--readd` for a node that is up. Such a node catches up with the cluster's state by itself, so only
+ * its offline and drained flags need to be cleared.
  */
 function clearFlags(session: Session, name: string, options: AddOptions): Promise<ExitStatus> {
   const { masterCapable: _, vmCapable: __, ...given } = options;
@@ -171,7 +171,8 @@ export const register: Register = (program, wrap) => {
           ...(Object.keys(settings).length === 0 ? {} : { settings }),
           ...(replaces === undefined ? {} : { replaces }),
         });
-        // The token of a reinstalled host determines its name.
+        // With `--readd`, the join token already names the node that the reinstalled host replaces, so the
+        // command needs no `--name`.
         const naming = name === undefined || options.readd ? '' : `--name ${shellWord(name)} `;
         const command = `skein join ${naming}${made.token}`;
         if (session.globals.json) {

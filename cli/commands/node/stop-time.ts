@@ -7,9 +7,11 @@ import { promisify } from 'node:util';
 import { longest_service_moves_ms } from '../../../src/config/ha/ha-parameters.ts';
 import type { Session } from '../../runtime/session.ts';
 
-/** `TimeoutStopSec` in scripts/skeind.service. */
+/**
+ * How long systemd waits for the service to stop. It must match `TimeoutStopSec` in scripts/skeind.service.
+ */
 export const unit_timeout_s = 600;
-/** The time reserved for waiting for the leader and for other hosts. */
+/** The part of the stop timeout that is reserved for waiting for the leader and for other hosts. */
 const waits_s = 180;
 const ask_timeout_ms = 10_000;
 

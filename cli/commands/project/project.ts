@@ -1,4 +1,7 @@
-/** `skein project`: projects, with their quotas and members. */
+/**
+ * `skein project`: manages projects, which are teams or tenants that own instances. A project has quotas, and
+ * members (users and groups with a role in it).
+ */
 
 import type { Command } from 'commander';
 import type { Project } from '../../../src/config/model.ts';

@@ -12,8 +12,9 @@ import type { Session } from '../../runtime/session.ts';
 const templates: readonly unknown[] = templatesWhere((template) => !isReplicated(template));
 const known_tag = /^(skein:priority:-?\d+|ganeti:watcher:autorepair:[a-z-]+)$/;
 /**
- * The simulator has two lease timings, `default` and the shorter `scaled`. A cluster whose lease is longer
- * than this is simulated with `default`.
+ * A lease is a node's time-limited permission to run highly available guests. The simulator has two lease
+ * timings, `default` and the shorter `scaled`. A cluster whose lease is longer than this is simulated with
+ * `default`.
  */
 const max_scaled_lease_ms = 5_000;
 
@@ -35,6 +36,7 @@ export interface ShapeFile {
 }
 
 /**
+ * Queries the cluster and returns its shape.
  * @throws CliError if this host is in no cluster, or the cluster uses a disk template that is not simulated
  */
 export async function readShape(session: Session): Promise<ShapeFile> {

@@ -1,4 +1,7 @@
-/** `skein replication`: manages the rules that choose which instances have a standby at another site. */
+/**
+ * `skein replication`: manages the rules that choose which instances are replicated to a paired cluster (a
+ * site). That cluster keeps a stopped copy of each, called a standby.
+ */
 
 import type { Command } from 'commander';
 import { parseWhole } from '../../options/key-values.ts';

@@ -1,7 +1,8 @@
 /**
- * `skein site compare`: shows how the objects that standby instances need differ between the sites, and can
- * copy them to this site. `--copy` submits exactly what was shown, so the other site cannot change it after
- * the confirmation.
+ * `skein site compare`: a site is a paired cluster that keeps stopped copies (standbys) of instances. The
+ * command shows how the objects that these copies need, such as networks and projects, differ between the
+ * sites, and can copy them to this site. `--copy` submits exactly what was shown, so the other site cannot
+ * change it after the confirmation.
  */
 
 import type { Command } from 'commander';

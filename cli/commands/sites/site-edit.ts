@@ -1,4 +1,7 @@
-/** `skein site list`, `modify` and `remove`. */
+/**
+ * `skein site list`, `modify` and `remove`. A site is another cluster that is paired with this one to
+ * replicate instances.
+ */
 
 import type { Command } from 'commander';
 import { addInfo } from '../../output/info-command.ts';

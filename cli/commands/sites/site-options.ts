@@ -1,4 +1,7 @@
-/** The options that `skein site add`, `join` and `modify` share. */
+/**
+ * The options that `skein site add`, `join` and `modify` share. A site is another cluster that is paired with
+ * this one to replicate instances.
+ */
 
 import type { Command } from 'commander';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';

@@ -1,4 +1,7 @@
-/** `skein site add` and `skein site join`. */
+/**
+ * `skein site add` and `skein site join`: pair two clusters (sites), so that they can replicate instances to
+ * each other. `add` prints a token on one cluster, and `join` uses it on the other.
+ */
 
 import type { Command } from 'commander';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';

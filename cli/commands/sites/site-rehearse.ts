@@ -1,4 +1,7 @@
-/** `skein site rehearse`: tests the standby instances by booting copies of them on isolated networks. */
+/**
+ * `skein site rehearse`: tests the standbys, which are the stopped replicas of another cluster's instances,
+ * by booting copies of them on isolated networks.
+ */
 
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';

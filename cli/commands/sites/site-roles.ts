@@ -1,4 +1,7 @@
-/** `skein site switch`, `promote` and `release`: the commands that change which site runs an instance. */
+/**
+ * `skein site switch`, `promote` and `release`: the commands that change which of two paired clusters (sites)
+ * runs an instance. The other site keeps a stopped copy of the instance, called a standby.
+ */
 
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
@@ -138,8 +141,9 @@ function addPromote(site: Command, wrap: Wrap): void {
 }
 
 /**
- * Returns the warning about standbys that were promoted without having been compared. The job gives the same
- * warning, so it is needed only if the confirmation prompt is not preceded by a dry run.
+ * Returns a warning if the other site has put standbys into service (promoted them) without comparing their
+ * disks with their checksums. The job gives the same warning, so it is needed only if the confirmation prompt
+ * is not preceded by a dry run.
  */
 async function releaseWarnings(
   session: Session,

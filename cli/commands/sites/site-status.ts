@@ -1,4 +1,8 @@
-/** `skein site status`: the link, and how current each standby is. */
+/**
+ * `skein site status`: shows the state of the link to each paired cluster (site), and how current each
+ * standby is. A standby is the stopped copy of an instance that runs at the other site. A recovery point is a
+ * saved state of its disks.
+ */
 
 import type { Command } from 'commander';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
@@ -93,7 +97,7 @@ const pointRows = ({ name, points, before_restores = [] }: Replica, now_s: numbe
   ]);
 
 function siteLines(site: Site, now_s: number, with_points: boolean): readonly string[] {
-  // An agent that has not been reloaded since an upgrade reports no conflicts.
+  // After an upgrade, the agent may still run the earlier release, which sends no `conflicts`.
   const { replicas, link, conflicts = [] } = site;
   const there = link === 'up' ? 'There' : 'There (last known)';
   const notes = [

@@ -18,8 +18,8 @@ const poll_interval_ms = 500;
 
 async function showLog(session: Session, given: string | undefined, options: LogsOptions): Promise<void> {
   const lines = parseWhole(options.lines, '--lines', 0);
-  // When following through a remote, fix the node by name. Another node may answer later requests, and a
-  // cursor is valid for only one node's log.
+  // When following the log through the remote API, ask for the answering node by name. Another node may
+  // answer later requests, and a cursor is valid for only one node's log.
   const node =
     given ?? (session.remote && options.follow ? (await session.call('status', {})).name : undefined);
   let request: ApiMethods['node.log']['params'] = { lines, ...(node === undefined ? {} : { node }) };

@@ -22,8 +22,9 @@ export function eventLine(event: ClusterEvent): string {
 async function follow(session: Session, since: number, state: { readonly ended: boolean }): Promise<void> {
   session.terminal.endWithOutput?.();
   let next = since;
-  // Get the current Raft log index, so that another node can continue from there if this node dies before the
-  // first event. A job query is used because every caller has the right to make it.
+  // Events are numbered by their Raft log index. Get the current index, so that another node can continue
+  // from there if the answering node dies before the first event. A job query is used because every caller
+  // has the right to make it.
   if (since === 0 && session.remote)
     next = (
       await session.call('query2', { what: 'job', fields: ['id'], filter: ['==', 'status', 'running'] })

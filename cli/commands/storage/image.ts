@@ -21,7 +21,10 @@ interface AddOptions {
   readonly project?: string;
 }
 
-/** @param given a checksum, or the path of a file of checksums */
+/**
+ * Returns the checksum that `--checksum` gives for the image at `source`.
+ * @param given a checksum, or the path of a file of checksums
+ */
 function readChecksum(given: string, source: string, cwd: string): string {
   const path = resolve(cwd, given);
   try {

@@ -45,7 +45,8 @@ function registerCreate(parent: Command, wrap: Wrap): void {
 }
 
 /**
- * Returns whether any snapshot of these instances is marked `may_be_damaged`.
+ * Returns whether any snapshot of these instances is marked `may_be_damaged`, which means that it may not
+ * show the disks at one instant.
  * @param instances the names of the instances, or undefined for all instances
  */
 async function hasDamaged(

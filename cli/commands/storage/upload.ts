@@ -19,7 +19,7 @@ export interface UploadRequest {
   readonly path: string;
   readonly image: Omit<ApiMethods['upload.create']['params'], 'size_bytes'>;
   readonly options: SubmitOptions;
-  /** Runs the job that reads the complete upload. */
+  /** Runs the job that adds the complete upload to the image catalog. */
   add(upload: Upload): Promise<ExitStatus>;
 }
 
@@ -37,8 +37,8 @@ const max_nodes = 3;
 /** The upload gives up on a node after this many unanswered requests in a row. */
 const max_unanswered = 3;
 /**
- * The limit for consecutive 409 responses. A node refuses new parts for up to 30 s while it still waits for
- * the rest of a broken request.
+ * The limit for consecutive responses with HTTP status 409 (Conflict). A node refuses new parts for up to 30
+ * s while it still waits for the rest of a broken request.
  */
 const max_conflicts = 20;
 
@@ -97,7 +97,8 @@ async function begin({ remote, image, stats, signal }: Transfer): Promise<Upload
     const { message } = error as Error;
     if (hasStatus(error, 409))
       throw new CliError(message, 'the page Images of the web interface, which lists the uploads');
-    // A duplicate name exits as an ordinary failure and not as a usage error, just as it does on a host.
+    // A duplicate image name exits as an ordinary failure and not as a usage error, just as when the command
+    // runs on a host of the cluster.
     throw hasReason(error, 'already-exists') ? new CliError(message, 'skein image list') : error;
   }
 }

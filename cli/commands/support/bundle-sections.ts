@@ -1,6 +1,6 @@
 /**
- * Collects the sections of a support bundle. If a section cannot be read, it contains the reason, and the
- * other sections are still collected.
+ * Collects the sections of a support bundle, which is one text file for diagnosing a cluster. If a section
+ * cannot be read, it contains the reason, and the other sections are still collected.
  */
 import type { AgentStatus } from '../../../src/node/base/api/api-data.ts';
 import { version } from '../../../src/node/base/host/version.ts';
@@ -51,7 +51,10 @@ function logOf(session: Session, node: string, lines: number): Promise<Section> 
   return section(`${node}: log`, text);
 }
 
-/** The result of a successful opcode may repeat its parameters, so only errors are kept. */
+/**
+ * Returns the newest jobs, with the results of only their failed opcodes. The result of a successful opcode
+ * may repeat its parameters, which must stay out of the bundle.
+ */
 function recentJobs(jobs: readonly Row[]): readonly Row[] {
   return jobs
     .toSorted((a, b) => Number(a['id']) - Number(b['id']))
@@ -98,7 +101,10 @@ async function* clusterSections(session: Session, lines: number): AsyncGenerator
   }
 }
 
-/** @param lines how many of the last lines of each log to include */
+/**
+ * Yields the sections of the bundle in order.
+ * @param lines how many of the last lines of each log to include
+ */
 export async function* bundleSections(
   session: Session,
   status: AgentStatus,

@@ -1,6 +1,6 @@
 /**
- * Formats the content of a support bundle, without any I/O. A bundle is passed to outsiders, so more is
- * redacted than the API hides from a user with read access.
+ * Formats the content of a support bundle (a diagnostic file), without any I/O. A bundle is passed to
+ * outsiders, so more is redacted than the API hides from a user with read access.
  */
 import {
   cloud_init_params,
@@ -35,7 +35,10 @@ export function dataText(value: unknown): string {
   return JSON.stringify(redactSecrets(value), withoutFreeText, 2);
 }
 
-/** Redacts a log line again, because an older release may have logged it with its secrets. */
+/**
+ * Removes secrets from a log line. Agents already do this when they log, but an older release may have logged
+ * the line with its secrets.
+ */
 export function logLineText(line: string): string {
   try {
     return JSON.stringify(redactSecrets(JSON.parse(line)), withoutFreeText);

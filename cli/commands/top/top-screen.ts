@@ -26,7 +26,7 @@ function bytes(value: Figure): string {
 
 const percent = (ratio: Figure): string => (ratio === null ? '-' : `${Math.round(ratio * 100)}%`);
 
-/** The mean duration of reads and writes together. */
+/** Formats the mean duration of an instance's disk reads and writes together. */
 function latency(row: InstanceUsage): string {
   const [reads, writes] = [row.disk_reads_per_s ?? 0, row.disk_writes_per_s ?? 0];
   if (reads + writes === 0) return '-';
@@ -82,7 +82,10 @@ export function sorted(usage: Usage, order: Order): Usage {
   return { ...usage, instances: usage.instances.toSorted((a, b) => weights[order](b) - weights[order](a)) };
 }
 
-/** @param height the number of lines that the tables may take. If not all nodes fit, the busiest are shown */
+/**
+ * Returns the lines of the node table and the instance table.
+ * @param height the number of lines that the tables may take. If not all nodes fit, the busiest are shown
+ */
 export function topLines(
   { nodes, instances, unreachable }: Usage,
   height = Number.POSITIVE_INFINITY,

@@ -18,7 +18,10 @@ interface TopOptions {
 
 const max_interval_s = 3_600;
 
-/** @param node a full name, or its first label */
+/**
+ * Returns the usage of one node and its instances, or all usage if no node is given.
+ * @param node the node's full name, or the part before its first dot
+ */
 function ofNode(usage: Usage, node: string | undefined): Usage {
   if (node === undefined) return usage;
   const isMeant = (name: string): boolean => name === node || name.startsWith(`${node}.`);

@@ -1,4 +1,7 @@
-/** A fake `World` for tests of the htools. It does no real I/O, and records what is printed and written. */
+/**
+ * A fake `World`, the object through which the placement tools (htools) do all I/O, for tests. It does no
+ * real I/O, and records what is printed and written.
+ */
 import { type Agent, AgentError } from '../agent.ts';
 import { type Program, runProgram, type World } from '../program.ts';
 

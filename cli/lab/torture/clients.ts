@@ -1,8 +1,8 @@
 /**
- * The clients of the torture test. Each reads and writes registers through the agents' API, with many
- * concurrent operations and one connection to each agent. Every operation is recorded in the history with
- * only the outcome that the API guarantees. A change that may have reached an agent but got no definite
- * answer is `unknown`.
+ * The clients of the consistency test `skein lab torture`. Each reads and writes registers (single values in
+ * the replicated state) through the agents' API, with many concurrent operations and one connection to each
+ * agent. Every operation is recorded in the history with only the outcome that the API guarantees. A change
+ * that may have reached an agent but got no definite answer is `unknown`.
  */
 import { ApiCallError, type ApiClient, connectApi } from '../../../src/node/services/api/api-client.ts';
 import type { LabNode } from '../lab.ts';
@@ -50,7 +50,10 @@ export interface RunContext {
   readonly nextValue: () => number;
   /** Returns a new, unused client ID. */
   readonly nextClient: () => number;
-  /** The last known value of each register's tag. It is the expected value of the next compare-and-set. */
+  /**
+   * The last known value of each register's tag, which is the part of a register that is changed by
+   * compare-and-set. It is the expected value of the next compare-and-set.
+   */
   readonly seen: Map<Register, number>;
 }
 

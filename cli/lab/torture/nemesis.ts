@@ -1,7 +1,7 @@
 /**
- * Injects faults into the lab, one at a time, and undoes each before the next. All random choices come from
- * the seed. Only the lab's own processes are signalled, by PID. {@link healAll} can undo any fault at any
- * moment.
+ * Injects faults into a lab (a test cluster on one machine) for `skein lab torture`, one at a time, and
+ * undoes each before the next. All random choices come from the seed. Only the lab's own processes are
+ * signalled, by PID. {@link healAll} can undo any fault at any moment.
  */
 import { readFileSync } from 'node:fs';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
@@ -50,7 +50,8 @@ export async function hurt(lab: Lab, options: NemesisOptions): Promise<void> {
       const node = await victim(lab, random);
       options.onFault({ kind, node });
       await commit(lab, kind, node);
-      // Most faults are short. One in eight lasts longer than the leases and timeouts.
+      // Most faults are short. One in eight lasts 4 to 8 s, which is longer than a node's lease in a lab that
+      // was started with `--lease scaled`.
       await pause(random() < 0.125 ? 4_000 + 4_000 * random() : 200 + 1_800 * random());
       await undo(lab, node);
     }
@@ -106,8 +107,8 @@ async function commit(lab: Lab, kind: FaultKind, name: string): Promise<void> {
 }
 
 /**
- * Returns the host's agent process, which is a child of its keeper. Returns null if the keeper is about to
- * start a new agent.
+ * Returns the host's agent process, which is a child of the host's supervisor process (its keeper). Returns
+ * null if the keeper is about to start a new agent.
  */
 function agentOf(lab: Lab, name: string): ProcessId | null {
   const node = lab.node(name);

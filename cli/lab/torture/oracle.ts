@@ -1,6 +1,6 @@
 /**
- * Checks the history of a torture run for consistency. It reads the history file rather than the run's
- * memory, so that anybody can repeat the check on the same data.
+ * Checks the history of reads and writes from `skein lab torture` for consistency. It reads the history file
+ * rather than the run's memory, so that anybody can repeat the check on the same data.
  */
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -21,7 +21,11 @@ export interface Verdict {
   readonly lost: readonly Operation[];
 }
 
-/** @throws HistoryFormatError if the file is malformed, or a file system error if it cannot be read */
+/**
+ * Reads a history file, and checks it for linearizability and for lost changes. `initial` is the value with
+ * which each register starts.
+ * @throws HistoryFormatError if the file is malformed, or a file system error if it cannot be read
+ */
 export async function judgeFile(path: string, initial: unknown): Promise<Verdict> {
   const history: Operation[] = [];
   let line = 0;

@@ -1,4 +1,4 @@
-/** The results of a torture run, as data and as a table. */
+/** The results of the consistency test `skein lab torture`, as data and as a table. */
 import { formatTable } from '../../output/table.ts';
 import type { FaultKind } from './nemesis.ts';
 import type { CheckResult, Outcome } from './oracle.ts';
@@ -16,7 +16,9 @@ export interface TortureReport extends ReturnType<Tally['summary']> {
   readonly judged: number;
   readonly linearizable: CheckResult;
   readonly history: string;
-  /** The final state on which all hosts agreed, as `index:hash`. */
+  /**
+   * The final state on which all hosts agreed, as its Raft log index and its hash in the form `index:hash`.
+   */
   readonly state: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Collects the statistics of a torture run: outcomes, latencies, and the longest time in which no change was
- * acknowledged.
+ * Collects the statistics of the consistency test `skein lab torture`: outcomes, latencies, and the longest
+ * time in which no change was acknowledged.
  */
 import type { HistoryRecord, Outcome } from './oracle.ts';
 
@@ -49,7 +49,10 @@ export class Tally {
   #last_ack_us: number;
   #longest_gap_us = 0;
 
-  /** @param start_us the gap before the first acknowledgement counts from here */
+  /**
+   * @param start_us the start time of the run. The time without an acknowledged change first counts from
+   * here.
+   */
   constructor(start_us: number) {
     this.#last_ack_us = start_us;
   }

@@ -14,6 +14,7 @@ export const memory = (mib: number): string =>
 export const diskItem = (id: string): string => item(17, { InstanceID: id, HostResource: `ovf:/disk/${id}` });
 
 /**
+ * Returns the text of a whole descriptor.
  * @param files the attributes of each `File` element
  * @param disks the attributes of each `Disk` element
  */

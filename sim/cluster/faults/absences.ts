@@ -1,8 +1,8 @@
 /**
  * Faults in which a host is unreachable for longer than the failover timeout while it runs guests that are
- * not HA-managed. No keeper stops such guests, so they can fail over only after a power-off, a reboot or a
- * manual fence confirmation. The other faults (faults.ts) are too short to test this, and most of their
- * guests are HA-managed.
+ * not HA-managed. A host does not stop such guests when its lease expires, so they can fail over only after a
+ * power-off, a reboot or a manual fence confirmation. The other faults (faults.ts) are too short to test
+ * this, and most of their guests are HA-managed.
  */
 import type { OpInput } from '../../../src/config/model.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -50,8 +50,8 @@ export class Absences {
   }
 
   /**
-   * Removes the tag that suspends repair. Automatic repair then covers the guest, but its keeper still does
-   * not treat it as HA-managed.
+   * Removes the tag that suspends repair. Automatic repair then covers the guest, but it stays
+   * non-HA-managed, because that is decided when a guest is assigned to its host.
    */
   #resumeRepair(name: string): void {
     this.#acts.after(this.#knobs.range(8_000, 20_000), () =>

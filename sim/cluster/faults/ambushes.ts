@@ -9,7 +9,10 @@ const timeout_ms = 40_000;
 const poll_ms = 25;
 /** The longer polling interval for Raft snapshots, which take a while to send. */
 const slow_poll_ms = 100;
-/** Network delays that make a joint Raft configuration last longer than the polling interval. */
+/**
+ * Network delays that make a joint Raft configuration, in which both the old and the new voters count, last
+ * longer than the polling interval.
+ */
 const slow = { least_ms: 10, mean_ms: 40 };
 
 export class Ambushes {

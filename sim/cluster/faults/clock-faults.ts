@@ -1,6 +1,6 @@
 /**
- * Faults that set wall clocks wrong by years. This file also issues the tokens, sessions and timed tags whose
- * lifetimes must not be affected by that (oracle O28).
+ * Faults that set wall clocks wrong by years. This file also issues tokens, sessions and tags that expire. A
+ * check (oracle O28) verifies that wrong clocks do not change how long they last.
  */
 import { Knobs } from '../../kit/knobs.ts';
 import { timed_kinds } from '../oracles/lifetimes.ts';

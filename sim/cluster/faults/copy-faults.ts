@@ -71,8 +71,8 @@ export class CopyFaults {
   }
 
   /**
-   * Periodically acts as the operator for guests that can start only from their secondary replica and that
-   * automatic repair does not handle.
+   * Periodically does what an operator would do for guests that can start only from their secondary replica
+   * and that automatic repair does not handle.
    */
   #tend(): void {
     const { cluster, acts } = this.#scene;

@@ -122,7 +122,7 @@ export class Disaster {
 /**
  * Returns the hosts that are still nodes according to the most advanced state among them. A host that was
  * removed without knowing it cannot be the survivor: the others no longer know it, and would never learn of
- * the generation that it starts.
+ * its recovery.
  */
 function notRemoved(up: readonly SimHost[]): readonly SimHost[] {
   const furthest = [...up].sort((a, b) => b.member!.state.index - a.member!.state.index)[0]!;

@@ -1,5 +1,6 @@
 /**
- * Faults of a host's storage: the disk of its Raft log, the state image and the step journal.
+ * Faults of a host's storage: the disk of its Raft log, the state image (its saved copy of the cluster state)
+ * and the step journal (its record of executed job steps).
  *
  * In each run, at most one host has its data damaged or gets I/O errors. It is never a host that the voters
  * need for a majority (if the other nodes are drained, there is only one voter). Every committed entry

@@ -54,8 +54,9 @@ export interface FaultKnobs {
   /** The probability that a fault targets the leader's host. */
   readonly at_leader: number;
   /**
-   * The longest time for which a keeper is frozen. Without a watchdog, fencing assumes that the keeper
-   * resumes within twice the time that it needs to kill a guest (2 W in docs/internals/fencing.md).
+   * The longest time for which a keeper, the process that kills a host's guests when its lease expires, is
+   * frozen. Without a watchdog, fencing assumes that the keeper resumes within twice the time that it needs
+   * to kill a guest (2 W in docs/internals/fencing.md).
    */
   readonly most_keeper_freeze_ms: number;
   /** The point in the run, from 0 to 1, at which a majority is lost. Null if that does not happen. */
@@ -65,7 +66,10 @@ export interface FaultKnobs {
 const later_salt = 0x1a7e;
 const latest_salt = 0xa3b5;
 
-/** @param kill_ms The time that the current lease settings give the keeper to kill a guest. */
+/**
+ * Chooses the kinds of fault and their rates for one run.
+ * @param kill_ms The time that the current lease settings give the keeper to kill a guest.
+ */
 export function drawFaults(knobs: Knobs, kill_ms: number, seed: number, calm: Calm): FaultKnobs {
   const every_ms = new Map<FaultKind, number>();
   const draw = (from: Knobs, kind: FaultKind) => {
@@ -75,7 +79,7 @@ export function drawFaults(knobs: Knobs, kill_ms: number, seed: number, calm: Ca
   for (const kind of kinds) draw(knobs, kind);
   const later = new Knobs(seed ^ later_salt);
   for (const kind of later_kinds) draw(later, kind);
-  // No faults follow a disaster, so it usually comes late in the run.
+  // No faults follow the loss of a majority, so it usually comes late in the run.
   const disaster = later.maybe<number | null>(calm.disaster, () => 1 - later.range(0.05, 0.7) ** 1.5, null);
   const latest = new Knobs(seed ^ latest_salt);
   for (const kind of latest_kinds) draw(latest, kind);

@@ -83,7 +83,8 @@ export class Faults {
     if (copies.chance(0.5))
       this.#repeat(copies, calm * copies.range(20_000, 100_000), () => this.#copies.strike(copies));
     const replicas = new Knobs(seed ^ replica_salt);
-    // A recovery can lose the recorded generations, and an earlier copy then goes undetected.
+    // Replicas are replaced by outdated copies only in runs that keep their majority. A cluster recovery can
+    // lose the counters by which such a copy is detected.
     if (disaster === null && replicas.chance(0.5))
       this.#repeat(replicas, calm * replicas.range(20_000, 100_000), () =>
         spoilReplica(this.#scene, replicas),
@@ -222,8 +223,8 @@ export class Faults {
         return;
       case 'odd-clock': {
         const { clock_rate: rate } = host;
-        // The safety margin that leases have in addition to the allowed drift covers this rate, provided that
-        // the wrong clock is detected.
+        // The clock's rate changes by up to 3%, which is more than the allowed drift. The additional safety
+        // margin of leases covers that, provided that the wrong clock is detected.
         acts.perform({ do: 'clock-rate', host: name, rate: rate * knobs.range(0.97, 1.03) });
         acts.after(10 * scene.duration(), () => acts.perform({ do: 'clock-rate', host: name, rate }));
         marks.hit('fault: odd clock');

@@ -16,8 +16,8 @@ const restore_salt = 0x4e57;
  * change.
  */
 export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }: FaultKnobs): void {
-  // Skip runs with a cluster recovery. It queries the survivors, which must reach each other and still have
-  // their Raft logs.
+  // Skip runs in which the majority is lost. The recovery queries the survivors, which must reach each other
+  // and still have their Raft logs.
   if (disaster !== null) return;
   const knobs = new Knobs(scene.cluster.options.seed ^ salt);
   let subnet = 0;
@@ -35,7 +35,8 @@ export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }
     const are_all = knobs.chance(0.3);
     subnet += 1;
     for (const host of are_all ? hosts : [knobs.pick(hosts)]) {
-      // The model of DRBD learns a host's address when it boots.
+      // With DRBD the host must reboot, because the model of DRBD learns a host's address only when the host
+      // boots.
       if (options.drbd || knobs.chance(0.5)) reboot(host);
       const ip = `172.${16 + (subnet >> 8)}.${subnet & 255}.${hosts.indexOf(host) + 1}`;
       scene.acts.perform({ do: 'readdress', host: host.name, ip });
@@ -50,8 +51,8 @@ export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }
   }
 
   function reinstall(): void {
-    // Pick only hosts with an empty journal, which is the only record of the files that unfinished jobs have
-    // left on a host.
+    // Pick only hosts with an empty journal of job steps. That journal is the only record of the files that
+    // unfinished jobs have left on a host, and a reinstallation erases it.
     const tidy = scene.cluster.hosts.filter(({ journal, member }) => journal.count === 0 && member !== null);
     if (tidy.length === 0 || !canLoseLog(scene)) return;
     const host = knobs.pick(tidy);
@@ -62,7 +63,8 @@ export function startHostChanges(scene: FaultScene, { calm, disaster, every_ms }
   }
 
   if (knobs.chance(0.4)) repeat(calm * knobs.range(60_000, 200_000), readdress);
-  // Skip runs with flipped bits: one damaged and one lost Raft log together could amount to a lost majority.
+  // Skip runs that flip bits in Raft logs: one damaged and one lost log together could amount to a lost
+  // majority.
   const reinstalls = knobs.chance(0.8);
   if (every_ms.has('disk-rot')) return;
   if (reinstalls) repeat(calm * knobs.range(10_000, 60_000), reinstall);

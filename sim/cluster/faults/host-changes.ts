@@ -86,7 +86,7 @@ export async function readd(
   for (let attempt = 1; confirms || attempt <= patient_attempts; attempt += 1) {
     await cluster.time.sleep(knobs.range(1_000, 10_000));
     if (host.member !== null || host.lost) return;
-    // The host has joined, and its agent is about to start as a member.
+    // The host has already joined, and its agent is about to start as a node of the cluster.
     if (host.membership.count > 0) continue;
     const by = knobs.pick(cluster.hosts);
     if (by.member === null || host.agent?.up !== true) continue;

@@ -48,7 +48,9 @@ export class InjectedFaults {
     this.#hit.set(act.do, (this.#hit.get(act.do) ?? new Set<string>()).add(act.host ?? ''));
   }
 
-  /** Whether a fault was injected that makes a step on this host fail with this text. */
+  /**
+   * Whether a fault was injected that explains why a part of a job failed on this host with this error text.
+   */
   explain(host: string, text: string): boolean {
     return symptoms.some(
       ({ error, causes, anywhere }) =>

@@ -37,7 +37,10 @@ function isRunningMove(job: Job): boolean {
   return job.status === 'running' && job.ops.some(({ input }) => moves.has(input.OP_ID));
 }
 
-/** Cuts a host's power while it writes its Raft log, state image, journal or membership file. */
+/**
+ * Cuts a host's power while it writes its Raft log, its saved copy of the cluster state, its journal of job
+ * steps or its membership file.
+ */
 export function armPowerMidway(scene: FaultScene, host: SimHost): void {
   const { knobs, acts, cluster } = scene;
   let skips = knobs.integer(0, 20);
@@ -55,8 +58,8 @@ export function armPowerMidway(scene: FaultScene, host: SimHost): void {
 }
 
 /**
- * After this time the keeper has usually spawned the guest's process, but the agent has not reported that
- * yet.
+ * After this time the keeper (the host's supervisor process) has usually spawned the guest's process, but the
+ * agent has not reported that yet.
  */
 const spawned_ms = 110;
 const kill_every_ms = 50;
@@ -64,8 +67,8 @@ const kill_every_ms = 50;
 /**
  * Ends a guest and injects a fault during its restart, so that the keeper gets a start request that has
  * become outdated. There are two variants. In the first, the keeper is frozen while the lease runs out. In
- * the second, every agent is killed until the keeper has released the guest, and the next agent is then asked
- * for the same start again.
+ * the second, every agent is killed until the keeper has stopped the guest and given it up for failover, and
+ * the next agent is then asked for the same start again.
  *
  * @param freeze_ms The longest time for which a keeper may be frozen, which is almost a lease.
  */

@@ -1,5 +1,6 @@
 /**
- * Any set of agents, up to all of them, stays away for seconds or minutes while their hosts and keepers work.
+ * Faults in which any set of agents, up to all of them, is not running for seconds or minutes. Their hosts
+ * keep working, and so do the keepers, which supervise the guests.
  */
 import { Knobs } from '../../kit/knobs.ts';
 import { absence_causes } from '../host/missing-agent.ts';
@@ -24,7 +25,8 @@ export function startMissingAgents(scene: FaultScene, calm: number): void {
     const ms = knobs.integer(1_000, knobs.pick([20_000, 20_000, 60_000, 600_000]));
     const cause = knobs.pick(absence_causes);
     for (const { name } of cluster.hosts.filter((host) => host === first || knobs.chance(share))) {
-      // Guests that cannot be frozen are killed and released instead, which keeps that code path tested.
+      // A keeper that cannot freeze its guests when the lease expires kills them and gives them up for
+      // failover instead. Blocking the freezes keeps that code path tested.
       if (knobs.chance(0.2)) acts.perform({ do: 'block-freezes', host: name, ms: 15_000 });
       if (acts.perform({ do: 'agent-away', host: name, ms, cause })) cluster.marks.hit('fault: agent away');
     }

@@ -1,4 +1,7 @@
-/** In clusters with two networks, one of them fails at a time: its switch, or the link of one host. */
+/**
+ * Faults for clusters with two networks. One network fails at a time: either its switch, or the link of one
+ * host.
+ */
 import { Knobs } from '../../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 

@@ -1,4 +1,7 @@
-/** A host cannot start guests for a while, and one of its guests ends. */
+/**
+ * A fault in which a host cannot start guests for a while. One of its guests also ends, so that a start is
+ * attempted.
+ */
 import type { Knobs } from '../../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 

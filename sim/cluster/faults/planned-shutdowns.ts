@@ -23,7 +23,9 @@ const poll_ms = 250;
 
 export class PlannedShutdowns {
   readonly #cluster: SimCluster;
-  /** The boots in which a shutdown has begun. */
+  /**
+   * The kernels of the hosts on which a shutdown has begun. Each boot of a host has a new `Kernel` object.
+   */
   readonly #begun = new WeakSet<Kernel>();
   readonly #stopping = new WeakSet<Kernel>();
   /** After `cluster shutdown`, each host is switched on again within this time; 0 leaves them off. */
@@ -74,7 +76,10 @@ export class PlannedShutdowns {
     return host.agent !== null;
   }
 
-  /** A host's agent has run its poweroff program. */
+  /**
+   * Called when a host's agent has run its poweroff program. It shuts the host down, and switches it on again
+   * later if that was requested.
+   */
   switchOff(host: SimHost): void {
     const { time, knobs } = this.#cluster;
     this.poweroff(host);
@@ -96,8 +101,8 @@ export class PlannedShutdowns {
   }
 
   #judgeGuests({ guests, host }: Kernel): void {
-    // Only guests that were never paused count. A guest that was paused for its lease may have been resumed
-    // only just now.
+    // Only guests that were never paused count. A guest that was paused because its host's lease expired may
+    // have been resumed only just now.
     for (const { guest, running, asked, begun } of guests.values())
       if (running && !asked && begun === 1)
         this.#cluster.fail(`O26: ${guest.name} is killed with ${host}, without a press of its power button`);

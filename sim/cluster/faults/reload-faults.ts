@@ -1,6 +1,6 @@
 /**
- * Reloads of agents, as in an upgrade. The new agent may start quickly, after its lease has ended, or after a
- * failover.
+ * Faults in which a host's agent is replaced by a new process, as in an upgrade. The new agent may start
+ * quickly, after the host's lease has ended, or after its guests have failed over.
  */
 import { Knobs } from '../../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';

@@ -1,4 +1,7 @@
-/** A host comes back from a power cut with a mirrored replica that was rolled back, swapped or removed. */
+/**
+ * A fault in which a host comes back from a power cut with a mirrored replica that was rolled back, swapped
+ * or removed.
+ */
 import { recordedGeneration } from '../../../src/config/disks/generations.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
@@ -20,8 +23,8 @@ export function spoilReplica(scene: FaultScene, knobs: Knobs): void {
   let attempts = 30;
   acts.after(1_000, function attempt(): void {
     const saved = mirrors.ages.saved.get(disk)?.number ?? Number.POSITIVE_INFINITY;
-    // Wait until the saved copy has an earlier generation. As documented, a rollback within the current
-    // generation cannot be detected.
+    // Wait until the saved copy has an earlier generation, which is the counter by which outdated replicas
+    // are detected. As documented, a rollback within the current generation cannot be detected.
     const is_earlier = cluster.hosts
       .filter((each) => each.mirrors.ages.generations.has(disk))
       .every(

@@ -1,7 +1,8 @@
 /**
- * Faults that freeze a host for longer than any lease allows: either the whole host, or only its keeper and
- * agent. They hit only hosts that the cluster considers fenced by a watchdog. For those hosts, the guarantee
- * that a guest never runs twice still applies (property P in docs/internals/fencing.md).
+ * Faults that freeze a host for longer than any lease allows: either the whole host, or only Skein's two
+ * processes on it, the keeper and the agent. They hit only hosts that the cluster considers fenced by a
+ * watchdog. For those hosts, the guarantee that a guest never runs twice still applies (property P in
+ * docs/internals/fencing.md).
  */
 import { timeOnlyReason } from '../../../src/config/ha/fencing.ts';
 import type { Knobs } from '../../kit/knobs.ts';
@@ -18,7 +19,7 @@ export function testWatchdogs({ cluster, acts }: FaultScene, knobs: Knobs): void
   }
 }
 
-/** Freezes one host with a proven watchdog. If there is none, runs the watchdog tests again. */
+/** Freezes one host whose watchdog has passed its test. If there is none, runs the watchdog tests again. */
 export function stall(scene: FaultScene, knobs: Knobs): void {
   const { cluster, acts } = scene;
   const nodes = cluster.leader()?.member.state.list('nodes') ?? [];

@@ -1,6 +1,7 @@
 /**
- * Stand-ins for the verbs that move the data of backups, exports, snapshots and images. They take time, and
- * they claim disks, open captures and create volumes through the agent's own code, but they copy no bytes.
+ * Stand-ins for the node operations ("verbs") that jobs call to move the data of backups, exports, snapshots
+ * and images. They take time, and they use the agent's own code to claim disks, open point-in-time views of
+ * them and create volumes, but they copy no bytes.
  */
 import { identityOf } from '../../../src/config/backups/backup-owner.ts';
 import type { BackupEntry } from '../../../src/drivers/backup-store/types.ts';
@@ -128,8 +129,8 @@ function otherVerbs(work: Work): Partial<Actions> {
 }
 
 /**
- * Disconnects a node from its peers, and cuts its simulated links for the same time, because the oracles
- * judge reachability by the links.
+ * Disconnects a node from its peers, and cuts its simulated links for the same time, because the simulator's
+ * checks judge reachability by the links.
  */
 function disconnect(node: ActionWorld, duration_ms: number, { links, time }: World): string | null {
   const refusal = node.disconnect!(duration_ms);

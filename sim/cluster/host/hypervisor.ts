@@ -1,8 +1,8 @@
 /**
- * The hypervisor driver of a simulated host. Guests run under the keeper, and each has a monitor that is used
- * as the kvm driver uses QEMU's: a guest is spawned with stopped CPUs, started with `cont` and paused with
- * `stop`. A frozen guest does not answer, and executes its pending commands when it is thawed. The driver is
- * named `fake`, so that the configuration's defaults for that hypervisor apply.
+ * The hypervisor driver of a simulated host. Guests run under the keeper, the host's supervisor process. Each
+ * has a monitor that is used as the kvm driver uses QEMU's: a guest is spawned with stopped CPUs, started
+ * with `cont` and paused with `stop`. A frozen guest does not answer, and executes its pending commands when
+ * it is thawed. The driver is named `fake`, so that the configuration's defaults for that hypervisor apply.
  */
 
 import { postcopy_capability } from '../../../src/config/hypervisors/common-parameters.ts';

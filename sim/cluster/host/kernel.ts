@@ -1,7 +1,8 @@
 /**
- * The kernel of a simulated host. It holds what outlives the agent and the keeper until the power is cut: the
- * guest processes with their monitors, and the master IP. This is the only place that notifies the oracles
- * (`watcher`) when a guest's virtual CPUs start or stop, and it reports every such change.
+ * The kernel of a simulated host. It holds what outlives Skein's two processes, the agent and its supervisor
+ * (the keeper), until the power is cut: the guest processes with their monitors, and the master IP. This is
+ * the only place that notifies the invariant checks (`watcher`) when a guest's virtual CPUs start or stop,
+ * and it reports every such change.
  */
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { ProcessSpec } from '../../../src/drivers/process/types.ts';
@@ -61,10 +62,14 @@ export interface SimGuest {
 export interface SimProgram {
   readonly agent: SimProcess;
   /**
-   * The key of its step in the configuration. Null if it writes nothing that could be handed to another host.
+   * The key of the job step that runs the program. Null if the program writes nothing that could be handed to
+   * another host.
    */
   readonly step: string | null;
-  /** Whether the keeper has adopted the process. */
+  /**
+   * Whether the agent has registered the process with the keeper, so that the keeper kills it when the host's
+   * lease expires.
+   */
   adopted: boolean;
   writes: boolean;
 }
@@ -77,7 +82,10 @@ export class Kernel {
   #frozen = false;
   #holds_address = false;
   #next_pid = 100;
-  /** The disk gate for mirrored disks. It lives as long as the host's keeper. */
+  /**
+   * The disk gate, which is the process that replicates the writes of mirrored disks. It lives as long as the
+   * host's keeper.
+   */
   gate = new SimGate();
   #on = true;
   #unkillable_until_ms = 0;
@@ -176,8 +184,8 @@ export class Kernel {
   }
 
   /**
-   * For `duration_ms`, a guest that the keeper wants to hold cannot be proven to be frozen. This models the
-   * worst case, in which the guest keeps running.
+   * For `duration_ms`, the keeper cannot confirm that a guest has frozen when it tries to freeze it. This
+   * models the worst case, in which the guest keeps running.
    */
   blockFreezes(duration_ms: number): void {
     this.#unfreezable_until_ms = this.#world.time.now_ms + duration_ms;

@@ -11,7 +11,10 @@ import type { Kernel } from './kernel.ts';
 import type { SimProcess } from './sim-process.ts';
 
 const script_timeout_ms = 10_000;
-/** As in the real driver, the address is removed directly if the script is still running after this time. */
+/**
+ * As in the real driver, the address is removed directly if the script that should remove it is still running
+ * after this time.
+ */
 const stop_timeout_ms = 1_000;
 
 export class SimMasterIp {

@@ -1,9 +1,11 @@
 /**
  * Models the mirrored disks of simulated hosts, as docs/internals/mirror.md describes them. A guest writes
- * increasing numbers to its local replica, and through its host's disk gate to the secondary replica. A write
- * is acknowledged when both have it, or when the gate answers with an error. The gate and its exports die
- * with the keeper, while replicas and `promises` (the epochs that a host has withdrawn or closed) are
- * durable. Messages between hosts arrive with a delay, and are checked on arrival.
+ * increasing numbers to its local replica, and through its host's disk gate (the replication process) to the
+ * secondary replica. A write is acknowledged when both have it, or when the gate answers with an error. The
+ * gate and its exports die with the host's supervisor process, the keeper. Replicas and `promises` are
+ * durable. An epoch numbers a disk's replication sessions, and `promises` has the epochs in which a host will
+ * no longer write alone (`withdrawn`) or accept writes (`closed`). Messages between hosts arrive with a
+ * delay, and are checked on arrival.
  *
  * The content of a replica is the last number that was written to it, which is enough to tell whether it
  * lacks an acknowledged write. A local replica that fails may lose that number, as after a failed flush, and
@@ -29,7 +31,10 @@ export interface MirrorStore {
   /** The identity of each secondary replica's file, by disk UUID. A re-created file has a new identity. */
   readonly files: Map<string, object>;
   readonly promises: Map<string, { withdrawn: number; closed: number }>;
-  /** The epoch that was closed when a restore replaced `promises`, by disk UUID. Only an oracle reads it. */
+  /**
+   * The epoch that was closed when a restore from a backup replaced `promises`, by disk UUID. It serves only
+   * to check that the restored host does not accept writes in that epoch again.
+   */
   readonly closed_before_restore: Map<string, number>;
   readonly ages: ReplicaAges;
 }
@@ -601,7 +606,8 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
     // Simulated replicas are only numbers, so this gate does not offer checksum comparison in its status.
     compare: () => Promise.reject(new DriverError('invalid', 'this gate does not compare')),
     withdraw: (disk, epoch) => turns.take(disk, () => promise(disk, { withdrawn: epoch })),
-    // A replica's number is in its first MiB, and the rest is empty.
+    // Reports the unallocated parts of a replica. A simulated replica has data only in its first MiB, and the
+    // rest is empty.
     holes: () => async (window) => new Uint8Array(1024).fill(1, window === 0 ? 1 : 0),
     withdrawn: async (disk) => promised(disk).withdrawn,
     follow: (spec, peer_fingerprint) =>

@@ -1,6 +1,7 @@
 /**
- * The generations of one host's mirrored replicas, and which of them were replaced by an earlier copy or
- * removed. A later write does not make such a replica current again. Only a copy of the whole disk does.
+ * The generations of one host's mirrored replicas, which are counters stored with them to detect outdated
+ * copies. Also tracks which replicas were replaced by an earlier copy or removed. A later write does not make
+ * such a replica current again. Only a copy of the whole disk does.
  */
 import type { DiskSpec, Generation, Generations } from '../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
@@ -16,7 +17,10 @@ export class ReplicaAges {
   readonly spoiled = new Set<string>();
   readonly missing = new Set<string>();
   readonly saved = new Map<string, Generation>();
-  /** What a replica was before it was spoiled, as long as the agent has not stored another generation. */
+  /**
+   * What a replica was before it was replaced by another copy, so that it can be brought back. It is dropped
+   * when the agent stores another generation.
+   */
   readonly originals = new Map<
     string,
     { readonly generation: Generation; readonly file: object | undefined }
@@ -74,8 +78,8 @@ export function simGenerations(
       await proc.sleep(5);
       return stored;
     },
-    // The activity value does not reflect a change by the administrator, so the checks before each use have
-    // to detect it.
+    // Returns a value that changes when the replica is written. It does not reflect a replacement by the
+    // administrator, so the checks before each use of the replica have to detect that.
     activity: async (disk) => String(copies.get(need(disk))),
     hide: async () => undefined,
   };

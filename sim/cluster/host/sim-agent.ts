@@ -1,7 +1,8 @@
 /**
- * One run of an agent on a simulated host, from start to exit. It corresponds to the real main.ts and
- * agent.ts, without the local socket. All access to the host goes through the agent's simulated process, so
- * every pending operation ends with that process.
+ * One run of an agent (Skein's main process on each host) on a simulated host, from start to exit. It
+ * corresponds to the real main.ts and agent.ts, without the local socket. The "member" is the part of the
+ * agent that runs once the host belongs to a cluster. All access to the host goes through the agent's
+ * simulated process, so every pending operation ends with that process.
  */
 
 import { type KnownLevels, UnknownLevel } from '../../../src/config/levels.ts';
@@ -85,7 +86,10 @@ export class SimAgent {
   #drivers: HostDrivers | null = null;
   #methods: ReadonlyMap<string, ApiHandler> = new Map();
   #member: Member | null = null;
-  /** The member file, if the cluster was recovered without this host. Otherwise null. */
+  /**
+   * The file that records this host's cluster membership, if the cluster was recovered without this host.
+   * Otherwise null.
+   */
   #stood: MemberFile | null = null;
   readonly #recovery: RecoverApiDeps;
   readonly #superseded: (theirs: ClusterGeneration) => void;
@@ -108,7 +112,7 @@ export class SimAgent {
     return this.#member;
   }
 
-  /** Proposals to its replica that are not answered yet. */
+  /** The commands that this agent has proposed to its Raft replica, and that are not answered yet. */
   get waiting_proposals(): WaitingProposals {
     return this.#waiting();
   }

@@ -1,8 +1,8 @@
 /**
  * The disk that holds a simulated host's Raft log. At a power cut it randomly loses what a real disk may
  * lose: directory changes since the last `syncDirectory`, and writes since the last `sync`, which may also be
- * torn. Contents are stored in pages, and pages of zeros are omitted, so that hundreds of hosts with a
- * reserve file each fit into memory.
+ * torn. Contents are stored in pages, and pages of zeros are omitted. Each host has a large file of zeros
+ * that reserves space for the log, and hundreds of hosts must fit into memory.
  */
 import { diskError } from '../../../src/consensus/testing/memory-disk.ts';
 import type { LogDisk, LogFile } from '../../../src/consensus/types.ts';
@@ -180,7 +180,10 @@ export class SimDisk {
     this.#durable_names = new Map(this.#names);
   }
 
-  /** @param keep Returns the share, from 0 to 1, of an unsynced change that has reached the disk. */
+  /**
+   * Simulates a power cut, which loses some of the unsynced changes.
+   * @param keep Returns the share, from 0 to 1, of an unsynced change that has reached the disk.
+   */
   powerCut(keep: () => number): void {
     const names = new Map(this.#durable_names);
     // Directory changes reach the disk in order (a journal), so that only the last ones can be lost.

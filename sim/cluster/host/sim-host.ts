@@ -1,6 +1,8 @@
 /**
- * A simulated host, with its power, boot number, clock, disks, kernel, keeper and agent. This file alone
- * decides what survives each kind of failure:
+ * A simulated host, with its power, boot number, clock, disks, kernel and Skein's two processes: the agent,
+ * and the keeper that supervises the agent and the guests. This file alone decides what survives each kind of
+ * failure:
+ *
  * - A crash of the agent loses no written data.
  * - A crash of the keeper kills the agent and the guests.
  * - A power cut also loses the data that was not synced.
@@ -189,7 +191,7 @@ export class SimHost {
     return this.#lost;
   }
 
-  /** null while the power is off. */
+  /** The kernel of the current boot, or null while the power is off. */
   get kernel(): Kernel | null {
     return this.#kernel;
   }
@@ -216,7 +218,7 @@ export class SimHost {
     return this.#agent?.life.member ?? null;
   }
 
-  /** The bytes that the agent's mesh has not sent yet, for each connected peer. */
+  /** The bytes that the agent has queued for other hosts and not sent yet, for each connected peer. */
   get queued_bytes(): ReturnType<MeshCore['queuedBytes']> {
     return this.#mesh?.queuedBytes() ?? [];
   }
@@ -405,8 +407,8 @@ export class SimHost {
   }
 
   /**
-   * Delivers another keeper's report of released guests to this host's agent. Returns false if the agent is
-   * missing or frozen.
+   * Delivers to this host's agent another keeper's report of the guests that it has stopped and given up for
+   * failover. Returns false if the agent is missing or frozen.
    */
   async takeRelease(release: Release): Promise<boolean> {
     if (this.member === null || this.#agent?.proc.frozen !== false) return false;
@@ -578,7 +580,7 @@ export class SimHost {
     }
   }
 
-  /** The agent exits because of {@link absence}. */
+  /** Makes the agent exit because of the injected fault {@link absence}. */
   failAgent(): void {
     if (this.#agent === null || this.absence === null) return;
     this.#endAgent(false);

@@ -1,6 +1,9 @@
 /**
- * The keeper of a simulated host. It runs the real decision logic (fencing, watchdog, restart policy, master
- * IP) on simulated processes, and talks to the agent through a simulated pipe with delays.
+ * The keeper of a simulated host, which supervises the agent and the guests, and stops HA-managed guests when
+ * the host's lease expires. It runs the real decision logic (fencing, watchdog, restart policy, master IP) on
+ * simulated processes, and talks to the agent through a simulated pipe with delays. To "hold" a guest is to
+ * freeze it until the agent lets it continue. To "release" a guest is to give it up for failover after it has
+ * exited.
  *
  * It behaves like src/keeper/keeper.ts: fencing deadlines are checked before each message is handled, the
  * guests and the agent die with the keeper, and the next keeper first removes the master IP.
@@ -50,7 +53,10 @@ import type { SimWatchdog } from './sim-watchdog.ts';
 export interface KeeperFile {
   boot: number;
   boot_id: string;
-  /** The highest epoch that the keeper has released in this boot, by instance UUID. */
+  /**
+   * By instance UUID, the highest epoch that the keeper has released in this boot. An epoch numbers the
+   * assignments of an instance to a node, and a released one is never started again.
+   */
   released: Record<string, number>;
   master: MasterIpParams | null;
   fence_test: FenceTest | null;
@@ -187,7 +193,10 @@ export class SimKeeper {
     if (this.#armed && this.#guarded().present > 0) this.#deps.watchdog?.excuse();
   }
 
-  /** Corresponds to Keeper.renewAgent, but does not signal the agent. */
+  /**
+   * Resets the restart delay, and starts an agent at once if one is waiting to be restarted. It corresponds
+   * to Keeper.renewAgent, but does not signal the agent.
+   */
   reload(): void {
     this.#restart = initial_restart;
     if (this.#cancel_restart === null) return;
@@ -432,7 +441,10 @@ export class SimKeeper {
     program.adopted = true;
   }
 
-  /** Counts the processes that the watchdog must guard, like ProcessTable.guarded. */
+  /**
+   * Counts the processes for which the watchdog must reset the host if the keeper hangs, like
+   * ProcessTable.guarded.
+   */
   #guarded(): Guarded {
     const { guests, programs } = this.#deps.kernel;
     let present = 0;
@@ -459,7 +471,10 @@ export class SimKeeper {
     return outcome;
   }
 
-  /** Kills the adopted programs if the lease has expired. Returns the time of the next check, or null. */
+  /**
+   * Kills the OS scripts that the agent has registered with the keeper, if the lease has expired. Returns the
+   * time of the next check, or null.
+   */
   #fencePrograms(now_ms: number): number | null {
     const { programs } = this.#deps.kernel;
     if (!this.#armed || programs.size === 0) return null;
@@ -482,7 +497,7 @@ export class SimKeeper {
     this.#deps.kernel.kill(guest, this.#deps.knobs.range(0.5, 20));
   }
 
-  /** Freezes a guest until the agent releases it. Returns whether it is proven to be frozen. */
+  /** Freezes a guest until the agent lets it continue. Returns whether it is proven to be frozen. */
   #hold(guest: SimGuest, fenced_io = false): boolean {
     const { kernel, world } = this.#deps;
     guest.held = true;
@@ -493,7 +508,8 @@ export class SimKeeper {
     this.#hold_oracle.triedToHold(guest, !resists && !waits);
     if (resists || waits) return false;
     guest.paused_proven = true;
-    // A guest that is already dead cannot be harmed.
+    // A guest that is already dead cannot be harmed, so it is not reported to the simulator's checks as
+    // paused.
     if (guest.stuck && world.mirrors.stalled.hangs(guest)) return true;
     world.marks.hit('keeper held a guest');
     world.watcher.harmed(kernel.host, guest.guest.name, 'paused');

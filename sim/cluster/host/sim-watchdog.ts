@@ -1,8 +1,9 @@
 /**
  * A hardware watchdog for one boot of a simulated host. It counts true time, even while the host is frozen.
+ * The keeper, the host's supervisor process, pets it.
  *
  * It also checks oracle O7 for hosts: a host is reset only on request, or if a fault hit its keeper or kernel
- * while it had processes to guard.
+ * while it had HA-managed processes.
  */
 import type { WatchdogDevice, WatchdogFacts } from '../../../src/keeper/watchdog-device.ts';
 import type { World } from '../world.ts';

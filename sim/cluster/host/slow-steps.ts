@@ -1,11 +1,13 @@
 /**
- * Steps of jobs that are slow or hang, because they wait for something outside the cluster or copy much data.
+ * Makes the steps of jobs slow or hang, as they do when they wait for something outside the cluster or copy
+ * much data. A step is selected by its verb, which is the node operation that it calls.
  */
 import type { VerbName } from '../../../src/ops/verbs/node-verbs.ts';
 import type { SimProcess } from './sim-process.ts';
 
 /**
- * This list is not taken from the job engine, so that a verb which the engine cannot interrupt is noticed.
+ * The verbs that can be made slow. This list is not taken from the job engine, so that a verb which the
+ * engine cannot interrupt is noticed.
  */
 export const slow_verbs = [
   'backup.probe',

@@ -1,7 +1,7 @@
 /**
- * Hosts whose storage for mirrored replicas hangs or is full, and the oracle for a killed process that cannot
- * exit (docs/internals/hung-primary.md). A hang is of the worst kind: it stops QEMU in the middle of a
- * request to its gate.
+ * Simulates hosts whose storage for mirrored disks hangs or is full, and checks that a killed guest which
+ * cannot exit does no harm (docs/internals/hung-primary.md). A hang is of the worst kind: it stops QEMU in
+ * the middle of a request to the disk gate, the process that replicates the guest's writes.
  */
 
 import type { StateView } from '../../../src/config/api.ts';
@@ -129,8 +129,9 @@ export class StalledStorage {
   }
 
   /**
-   * The oracle. If this state uses the stop of a hung guest as evidence for a change of owner, that guest
-   * must be unable to run, to reach the network and to reach its secondary.
+   * Checks oracle O1 (an instance runs on one host at a time). If this state moves an instance to another
+   * node because its hung guest counts as stopped, that guest must be unable to run, to reach the network and
+   * to reach its secondary.
    */
   applied(state: StateView): void {
     for (const [{ guest, gone, stuck }, { kernel, is_disconnected }] of this.#hung) {
@@ -138,7 +139,8 @@ export class StalledStorage {
         .get('instances', guest.uuid)
         ?.owner_log.find(({ from }) => from?.epoch === guest.epoch);
       if (gone || change?.evidence.kind !== 'stopped') continue;
-      // A shutdown on a lost node only raises the epoch there, and does not claim that the process has ended.
+      // Shutting down an instance on a lost node only raises its ownership epoch (a counter) without moving
+      // it, and does not claim that the process has ended.
       if (change.node === change.from?.node) continue;
       const relays = guest.disks.some(({ uuid }) => kernel.gate.primaries.get(uuid)?.mode === 'relay');
       const can = !stuck

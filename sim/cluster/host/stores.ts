@@ -1,8 +1,8 @@
 /**
- * The state image and the record files of a simulated host. As with the real image.ts and durable-file.ts, a
- * write is durable when its promise resolves. A write that is interrupted by the end of the agent or by a
- * power cut is atomic: the disk has either the old or the new content. Successive agents share only frozen
- * objects, so each reads back exactly what was written.
+ * The state image (the saved copy of the cluster state) and the record files of a simulated host. As with the
+ * real image.ts and durable-file.ts, a write is durable when its promise resolves. A write that is
+ * interrupted by the end of the agent or by a power cut is atomic: the disk has either the old or the new
+ * content. Successive agents share only frozen objects, so each reads back exactly what was written.
  */
 import type { Change } from '../../../src/config/api.ts';
 import { deepFreeze } from '../../../src/config/store/plain-data.ts';
@@ -58,7 +58,7 @@ export class SimImage {
   fault: StoreFault | null = null;
   readonly #flight = new Flight();
   #meta: ImageMeta | null = null;
-  /** JSON by table and key. */
+  /** The JSON text of each stored object, by table and key. */
   #objects = new Map<string, string>();
   /**
    * A cache of the objects that were last read, with the JSON that they were parsed from. The objects are

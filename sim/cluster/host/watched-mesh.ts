@@ -1,7 +1,9 @@
 /**
- * Observes an agent's network traffic for the oracles, without changing it. It reports:
- * - The leases that leaders grant, to check keepers' deadlines and that the granting leader was not deposed.
- * - The steps that leaders ask nodes to run.
+ * Observes an agent's network traffic for the simulator's correctness checks, without changing it. It
+ * reports:
+ * - The leases that leaders grant, to check the deadlines that hosts derive from them and that the granting
+ *   leader was not deposed.
+ * - The job steps that leaders ask nodes to run.
  * - The size of Raft frames and the number of pending calls, to check their bounds.
  */
 import type { RawMesh } from '../../../src/mesh/mesh-types.ts';
@@ -9,12 +11,15 @@ import type { StepKey } from '../../../src/ops/types.ts';
 import type { Grant } from '../oracles/leases.ts';
 import type { Watcher } from '../world.ts';
 
-/** @param generation Returns the generation of this host's cluster, or 0 if the host is not a member yet. */
+/**
+ * @param generation Returns the generation of this host's cluster, which each disaster recovery raises, or 0
+ * if the host has not joined a cluster yet.
+ */
 export function watchMesh(mesh: RawMesh, host: string, generation: () => number, watcher: Watcher): void {
   const call = mesh.call.bind(mesh);
   const { leases } = watcher;
   const handle = mesh.handle.bind(mesh);
-  /** The renewals that other hosts have asked this one to forward. */
+  /** The lease renewals that other hosts have asked this one to forward to the leader. */
   const foreign = new WeakSet<object>();
   mesh.handle = (method, handler) =>
     handle(method, (from, params, context) => {

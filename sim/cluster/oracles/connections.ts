@@ -1,6 +1,7 @@
 /**
- * O10 for the mesh: in a cluster at rest, a non-voter is connected only to the voters, to four neighbours,
- * and to the nodes above and below it in the relay tree. It counts the connections of the simulated network.
+ * Checks that the number of connections between agents is bounded (oracle O10). In a cluster at rest, a Raft
+ * non-voter is connected only to the voters, to four neighbours, and to the nodes above and below it in the
+ * tree that relays the Raft log. It counts the connections of the simulated network.
  */
 import type { SimCluster } from '../cluster.ts';
 

@@ -122,8 +122,8 @@ function couldNotStop(cluster: SimCluster, name: string, host: string): boolean 
 }
 
 /**
- * Checks that every acknowledged job still exists exactly once (O3), and that failed jobs have left nothing
- * behind (O11).
+ * Checks that every acknowledged job still exists exactly once (O3, acknowledged changes persist), and that
+ * failed jobs have left nothing behind (O11).
  */
 export function lostJob(cluster: SimCluster): string | null {
   const state = cluster.leader()?.member.state;

@@ -1,7 +1,8 @@
 /**
- * O15: nothing deletes the last good copy. Each deletion of a volume is judged when it happens, by the latest
- * state that any host has applied. The oracle works out for itself which replicas must be kept, and does not
- * read the state's list of them.
+ * Oracle O15: nothing deletes the last good copy of a disk. Each deletion of a volume is judged when it
+ * happens, by the latest state that any host has applied. A replica that was replaced must be kept until its
+ * successor is in sync. The oracle works out for itself which replicas those are, and does not read the
+ * state's list of them.
  */
 
 import type { StateView } from '../../../src/config/api.ts';
@@ -110,8 +111,8 @@ function opsOn(state: StateView, instance: string): readonly OpInput[] {
 }
 
 /**
- * Returns whether a running job has created the instance from a recovery point. A rollback of that job
- * removes it.
+ * Returns whether a running job has created the instance from a recovery point, which is a backup received
+ * from another cluster. A rollback of that job removes the instance.
  */
 function isNewStandby(state: StateView, instance: string): boolean {
   return state

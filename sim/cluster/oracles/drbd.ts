@@ -68,8 +68,9 @@ export class DrbdOracle implements DrbdObserver {
   }
 
   /**
-   * Checks that no write of a former guest reaches a replica after its successor has run there. The keeper
-   * relies on this rule when it holds a guest that has pending writes.
+   * Checks that no write of a former guest reaches a replica after its successor has run there. The host's
+   * supervisor process (the keeper) relies on this rule when it freezes a guest with pending writes instead
+   * of killing it.
    */
   replicates(from: Device, { disk, host }: Device, record: number): void {
     if (this.#users.get(disk) === host)

@@ -1,7 +1,7 @@
 /**
- * Oracle O7 (no needless harm): a guest is paused, frozen or killed for its host's lease only if a fault hit
- * the host, the leader, or their links to a majority. The oracle uses the history of reachability
- * (weather.ts), and allows time to recover from earlier faults.
+ * Oracle O7 (no needless harm): a guest is paused, frozen or killed because its host's lease is running out
+ * only if a fault hit the host, the leader, or their links to a majority. The oracle uses the history of
+ * reachability (weather.ts), and allows time to recover from earlier faults.
  *
  * O34 is the same rule for hosts with two networks: the loss of only one network does not justify harming a
  * guest.
@@ -18,7 +18,7 @@ export type Harm = 'paused' | 'frozen' | 'killed';
 type Seen = Pick<Weather, 'servedMs' | 'quorateMs' | 'passedOverMs'> &
   Partial<Pick<Weather, 'bothNetworksMs'>>;
 
-/** The longest wait before a member campaigns. */
+/** The longest wait before a Raft voter starts an election. */
 const election_ms = 2 * default_timing.election_ticks * default_timing.tick_ms;
 /** The time to notice a missing leader and elect another, including a second round after a split vote. */
 const elect_ms = 8_000;
@@ -55,7 +55,8 @@ export class HarmOracle {
     if (needless === null) return;
     const text = `${instance} is ${harm} on ${host} although ${needless}`;
     if ((this.#weather.bothNetworksMs?.() ?? Infinity) > spent_ms) this.#fail(`O7: ${text}`);
-    // A scaled lease is shorter than the switch to the other network.
+    // A lease that is shorter than an election is exempt, because it ends before the host can switch to the
+    // other network.
     else if (spent_ms > election_ms) this.#fail(`O34: ${text}, over one of two networks`);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Oracle O31: no guest is killed for its host's lease if it could have been held (frozen) instead, regardless
- * of what happened to the agent. A kill is accepted only if the keeper was stalled or the guest could not be
- * frozen.
+ * Oracle O31: when a host's lease expires, no guest is killed if it could have been held (frozen) instead,
+ * regardless of what happened to the agent. A kill is accepted only if the guest could not be frozen, or if
+ * the keeper was stalled. The keeper is the host's supervisor process, which enforces the lease.
  */
 import type { SimGuest } from '../host/kernel.ts';
 

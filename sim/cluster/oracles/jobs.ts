@@ -82,7 +82,8 @@ export function notUndone(state: View): string | null {
     }
   }
   for (const { name, uuid } of state.list('instances')) {
-    // The job that has created a standby is soon archived.
+    // A standby (a stopped copy of another cluster's instance) is exempt, because the job that created it is
+    // soon archived.
     if (state.list('site_replicas').some(({ instance, created }) => created && instance === uuid)) continue;
     if (made.get(name) === 1 || excused(state.list('jobs'), name)) continue;
     return `O11: instance ${name} is there, and no job that succeeded has made it`;

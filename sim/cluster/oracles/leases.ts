@@ -2,11 +2,13 @@
  * Checks the lease rules that keep a guest from running twice (property P in docs/internals/fencing.md), so
  * that a bug is found before a guest really runs twice. The checks only observe, and must never query an
  * agent.
- * - A keeper's deadline comes from a grant that arrived over the network, counted from the sending of the
- *   renewal ("Rules for the leader" and "The node" in that page).
+ * - The deadline at which a host's keeper (its supervisor process) stops the guests comes from a grant that
+ *   arrived over the network, counted from the sending of the renewal ("Rules for the leader" and "The node"
+ *   in that page).
  * - No leader of an earlier term grants a renewal that was sent after a later leader was elected, because a
  *   grant waits for a majority that knows no later term.
- * - An epoch of an instance is started in only one boot of one host ("Ownership").
+ * - An epoch of an instance (one numbered assignment to a node) is started in only one boot of one host
+ *   ("Ownership").
  */
 
 /**
@@ -34,12 +36,18 @@ export class LeaseOracles {
    * The end times of the leases granted to each host in its current boot, on that host's clock, oldest first.
    */
   readonly #granted = new Map<string, number[]>();
-  /** The latest term in which a leader was elected, by generation of the cluster. */
+  /**
+   * The latest term in which a leader was elected, by generation of the cluster. Each disaster recovery
+   * starts a new generation.
+   */
   readonly #elected = new Map<number, number>();
   /** The host and boot in which each epoch of an instance was started. */
   readonly #started = new Map<string, string>();
 
-  /** For a clone, returns the name of its original if that has a lease. The cluster sets this function. */
+  /**
+   * For a host that was cloned from another host's disk, returns the name of the original if that has a
+   * lease. The cluster sets this function.
+   */
   rivalOf: (host: string) => string | undefined = () => undefined;
 
   constructor(fail: (what: string) => void) {
@@ -51,7 +59,7 @@ export class LeaseOracles {
     this.#granted.delete(host);
   }
 
-  /** A member of this generation won an election. */
+  /** Records that a leader was elected in this generation and term. */
   elected(generation: number, term: number): void {
     this.#elected.set(generation, Math.max(term, this.latestTerm(generation)));
   }

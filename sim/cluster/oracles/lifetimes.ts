@@ -1,7 +1,7 @@
 /**
- * Oracle O28: a wrong wall clock neither permanently ends nor extends a token, a session or a timed tag. The
- * oracle issues such records with a host's clock, as the API does, and then checks the leader's state against
- * true time.
+ * Oracle O28: a wrong wall clock neither permanently ends nor extends a token, a session or a tag that has an
+ * expiry time. The oracle issues such records with a host's clock, as the API does, and then checks the
+ * leader's state against true time.
  */
 import { hash } from 'node:crypto';
 import type { StateView } from '../../../src/config/api.ts';

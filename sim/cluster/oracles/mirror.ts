@@ -10,7 +10,10 @@ import type { Member } from '../../../src/node/base/member-types.ts';
 
 export interface MirrorOracleDeps {
   members(): readonly { readonly host: { readonly name: string }; readonly member: Member }[];
-  /** Returns the last number that was written to a host's replica. */
+  /**
+   * Returns the content of a host's replica. Simulated guests write increasing numbers, so this is the last
+   * number written.
+   */
   copyOf(host: string, disk: string): number | undefined;
   /** Judges the guests that a failover has left behind on hung storage. */
   checkStuckGuests?(state: Member['state']): void;
@@ -36,8 +39,8 @@ export class MirrorOracle {
   }
 
   /**
-   * Records a member's state as soon as it has applied an entry, because an agent may act on the entry and
-   * die before any other has applied it.
+   * Records a host's cluster state as soon as it has applied a Raft entry, because an agent may act on the
+   * entry and die before any other has applied it.
    */
   applied(member: Member): void {
     this.#deps.checkStuckGuests?.(member.state);
@@ -47,7 +50,8 @@ export class MirrorOracle {
   #learn({ state }: Member, disk: string, mirror: DiskMirror): void {
     const best = this.#known.get(disk)?.mirror;
     const owner = state.get('instances', state.get('disks', disk)!.instance)?.owner.node ?? '';
-    // Within an epoch, the secondary joins the set, and after that a switch may take the primary out.
+    // Orders the states within one mirror epoch (replication session): first the secondary joins the in-sync
+    // set, and after that a switch to the secondary's replica may take the primary out.
     const stage = isSwitched(mirror, owner) ? 3 : mirror.in_sync.length;
     const newer =
       best === undefined ||

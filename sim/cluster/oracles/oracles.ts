@@ -6,6 +6,9 @@
  * - O4: There is one leader per term, which has applied all earlier entries, and one holder of the master IP.
  * - O5: The same Raft index has the same state hash on every replica.
  * - O10: Logs, queues and frames stay within their bounds.
+ *
+ * A "member" is one run of a host's agent within a cluster. The "keeper" is the host's supervisor process,
+ * which adds and removes the master IP. Each disaster recovery starts a new "generation" of the cluster.
  */
 import type { State } from '../../../src/config/api.ts';
 import { limits } from '../../../src/config/limits.ts';
@@ -74,8 +77,8 @@ export class Oracles {
    */
   readonly #hashes = new Map<number, Map<number, string>>();
   /**
-   * By generation, then by the term that a replica was in: the highest index it had applied, and which
-   * replica.
+   * The highest Raft index that any replica had applied in each term, and that replica's host, by generation
+   * and then by term.
    */
   readonly #known = new Map<number, Map<number, { readonly index: number; readonly host: string }>>();
   #generation = 1;
@@ -119,7 +122,7 @@ export class Oracles {
       this.#fail(`O1: instance ${instance} runs on ${host} while it runs on ${other}`);
   }
 
-  // ---- O2
+  // ---- O2: no acknowledged disk write is lost
 
   /** The oracle for mirrored disks. The cluster sets it. */
   mirrors: Pick<MirrorOracle, 'acknowledged' | 'applied' | 'copyStarts' | 'takenForSame'> | null = null;
@@ -136,12 +139,12 @@ export class Oracles {
     this.mirrors?.copyStarts(host, disk, content);
   }
 
-  // ---- O7
+  // ---- O7: no guest is harmed needlessly
 
   /** Called when a guest is paused, frozen or killed. The cluster sets it. */
   harmed: (host: string, instance: string, harm: Harm) => void = () => undefined;
 
-  // ---- marks
+  // ---- callbacks for counting rare states and timing faults
 
   /** Callbacks for changes of leadership and for thawed guests. The cluster sets them. */
   leading: (host: string, what: Leading) => void = () => undefined;
@@ -208,7 +211,7 @@ export class Oracles {
     return [...this.#address.keys()];
   }
 
-  // ---- O14
+  // ---- O14: adaptive timing
 
   /** The oracle for adaptive timing. The cluster sets it. */
   timing: TimingOracle | null = null;
@@ -221,7 +224,7 @@ export class Oracles {
     this.timing?.gaveUp(host, leader);
   }
 
-  // ---- O11
+  // ---- O11: a job step that has ended is not run again
 
   /** Called when a leader asks a node to run a step. The cluster sets it. */
   asksForStep: (host: string, key: StepKey) => void = () => undefined;

@@ -2,7 +2,8 @@
  * Oracle O9: whenever the configuration assigns an instance to another node, that node accepts new instances
  * and has the memory for all guests that it is to run. This is checked on the leader's configuration right
  * after the assignment, and never for instances that stay where they are. The node need not be healthy,
- * because it may be lost while the job that chose it is running.
+ * because it may be lost while the job that chose it is running. An instance's "owner" is the node that it is
+ * assigned to.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import type { Instance, Node } from '../../../src/config/model.ts';
@@ -12,8 +13,8 @@ export class PlacementOracle {
   readonly #fail: (what: string) => void;
   readonly #total_memory_mib: number;
   /**
-   * The member whose configuration was checked last. Another member's configuration may differ by any number
-   * of entries, so its first check only records the owners.
+   * Identifies the agent whose configuration was checked last. Another agent's configuration may differ by
+   * any number of entries, so its first check only records the owners.
    */
   #of: unknown = null;
   readonly #owners = new Map<string, string>();
@@ -26,7 +27,7 @@ export class PlacementOracle {
 
   /**
    * Checks the instances whose owner has changed since the last call.
-   * @param of Identifies the member that `state` belongs to.
+   * @param of Identifies the agent that `state` belongs to.
    */
   look(of: unknown, state: StateView): void {
     const known = of === this.#of;

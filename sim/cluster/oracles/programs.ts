@@ -1,6 +1,7 @@
 /**
- * Oracle O1 for the programs that job steps run. Once the Raft log records that a step has ended because its
- * node is lost, another job may use the disks, so the step's program must no longer write to them.
+ * Checks oracle O1 (only one host at a time uses an instance) for the programs that job steps run, such as OS
+ * install scripts. Once the Raft log records that a step has ended because its node is lost, another job may
+ * use the disks, so the step's program must no longer write to them.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { stepKey } from '../../../src/config/keys.ts';

@@ -15,10 +15,10 @@ import type { SimHost } from '../host/sim-host.ts';
 const margin_ms = 15_000;
 const poll_ms = 250;
 
-/** These opcodes change the owner or remove the instance, so every repair waits for them. */
+/** These opcodes move the instance to another node or remove it, so every repair waits for them. */
 const taking_over: readonly string[] = ['OP_INSTANCE_FAILOVER', 'OP_INSTANCE_REMOVE'];
 /**
- * These opcodes also change the owner, so the restart of a crashed guest may wait for them if its host is
+ * These opcodes also move the instance, so the restart of a crashed guest may wait for them if its host is
  * alive.
  */
 const moving: readonly string[] = ['OP_INSTANCE_MIGRATE', 'OP_INSTANCE_MOVE'];
@@ -166,7 +166,8 @@ export class RepairOracle {
       if (instance.owner_log.at(-1)?.evidence?.kind === 'horizon') this.#compare(instance, outage, true);
       return true;
     }
-    // A job has taken the last target away, or has provided one.
+    // Stop checking if a job has since removed the last node that the instance could fail over to, or has
+    // provided one.
     if (dead !== null && canRunWithout(state, instance, dead.name) !== expected) return true;
     const holder = holderOf(state, instance);
     if (expected && holder !== undefined && mayWaitFor(state, holder, outage))

@@ -1,7 +1,8 @@
 /**
- * A conversion or a removal does not wait for a node that is down. It warns that the old disks remain there,
- * and leaves them to the administrator (src/ops/opcodes/disk/former-disks.ts). O12 accepts exactly those
- * files on that node.
+ * Tracks the disks that jobs have knowingly left behind. A disk conversion or a removal does not wait for a
+ * node that is down. It warns that the old disks remain there, and leaves them to the administrator
+ * (src/ops/opcodes/disk/former-disks.ts). The check that nothing is left over (oracle O12) accepts exactly
+ * those files on that node.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import type { NodeVerbs } from '../../../src/ops/verbs/node-verbs.ts';

@@ -1,13 +1,17 @@
 /**
- * O14, the rules of adaptive timing. A voter gives a leader up early only if it cannot reach that host. A
- * host that is cut off has removed the master IP before another one takes it.
+ * Oracle O14 checks adaptive timing, the feature that replaces an unreachable leader before the normal
+ * election timeout. A Raft voter gives a leader up early only if it cannot reach that host. A host that is
+ * cut off has removed the master IP before another one takes it.
  */
 import { levelHas } from '../../../src/config/levels.ts';
 import type { SimCluster } from '../cluster.ts';
 import { hasOldAddress } from '../faults/host-changes.ts';
 import type { SimHost } from '../host/sim-host.ts';
 
-/** A fault that ended this recently may still have swallowed the probes. */
+/**
+ * A fault that ended this recently may still have swallowed the probes with which a voter tests whether the
+ * leader's host is reachable.
+ */
 const aftermath_ms = 1_000;
 /** A network that is slower than this may delay a probe's answer for too long. */
 const max_round_trip_ms = 40;
@@ -22,7 +26,10 @@ export class TimingOracle {
 
   readonly #scripts_hang: boolean;
 
-  /** @param scripts_hang whether stop scripts hang in this run, which delays the removal by a second */
+  /**
+   * @param scripts_hang Whether the script that removes the master IP hangs in this run, which delays the
+   * removal by a second.
+   */
   constructor(cluster: SimCluster, scripts_hang: boolean) {
     this.#scripts_hang = scripts_hang;
     this.#cluster = cluster;
@@ -51,8 +58,8 @@ export class TimingOracle {
   }
 
   /**
-   * Exempts a host from the master IP rule, because it is handing over the leadership or its keeper was
-   * stalled.
+   * Exempts a host from the master IP rule, because it is handing over the leadership, or because its
+   * supervisor process (the keeper), which removes the address, was stalled.
    */
   excuse(name: string): void {
     this.#steady.delete(name);

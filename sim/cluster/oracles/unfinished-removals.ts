@@ -1,6 +1,6 @@
 /**
- * A removal that fails while it deletes disks leaves an instance without them. An administrator then repeats
- * it.
+ * An instance removal that fails while it deletes disks leaves an instance without them. This file plays the
+ * administrator, who then repeats the removal.
  */
 import type { Acts } from '../acts.ts';
 import type { SimCluster } from '../cluster.ts';

@@ -89,8 +89,8 @@ export class Weather {
   #look(): void {
     const { hosts, links } = this.#cluster;
     const slow = links.mean_ms > max_mean_delay_ms;
-    // Only the newest generation counts. Hosts that the cluster was recovered without may be reachable, but
-    // get no lease.
+    // Only the newest generation of the cluster counts (each disaster recovery starts one). Hosts that the
+    // cluster was recovered without may be reachable, but get no lease.
     const newest = Math.max(...hosts.map((host) => host.member?.file.generation ?? 0));
     if (links.hasFailed('primary') || links.hasFailed('secondary'))
       this.#network_failed_ms = this.#cluster.time.now_ms;
@@ -145,8 +145,8 @@ export class Weather {
   }
 
   /**
-   * Returns the members that are receiving a Raft snapshot in a run with tiny chunks (run-seed.ts). Such a
-   * transfer takes time in proportion to the size of the state.
+   * Returns the Raft member IDs of the hosts that are receiving a snapshot in a run with tiny snapshot chunks
+   * (run-seed.ts). Such a transfer takes time in proportion to the size of the state.
    */
   #loading(leader: ReturnType<SimCluster['leader']>): ReadonlySet<number> {
     if (leader === null || this.#cluster.options.habits.raft_limits === undefined) return new Set();

@@ -36,11 +36,14 @@ function withoutQuotas(state: State, { commands, time }: StepEnd): State {
 export class QuotaOracle {
   readonly #fail: (what: string) => void;
   readonly #watched = new WeakSet<State>();
-  /** The highest limit while a job was open. A job may finish what it began before the limit was lowered. */
+  /**
+   * The highest quota limit that applied while a job was open, by job, project and resource. A job may finish
+   * what it began before the limit was lowered.
+   */
   readonly #highest = new Map<string, number>();
   /**
-   * The last Raft index that was checked, by generation. One replica is enough, because O5 checks that all
-   * replicas have the same state.
+   * The last Raft index that was checked, by generation of the cluster (each disaster recovery starts one).
+   * One replica is enough, because oracle O5 checks that all replicas have the same state.
    */
   readonly #judged = new Map<number, number>();
   refusals = 0;
@@ -59,7 +62,7 @@ export class QuotaOracle {
         return apply(index, command);
       this.#judged.set(generation, index);
       this.#noteLimits(state);
-      // A standby may grow beyond the quota.
+      // A standby, which is a stopped copy of another cluster's instance, may grow beyond the quota.
       const standbys = state
         .list('site_replicas')
         .flatMap(({ role, instance }) => (role === 'standby' ? instance : []));

@@ -2,7 +2,7 @@
 import { snapshotsOf } from '../../../src/config/snapshots/snapshots.ts';
 import { needing, onInstance, type Recipe, recipe, type Subject, whileStopped } from './recipe.ts';
 
-/** The backup target that the workload adds at its start. */
+/** The name of the backup target (a place to store backups) that the workload adds at its start. */
 export const target = 'vault';
 const spare = { target: 'spare' };
 const safe = { target: 'safe' };
@@ -56,7 +56,7 @@ export const data_recipes: readonly Recipe[] = [
   onInstance('BACKUP_RESTORE', () => ({ target }), needing(hasBackup, add_backup, whileStopped)),
   onInstance('BACKUP_RESTORE', ({ new_name }) => ({ target, new_name }), withBackup),
   onInstance('BACKUP_PRUNE', () => ({ target, keep_last: 1 })),
-  // This is the job that a schedule submits.
+  // A backup followed by a prune, which is the job that a backup schedule submits.
   onInstance(
     'BACKUP_PRUNE',
     () => ({ target, keep_last: 1 }),

@@ -1,4 +1,6 @@
-/** Recipes (generators of random jobs) for security groups, the filters of NICs, and private networks. */
+/**
+ * Recipes (generators of random jobs) for security groups, the packet filters of NICs, and private networks.
+ */
 import { type Frame, needing, onInstance, op, type Recipe, recipe, whileStopped } from './recipe.ts';
 
 const web = { firewall_name: 'web' };

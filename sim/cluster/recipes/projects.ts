@@ -1,6 +1,6 @@
 /**
- * Recipes (generators of random jobs) for projects. Quotas are set close to the current usage, so that the
- * jobs of other recipes run into them.
+ * Recipes (generators of random jobs) for projects, which are tenants with quotas. Quotas are set close to
+ * the current usage, so that the jobs of other recipes run into them.
  */
 import { countUsage, resources } from '../quotas/usage.ts';
 import { recipe_templates, smallInstance } from './instances.ts';
@@ -17,7 +17,7 @@ const add_shop = recipe('PROJECT_ADD', shop, (_subject, main) => [
 const withShop = (frame?: Frame): Frame =>
   needing(({ state }) => state.count('projects') > 0, add_shop, frame);
 
-/** A project may not use the default bridge. */
+/** Removes the instance's NICs first, because instances in a project may not use the default bridge. */
 const withoutNics: Frame = (subject, main) => {
   const { instance_name, instance } = subject;
   const nics = instance.nics.map(() => ['remove', -1, {}]);

@@ -1,4 +1,7 @@
-/** Every opcode has a recipe or an exemption. table.test.ts checks that. */
+/**
+ * All recipes, which are generators of random jobs. Every opcode has a recipe or an exemption. table.test.ts
+ * checks that.
+ */
 import { cluster_recipes } from './cluster.ts';
 import { data_recipes } from './data.ts';
 import { firewall_recipes } from './firewall.ts';

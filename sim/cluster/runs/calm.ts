@@ -7,7 +7,10 @@ import { Knobs } from '../../kit/knobs.ts';
 import type { RunOptions } from './run-seed.ts';
 
 export interface Calm {
-  /** The factor for the time between two jobs, and between two operations on a register. */
+  /**
+   * The factor for the time between two jobs, and between two operations on a register (a test value that
+   * clients read and write to check linearizability).
+   */
   readonly work: number;
   /** The factor for the time between two faults of the same kind. */
   readonly faults: number;

@@ -1,4 +1,7 @@
-/** A small cluster in which nothing fails by chance, with the instances that recipes work on. */
+/**
+ * A small simulated cluster in which nothing fails by chance, with instances for randomly generated jobs to
+ * work on.
+ */
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { Trace } from '../../kit/trace.ts';
 import { Acts } from '../acts.ts';

@@ -1,6 +1,6 @@
 /**
- * A short run in which only wall clocks go wrong, so that O28 can also judge failovers, `ha disarm` and the
- * health check.
+ * A short run in which only wall clocks go wrong. It checks that wrong clocks neither shorten nor extend
+ * lifetimes (oracle O28), and also tests failovers, `ha disarm` and the health check under them.
  */
 import { createFactCollector } from '../../../src/node/services/health/collect-facts.ts';
 import { findProblems } from '../../../src/node/services/health/find-problems.ts';

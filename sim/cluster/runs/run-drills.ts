@@ -1,4 +1,7 @@
-/** A run that has only drills. It is much shorter than a whole random run, so mutants use it. */
+/**
+ * A simulator run that has only drills: single faults in a healthy cluster, whose repair is timed. It is much
+ * shorter than a whole random run, so the mutation tests use it.
+ */
 
 import type { Turn } from '../virtual-time.ts';
 import { Drills } from '../workload/drills.ts';

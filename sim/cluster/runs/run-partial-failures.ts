@@ -89,7 +89,8 @@ function watchGuests(
     const replicas = state.get('disks', guest.disks[0]!.uuid)?.mirror?.nodes;
     const possible =
       replicas?.map((uuid) => state.get('nodes', uuid)!.name) ?? cluster.hosts.map(({ name }) => name);
-    // A guest that starts writes to its own replica alone, until the other one has caught up.
+    // A mirrored guest that has just started writes only to its local replica, until the other one has caught
+    // up. If it dies first, it cannot move.
     const runs_alone = replicas !== undefined && fault === 'guests-die';
     const has_refuge = !runs_alone && possible.some((name) => !faulty.includes(name));
     return {

@@ -50,7 +50,8 @@ export interface RunOptions {
   /** Called with each line of the trace. */
   readonly sink?: (line: string) => void;
   /**
-   * Called with the clients' history of register operations at the end of the run, even after a violation.
+   * Called at the end of the run, even after a violation, with the history of the clients' reads and writes
+   * of test values (registers), which is checked for linearizability.
    */
   readonly history?: (records: readonly HistoryRecord[]) => void;
   /** Called with the cluster before the run starts. It may observe the cluster, but must not change it. */
@@ -86,7 +87,10 @@ const max_repair_ms = 60_000;
 const poll_ms = 500;
 const bounds_every_ms = 5_000;
 const kept_lines = 60;
-/** A run of at least this length has jobs of every opcode, and begins with drills. */
+/**
+ * A run of at least this length has jobs of every opcode. It begins with drills, which are single faults
+ * whose repair is timed.
+ */
 const every_opcode_minutes = 15;
 const drill_share = 0.2;
 const recipe_every_ms = 5_000;
@@ -123,8 +127,8 @@ function drawRaftLimits(knobs: Knobs): Pick<HostHabits, 'raft_limits'> {
 }
 
 /**
- * Gives the hosts watchdogs in some runs. The timeouts are the shortest that a keeper requests, the default,
- * and one that lengthens the failover timeout.
+ * Gives the hosts hardware watchdogs in some runs. The timeouts are the shortest that Skein requests, the
+ * default, and one that lengthens the failover timeout.
  */
 function drawWatchdog(knobs: Knobs): Pick<HostHabits, 'watchdog_ms'> {
   return knobs.chance(0.3) ? { watchdog_ms: knobs.pick([2_000, 5_000, 15_000]) } : {};
@@ -147,8 +151,8 @@ function drawPostcopy(seed: number): boolean {
 export async function runSeed(options: RunOptions): Promise<RunResult> {
   const knobs = new Knobs(options.seed ^ 0x5eed);
   const trace = new Trace(kept_lines, options.sink ?? null);
-  // Most runs use the default lease, as real clusters do. The scaled lease doubles the CPU time per simulated
-  // second.
+  // Most runs use the default lease, as real clusters do. The scaled (shortened) lease doubles the CPU time
+  // per simulated second.
   const calm = drawCalm(options);
   const drawn_lease = knobs.chance(calm.scaled_leases) ? 'scaled' : 'default';
   const lease = options.shape?.lease ?? drawn_lease;
@@ -187,7 +191,8 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     if (options.record !== undefined) acts.onAct = options.record;
     if (options.play !== undefined) acts.play(options.play);
     else {
-      // A cluster that is modeled on a real one (`shape`) gets no additional instances from recipes.
+      // A cluster that is modeled on a real one (`shape`) gets no additional instances from the random job
+      // generators (recipes).
       if (options.minutes >= every_opcode_minutes && !options.shape) {
         await new Drills(cluster, acts, recipes).run(drill_share * duration_ms);
         recipes.start(calm.work * recipe_every_ms);

@@ -1,7 +1,8 @@
 /**
- * Planned shutdowns in a cluster in which nothing else goes wrong, so that the rules can be strict. O27: no
- * guest is paused, stalled or killed, a shutdown of the cluster keeps the reverse start order and both
- * replicas, and all guests run again afterwards. A host then dies at once, and O16 judges the failover.
+ * A simulator run with planned shutdowns in a cluster in which nothing else goes wrong, so that the rules can
+ * be strict. It checks oracle O27: no guest is paused, stalled or killed, a shutdown of the cluster stops
+ * guests in reverse start order and keeps both replicas in sync, and all guests run again afterwards. One
+ * host then loses power, and oracle O16 checks that its guests fail over in time.
  */
 import type { DiskMirror } from '../../../src/config/model.ts';
 import { Knobs } from '../../kit/knobs.ts';

@@ -1,6 +1,10 @@
 /**
- * The episodes of the two-site simulation. Each is a sequence of jobs and faults, after which the sites are
- * repaired. An episode is given a site that is the primary of some instances.
+ * The episodes of the simulation of two clusters (sites) that replicate instances to each other. Each episode
+ * is a sequence of jobs and faults, after which the sites are repaired. It is given a site that is the
+ * primary of some instances.
+ *
+ * The other site keeps a stopped copy of each (a standby), which it updates from received backups (recovery
+ * points). A switch swaps the roles in an orderly way. A promotion makes a standby the primary by force.
  */
 
 import type { OpInput } from '../../../src/config/model.ts';
@@ -92,7 +96,10 @@ async function storm(pair: Pair, promotion_share: number): Promise<void> {
 const hasOpenStep = ({ state }: SimSite, name: string): boolean =>
   state.list('steps').some((step) => step.name === name && step.status === 'open');
 
-/** Begins a switch, and lets time pass until one of its critical moments. */
+/**
+ * Begins a switch of the site's instances to the other site, and lets time pass until one of its critical
+ * moments.
+ */
 async function switchUntilMidway({ knobs, run }: Pair, site: SimSite): Promise<void> {
   site.submit(toPeer(site, 'SITE_SWITCH'));
   const moments = [

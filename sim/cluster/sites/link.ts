@@ -1,4 +1,7 @@
-/** The link between two simulated sites. Messages are delayed at random, so they overtake each other. */
+/**
+ * The network link between two simulated clusters (sites) that replicate instances to each other. Messages
+ * are delayed at random, so they overtake each other.
+ */
 
 import {
   CallRefused,

@@ -1,8 +1,9 @@
 /**
- * The last part of a two-site run. Both sites remove, restore, replace, rename and promote instances, with
- * the link up and down. It checks that no guest runs at both sites after the faults end (oracle O29), and
- * that every primary gets a standby (O30). Each guest is identified by a tag, so that the oracles do not
- * depend on the identity that Skein tracks.
+ * The last part of a run with two clusters (sites) that replicate instances to each other. Both sites remove,
+ * restore, replace, rename and promote instances, with the link up and down. It checks that no guest runs at
+ * both sites after the faults end (oracle O29), and that every primary gets a standby, which is a stopped
+ * copy at the other site (O30). Each guest is identified by a tag, so that the oracles do not depend on the
+ * identity that Skein tracks.
  */
 
 import type { Instance, OpInput } from '../../../src/config/model.ts';
@@ -99,8 +100,8 @@ function runningTwice({ sites, oracle }: Pair): string | null {
 }
 
 /**
- * Checks O30: every primary has a standby with a new recovery point, and a standby is marked as removed
- * exactly if its original is gone.
+ * Checks O30: every primary has a standby with a new recovery point (a backup received from the primary), and
+ * a standby is marked as removed exactly if its original is gone.
  */
 function misjudged(site: SimSite, earlier: ReadonlySet<string>): string | null {
   const { state, peer } = site;
@@ -152,7 +153,8 @@ async function prepare({ sites, oracle }: Pair): Promise<void> {
 }
 
 /**
- * Plays these rounds. Call this when the sites are idle and have no replication rule.
+ * Plays the given number of rounds, each of several random operations followed by a check of convergence.
+ * Call this when the sites are idle and have no replication rule.
  * @throws Breach if an oracle is violated.
  */
 export async function runLives(pair: Pair, rounds: number): Promise<void> {

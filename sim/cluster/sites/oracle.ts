@@ -1,8 +1,9 @@
 /**
- * The oracles O19 to O24 (docs/internals/simulator.md), which check that replication between two sites loses
- * and corrupts no data. The content of a disk is a number: a guest writes a new one to all of its disks
- * whenever it starts or stops running, and at each capture. The oracle sees only what hosts do and what the
- * operator has requested, and never reads the sites' replication roles.
+ * The oracles O19 to O24 (docs/internals/simulator.md), which check that replication between two clusters
+ * (sites) loses and corrupts no data. The content of a disk is a number: a guest writes a new one to all of
+ * its disks whenever it starts or stops running, and at each capture. A capture is the snapshot that is sent
+ * to the other site as a recovery point. The oracle sees only what hosts do and what the operator has
+ * requested, and never reads the sites' replication roles.
  */
 
 /** One copy of an instance, with the names of its volumes. */
@@ -35,7 +36,10 @@ export const least_schedule = { every_s: 20, keep: 3 } as const;
 export class SiteOracle {
   /** The instances that the operator has promoted by force since the sites last agreed. */
   readonly forced = new Set<string>();
-  /** While it is set, no guest of a promoted instance may start at this site. */
+  /**
+   * The name of a site that is starting after a total power cut, or null. No guest of an instance that the
+   * other site has promoted may start there.
+   */
   cold_site: string | null = null;
   /**
    * If true, every new instance is tracked and may be restored or promoted by force. Set it when there are no
@@ -64,8 +68,8 @@ export class SiteOracle {
   }
 
   /**
-   * Starts tracking an instance. Call this before its guest first runs. Untracked guests count as rehearsal
-   * copies.
+   * Starts tracking an instance. Call this before its guest first runs. Untracked guests count as the
+   * temporary copies that a rehearsal (a test of disaster recovery) starts.
    */
   watch(uuid: string): void {
     const [captured, dispensable] = [new Set([blank]), new Set<number>()];

@@ -1,4 +1,7 @@
-/** Two simulated sites in one virtual time, which are paired and given instances through their own API. */
+/**
+ * Two simulated clusters (sites) in one virtual time. They are paired for replication and given instances
+ * through their own API.
+ */
 
 import type { SiteReplica } from '../../../src/config/sites/replica.ts';
 import { Knobs } from '../../kit/knobs.ts';
@@ -32,8 +35,8 @@ export const withRole = ({ state }: SimSite, ...roles: SiteReplica['role'][]): r
   state.list('site_replicas').filter(({ role }) => roles.includes(role));
 
 /**
- * Pairs the site with its peer. Its recovery points go either to shared storage or to the default target on
- * the first node.
+ * Pairs the site with its peer. The backups that it receives (recovery points) go either to shared storage or
+ * to the default backup target on the first node.
  */
 async function addPeer(site: SimSite, knobs: Knobs, method: string, more: object): Promise<unknown> {
   const { cluster, name, peer } = site;

@@ -1,6 +1,7 @@
 /**
- * Stand-ins for the verbs that move the bytes of recovery points. The calls before and after a transfer are
- * the real ones.
+ * Stand-ins for the node operations (verbs) that move the bytes of recovery points. A recovery point is a
+ * backup that one cluster (site) sends to another, which writes it to its stopped copy of the instance (the
+ * standby). The calls before and after a transfer are the real ones.
  */
 
 import { guestSettings } from '../../../src/config/sites/guest-settings.ts';
@@ -31,7 +32,7 @@ export class PointStore {
   readonly points = new Map<string, SimPoint>();
   /** The ID of the increment that is partly written, by volume. */
   readonly unfinished = new Map<string, string>();
-  /** The points with which a disk has been compared. */
+  /** The IDs of the recovery points with which a disk has been compared. */
   readonly compared = new Set<string>();
   /** How long one piece of work takes. A change also affects the work that is under way. */
   work_ms = 300;
@@ -89,7 +90,7 @@ function createLoad(deps: PointDeps): Actions['replica.load'] {
       const copy = deps.copyOf(node, instance);
       const [{ content }, base] = [need(here.points, id), here.points.get(from ?? '')];
       const write = (volume: string, value: number): void => {
-        // The keeper ends a real writer whose lease has expired.
+        // On a real host, the writing process is killed when the host's lease expires.
         if (node.mayStart() !== null) throw new Error('the writer was fenced');
         oracle.load(copy, volume, value);
       };

@@ -1,4 +1,7 @@
-/** Ends all faults, does what the manual asks of the operator, and checks that both sites converge. */
+/**
+ * Ends all faults in the simulation of two clusters (sites) that replicate instances, does what the manual
+ * asks of the operator, and checks that both sites converge.
+ */
 
 import { timeOfId } from '../../../src/node/local/backups/manifest.ts';
 import { Breach } from '../cluster.ts';
@@ -59,8 +62,9 @@ const disagreement: Problem = ({ state, peer }) => {
 };
 
 /**
- * The workload leaves no guest stopped, so each must run at its primary site, and its standby must have a new
- * point.
+ * Returns a message about the first unprotected instance, or null. The workload leaves no guest stopped, so
+ * each must run at its primary site, and its copy at the other site (the standby) must hold a backup taken
+ * since `since_s`.
  */
 function unprotected({ oracle }: Pair, site: SimSite, since_s: number): string | null {
   const { state, store } = site.peer;
@@ -80,8 +84,8 @@ async function releaseDiverged({ sites, oracle, knobs, run }: Pair): Promise<voi
   for (const site of sites) {
     const diverged = withRole(site, 'diverged');
     if (diverged.length === 0) continue;
-    // Sometimes wait before the release, so that the oracle would notice if the new primary overwrote the
-    // disks too early.
+    // Sometimes wait before the operator gives up the diverged disks (`SITE_RELEASE`), so that the oracle
+    // would notice if the new primary overwrote them too early.
     await run(knobs.pick([0, 30_000]));
     for (const { instance } of diverged) oracle.released(site.name, instance);
     await site.finish(op('SITE_RELEASE', { site_name: site.peer.name }));
@@ -123,7 +127,8 @@ export async function recover(pair: Pair): Promise<void> {
 }
 
 /**
- * Waits until a single fault is a fair test: every node is a full member, and no job of the operator is left.
+ * Waits until a single fault is a fair test: every node is fully back in service, and no job of the operator
+ * is left.
  */
 export function awaitCalm(pair: Pair): Promise<void> {
   return awaitNone(pair, 'O8', convergence_ms, (site) =>

@@ -1,6 +1,6 @@
 /**
- * One run of the two-site simulation. It plays every episode of episodes.ts once, in a random order, and then
- * the rounds of lives.ts.
+ * One run of the simulation of two clusters (sites) that replicate instances to each other. It plays every
+ * episode of episodes.ts once, in a random order, and then the rounds of lives.ts.
  */
 
 import { Trace } from '../../kit/trace.ts';
@@ -36,7 +36,7 @@ export async function runSites(
 ): Promise<SiteOracle['counts']> {
   const pair = await startPair(seed, turn, trace);
   const { knobs, sites } = pair;
-  // This fault hits the first transfers and the creation of the standbys.
+  // This fault hits the first transfers and the creation of the instances' copies at the second site.
   await pair.run(knobs.range(0, 3_000));
   injectFault(pair);
   await pair.run(knobs.pick([1_000, 40_000]));

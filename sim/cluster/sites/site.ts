@@ -1,6 +1,7 @@
 /**
- * One of the two simulated sites. It is a cluster whose hosts also have a link to the other site, and
- * simulated verbs for recovery points.
+ * One of two simulated clusters (sites) that replicate instances to each other. Its hosts also have a link to
+ * the other site, and simulated operations for recovery points, which are the backups that the sites
+ * exchange.
  */
 
 import type { StateView } from '../../../src/config/api.ts';
@@ -26,7 +27,7 @@ export interface SharedParts {
   readonly oracle: SiteOracle;
 }
 
-/** The target of ordinary backups. All others hold recovery points. */
+/** The name of the backup target for ordinary backups. All other backup targets hold recovery points. */
 export const backup_target = 'nas';
 
 export class SimSite {
@@ -67,7 +68,7 @@ export class SimSite {
     return { site: this.name, uuid, name, volumes: disks.map((disk) => `${this.name} ${disk}`) };
   }
 
-  /** Returns the ID of the request. */
+  /** Submits a job with this op, and returns the ID of the request. */
   submit(op: OpInput): string {
     const request = `operator-${++this.#requests}`;
     this.acts.perform({ do: 'submit', request, ops: [op] });

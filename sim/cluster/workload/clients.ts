@@ -159,7 +159,7 @@ export class Clients {
     for (let attempt = 1; attempt <= max_attempts || this.#isHalfIn(host); attempt += 1) {
       await cluster.time.sleep(knobs.range(1_000, 10_000));
       if (host.member !== null || host.lost) return;
-      // The host has joined, and its agent is about to start as a member.
+      // The host has joined, and its agent is about to start as part of the cluster.
       if (host.membership.count > 0) continue;
       try {
         const by = knobs.pick(cluster.hosts);
@@ -181,8 +181,8 @@ export class Clients {
   }
 
   /**
-   * Returns whether the host has no member file although the configuration lists it as a node, or may list
-   * it.
+   * Returns whether the host has not saved its cluster membership, although the configuration lists it as a
+   * node, or may list it.
    */
   #isHalfIn(host: SimHost): boolean {
     const nodes = this.#cluster.leader()?.member.state.list('nodes');

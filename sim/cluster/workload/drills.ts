@@ -1,6 +1,6 @@
 /**
- * Drills: random jobs hang in a healthy cluster, and then one host dies or one guest crashes.
- * oracles/repair.ts judges them.
+ * Drills are timed failure tests: random jobs hang in a healthy cluster, and then one host dies or one guest
+ * crashes. oracles/repair.ts checks that the guests are repaired in time.
  */
 import type { Instance } from '../../../src/config/model.ts';
 import { stable_ms } from '../../../src/node/cluster/ha/repair/attempts.ts';
@@ -12,11 +12,14 @@ import { op } from '../recipes/recipe.ts';
 import type { RecipeJobs } from './recipe-jobs.ts';
 
 const drill_salt = 0xd411;
-/** A repair that interrupted this many jobs one by one would be late, so it has to overtake them. */
+/**
+ * The number of jobs that are queued for the victim. A repair that interrupted this many jobs one by one
+ * would be late, so it has to overtake them.
+ */
 const long_queue = 40;
 /**
- * Steps hang for longer than any repair may take. Then they continue, because some repairs rightly wait for
- * them.
+ * How long job steps keep hanging after the fault, which is longer than any repair may take. Then they
+ * continue, because some repairs rightly wait for them.
  */
 const hang_after_fault_ms = 90_000;
 

@@ -1,7 +1,7 @@
 /**
  * The occasional jobs that operators submit in addition to the everyday ones (workload.ts): changing disks,
- * reinstalling the OS, changing the lease time, disarming HA, and draining a node for a while. They use
- * separate random generators.
+ * reinstalling the OS, changing the lease time, suspending automatic failover (`ha disarm`), and draining a
+ * node for a while. They use separate random generators.
  */
 import { isReplicated } from '../../../src/config/disk-templates.ts';
 import { Knobs } from '../../kit/knobs.ts';

@@ -1,4 +1,7 @@
-/** The part of the workload that submits jobs of every opcode (recipes/), and makes their steps slow. */
+/**
+ * The part of the workload that submits jobs of every opcode, and makes their steps slow. The jobs come from
+ * recipes (recipes/), each of which generates a random job around one opcode.
+ */
 
 import type { Instance, OpInput } from '../../../src/config/model.ts';
 import { opcodes } from '../../../src/ops/opcodes/registry.ts';
@@ -13,7 +16,10 @@ import { recipes } from '../recipes/table.ts';
 
 const recipe_salt = 0x4ec1;
 const new_names = ['copy1', 'copy2', 'copy3'];
-/** A drill has a single fault, and a disconnected node would be a second one. */
+/**
+ * The recipes for drills, which time the repair after a single fault. A disconnected node would be a second
+ * fault.
+ */
 const drill_recipes = recipes.filter(({ id }) => id !== 'OP_BURNIN_DISCONNECT');
 const stock_size = 5;
 const hooks = ['start', 'stop', 'reboot', 'migrate', 'failover', 'modify', 'export', 'add'].flatMap(
@@ -55,7 +61,7 @@ export class RecipeJobs {
     this.#acts.perform({ do: 'hooks', hooks: hooks.filter(() => this.#knobs.chance(0.25)).sort() });
   }
 
-  /** Makes about this share of the long verbs slow, or has them hang. */
+  /** Makes about this share of the long-running node operations (verbs) slow, or has them hang. */
   slowDown(share: number): void {
     const verbs = slow_verbs.filter(() => this.#knobs.chance(share));
     this.#acts.perform({ do: 'slow-steps', verbs, ms: this.#knobs.pick([5_000, 30_000, hang_ms, hang_ms]) });
@@ -81,7 +87,10 @@ export class RecipeJobs {
     });
   }
 
-  /** Jobs on data are preferred because they hold an instance longest. Some jobs consist of two recipes. */
+  /**
+   * Submits a random job. Jobs on data (backups, snapshots and the like) are preferred because they lock an
+   * instance longest. Some jobs consist of two recipes.
+   */
   submitAny(instance?: Instance): void {
     const knobs = this.#knobs;
     const all = this.#on ? recipes : drill_recipes;

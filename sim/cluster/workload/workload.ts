@@ -30,8 +30,8 @@ export interface WorkKnobs {
   /** The fraction of new instances that have mirrored disks. */
   readonly mirrored: number;
   /**
-   * The probability that a job is accompanied by one that moves many instances or replaces secondary
-   * replicas.
+   * The probability that a job is accompanied by one that moves many instances or replaces an instance's
+   * secondary replicas.
    */
   readonly wholesale: number;
   /** The memory sizes from which each instance's is chosen. */
@@ -41,7 +41,7 @@ export interface WorkKnobs {
    * repair does.
    */
   readonly rescues: number;
-  /** Whether hosts have out-of-band programs. */
+  /** Whether hosts have out-of-band programs, which control their power remotely. */
   readonly out_of_band: boolean;
   /**
    * Whether the cluster uses those programs to switch off an unreachable host whose guests are waiting to
@@ -53,7 +53,10 @@ export interface WorkKnobs {
    * or a power-off to fail over (absences.ts).
    */
   readonly absences: boolean;
-  /** The number of register clients (registers.ts), and the mean time between two operations of each. */
+  /**
+   * The number of clients that read and write test values to check linearizability (registers.ts), and the
+   * mean time between two operations of each.
+   */
   readonly register_clients: number;
   readonly register_every_ms: number;
 }

@@ -66,8 +66,8 @@ const presets: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /**
- * Replaces the names of presets by their rights. Only rights are stored, so a later release cannot widen
- * them.
+ * Replaces the names of presets, such as `operator`, by their rights. Only rights are stored, so a later
+ * release that widens a preset does not widen existing grants.
  */
 export function expandPresets(words: readonly string[]): string[] {
   return [...new Set(words.flatMap((word) => presets.get(word) ?? word))];

@@ -26,7 +26,8 @@ function addApiToken(draft: Draft, token: ApiToken, time: number): void {
   if (draft.get('api_tokens', token.name) !== undefined)
     refuse('exists', `API token ${token.name} already exists`);
   draft.checkLimit('api_tokens');
-  // Below feature level 4 there are no users of realms, so this also refuses every token that has an owner.
+  // Below feature level 4 there are no single sign-on users, so this also refuses every token that has such a
+  // user as its `owner`.
   if (!mayExist(draft, token)) refuse('denied', 'the creator of the token no longer has its rights');
   draft.put('api_tokens', token.name, token);
   if (token.expires !== null) beginLifetime(draft, lifetimeKey('api-token', token.name), time, token.expires);

@@ -35,8 +35,8 @@ function endSessions(draft: Draft, sessions: readonly Session[]): void {
 }
 
 /**
- * Checks the login proof, and returns the user with the TOTP time step marked as used. The Raft log orders
- * logins, so no two nodes accept the same step.
+ * Checks that the credentials of a login are still valid, and returns the user with the time step of the
+ * one-time code (TOTP) marked as used. The Raft log orders logins, so no two nodes accept the same code.
  */
 function withProof(draft: Draft, user: User, { password_hash, totp_step }: LoginProof): User {
   if (password_hash !== user.password_hash) refuse('denied', `the password of ${user.name} has changed`);
@@ -76,13 +76,16 @@ export const user_commands = {
       checkUserRights(draft, user.rights);
       if (draft.get('users', user.name) !== undefined) refuse('exists', `user ${user.name} already exists`);
       draft.checkLimit('users');
-      // The new user takes precedence over an entry of the same name in the users file, so the sessions of
-      // that entry end.
+      // Users can also be defined in a users file on the host. The new user takes precedence over an entry of
+      // the same name in that file, so the sessions of that entry end.
       endSessions(draft, sessionsOf(draft, user.name));
       draft.put('users', user.name, user);
     },
   }),
-  /** A new password ends all sessions of the user. `proof` is given when users change their own account. */
+  /**
+   * A new password ends all sessions of the user. When users change their own account, `proof` has the
+   * credentials that they entered, which must still be valid.
+   */
   'user-set': command({
     level: 3,
     fields: {
@@ -99,8 +102,8 @@ export const user_commands = {
       if (changes.rights) checkUserRights(draft, changes.rights);
       // A TOTP code is required only if the change affects the second factor itself.
       if (proof) withProof(draft, 'totp' in changes ? user : { ...user, totp: null }, proof);
-      // A new secret has no used steps yet, except the step of the code with which the user confirmed the
-      // secret.
+      // For a new TOTP secret, only one time step counts as used: that of the code with which the user
+      // confirmed the secret.
       const totp =
         changes.totp &&
         withUsedStep({ ...changes.totp, step: 0 }, changes.totp.step, draft.cluster().feature_level);

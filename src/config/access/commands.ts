@@ -1,6 +1,7 @@
 /**
- * Collects the commands on tokens, users, sessions and realms. Also defines which of these objects prevent
- * lowering the feature level, and which data is dropped when the level is lowered.
+ * Collects the commands on tokens, users, sessions and realms (LDAP or OpenID Connect login sources). Also
+ * defines which of these objects prevent lowering the feature level (the version of the replicated state),
+ * and which data is dropped when the level is lowered.
  */
 
 import { levelHas } from '../levels.ts';

@@ -1,5 +1,6 @@
 /**
- * Computes the name and the rights of a user who logs in through a realm (single sign-on). Neither is stored.
+ * Computes the name and the rights of a user who logs in through a realm (an LDAP directory or an OpenID
+ * Connect provider). Neither is stored.
  */
 import { clock_tolerance_s } from '../lifetimes/lifetime.ts';
 import type { ExternalUser, Realm } from './realm-schemas.ts';

@@ -25,7 +25,10 @@ export function externalRoles(
   return rolesOf(projects, new Set(groups.map((group) => `group:${realm}:${group}`)));
 }
 
-/** The groups of a realm that have a role in the project. */
+/**
+ * Returns the names of the user groups of a realm (an LDAP or OpenID Connect login source) that have a role
+ * in the project.
+ */
 export function groupsWithRoles({ grants }: Project, realm: string): readonly string[] {
   const prefix = `group:${realm}:`;
   return grants.flatMap(({ member }) => (member.startsWith(prefix) ? [member.slice(prefix.length)] : []));

@@ -1,4 +1,7 @@
-/** Removes tokens and sessions when the users on whom they depend lose the necessary rights or roles. */
+/**
+ * Removes API tokens and login sessions when their user loses the necessary rights or project roles. The user
+ * of a token is the one who created it. A realm is an LDAP or OpenID Connect login source.
+ */
 import { includesRole } from '../projects/roles.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { externalRights } from './external-users.ts';
@@ -12,8 +15,8 @@ export function mayLogIn(draft: Draft, user: ExternalUser): boolean {
 }
 
 /**
- * Whether the token may still exist. Its project, if it has one, must exist. The user on whom it depends must
- * still have all the rights, or the role, that the token has.
+ * Whether the token may still exist. Its project, if it has one, must exist. If the token records who created
+ * it (`owner` or `maker`), that user must still have all the rights, or the role, that the token has.
  */
 export function mayExist(draft: Draft, { rights, project, role, owner, maker }: ApiToken): boolean {
   const user = owner === undefined ? null : draft.get('external_users', owner);
@@ -52,8 +55,8 @@ export function enforceRoles(draft: Draft): void {
 }
 
 /**
- * Removes the project roles of the members that `isGone` selects, so that a later user or realm of the same
- * name does not inherit them.
+ * Removes the project roles of the users and groups that `isGone` selects, so that a later user or realm of
+ * the same name does not inherit them.
  */
 export function dropGrants(draft: Draft, time: number, isGone: (member: string) => boolean): void {
   for (const project of [...draft.values('projects')]) {

@@ -1,6 +1,6 @@
 /**
- * The settings that common directories and providers need. A realm stores the settings, not the name of the
- * preset.
+ * The settings that common LDAP directories and OpenID Connect providers need. A configured login source (a
+ * realm) stores the settings, not the name of the preset.
  */
 import type { LdapSettings, OidcSettings } from './realm-schemas.ts';
 

@@ -78,7 +78,10 @@ export const realm = z.strictObject({
   secret: z.nullable(longText),
   /** The CA certificates for the connection to the provider. If this is empty, the host's CAs are used. */
   ca: longText,
-  /** How long a confirmation of a user's groups is valid. */
+  /**
+   * How long a user's sessions and tokens keep working after the provider last confirmed the user and their
+   * groups.
+   */
   valid_s: z.int().min(10).max(86_400),
 });
 

@@ -1,4 +1,7 @@
-/** Declares the tables of the replicated state that hold tokens, users, sessions and realms. */
+/**
+ * Declares the tables of the replicated state that hold tokens, users, sessions and realms (LDAP or OpenID
+ * Connect login sources).
+ */
 
 import type { JoinSettings } from '../nodes/tables.ts';
 import type { Role } from '../projects/project-schemas.ts';
@@ -15,8 +18,8 @@ export const access_tables = {
   sessions: table<Session>({ level: 3, disposable: true }),
   realms: table<Realm>({ level: 4, limit: 8 }),
   /**
-   * This table needs no limit, because a user is only kept for the sake of a session or a token, and those
-   * are limited.
+   * The users who have logged in through a realm. This table needs no limit, because a user is only kept
+   * while they have a session or a token, and those are limited.
    */
   external_users: table<ExternalUser>({ level: 4, disposable: true }),
 };
@@ -26,7 +29,10 @@ export interface JoinToken {
   readonly id: string;
   readonly secret_hash: string;
   readonly expires: number;
-  /** The peer that has used the token, or '' if the token is unused. Only this peer can retry the join. */
+  /**
+   * The ID of the host that has used the token, or '' if the token is unused. Only this host can retry the
+   * join.
+   */
   readonly used_by: string;
   readonly group: string;
   readonly master_capable: boolean;

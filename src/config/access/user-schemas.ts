@@ -25,7 +25,10 @@ export const session = z.strictObject({
   /** The hash of the cookie's value. */
   id: is.secretHash,
   user: is.name,
-  /** Binds the session to a line of the users file. Null for a user of the cluster. */
+  /**
+   * For a user who is defined in the host's users file: a hash of the user's entry, so that the session ends
+   * when the entry changes. Null for other users.
+   */
   file_entry: z.nullable(is.secretHash),
   expires: is.time,
 });
@@ -47,7 +50,7 @@ export interface User extends Infer<typeof user> {
   readonly totp: Totp | null;
 }
 export interface Session extends Infer<typeof session> {
-  /** The ID of the session's user, if that user logged in through a realm. */
+  /** The ID of the session's user, if that user logged in through LDAP or OpenID Connect. */
   readonly owner?: string;
 }
 export type LoginProof = Infer<typeof loginProof>;

@@ -1,4 +1,7 @@
-/** The ACME settings of a cluster, its certificate, and the progress of its orders. */
+/**
+ * The schemas for ACME, the protocol by which the cluster orders its TLS certificate from a CA such as Let's
+ * Encrypt: the settings, the certificate, and the progress of orders.
+ */
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';

@@ -1,4 +1,4 @@
-/** The commands that change the ACME settings and record orders. */
+/** The commands that change the ACME settings and record the progress of certificate orders. */
 import * as is from '../field-schemas.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';

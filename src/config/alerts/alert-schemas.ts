@@ -1,4 +1,7 @@
-/** The schemas of alerts and alert targets, for commands and for the replicated state (feature level 3). */
+/**
+ * The schemas of alerts and alert targets (the webhooks and mail addresses that receive alerts), for commands
+ * and for the replicated state (feature level 3).
+ */
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';

@@ -1,7 +1,7 @@
 /**
- * The commands on alerts and their targets. The table of alerts also serves as the delivery queue of every
- * target: a target still has to receive the alerts whose `serial` is above its `delivered`. A resolved alert
- * stays until all targets have been notified.
+ * The commands on alerts and their targets (webhooks and mail addresses). The table of alerts also serves as
+ * the delivery queue of every target: a target still has to receive the alerts whose `serial` is above its
+ * `delivered`. A resolved alert stays until all targets have been notified.
  */
 
 import * as z from 'zod';

@@ -1,4 +1,7 @@
-/** Declares the tables of the replicated state that hold alerts and alert targets. */
+/**
+ * Declares the tables of the replicated state that hold alerts and the webhooks and mail addresses that
+ * receive them.
+ */
 
 import { table } from '../store/declare-table.ts';
 import type { Alert, AlertTarget } from './alert-schemas.ts';

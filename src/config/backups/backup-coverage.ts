@@ -1,6 +1,6 @@
 /**
  * Computes which instances the backup schedules cover, how many backups they keep, and which backups are
- * overdue.
+ * overdue. A target is the directory or S3 bucket that holds the backups.
  */
 
 import type { Instance } from '../model.ts';
@@ -97,8 +97,8 @@ export function overdueBackups(state: State, now_s: number): readonly OverdueBac
       if (!covers(state, schedule, instance)) return [];
       const status = state.get('backup_status', backupStatusKey(instance.uuid, target));
       const last_success = status?.success?.time ?? null;
-      // If no backup was attempted yet, the schedule may only cover the instance since its last change, which
-      // may have added a tag.
+      // If no backup was attempted yet, count from the instance's last change, because that change may have
+      // added the tag that makes the schedule cover it.
       const covered_since = status === undefined ? instance.mtime : instance.ctime;
       const due = overdueAt([last_success ?? 0, mtime, covered_since], period_s, now_s);
       const since = due === overdueAt([], period_s, now_s) ? null : due;

@@ -10,7 +10,10 @@ import type { TableReader } from '../store/table-reader.ts';
 export interface BackupOrigin {
   /** The UUID of the instance, or '' if the backup's manifest cannot be read. */
   readonly instance_uuid: string;
-  /** See {@link Instance.original_uuid}. */
+  /**
+   * If the instance had been re-created from a backup, the UUID of the original instance
+   * ({@link Instance.original_uuid}).
+   */
   readonly original_uuid?: string;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Defines backup targets and the recorded results of the latest backups. The list of existing backups is not
- * in the replicated state. It is kept on the target itself, so that it can be read without this cluster.
+ * Defines backup targets (the directories and S3 buckets that hold backups) and the recorded results of the
+ * latest backups. The list of existing backups is not in the replicated state. It is kept on the target
+ * itself, so that it can be read without this cluster.
  */
 
 import * as z from 'zod';

@@ -1,6 +1,6 @@
 /**
- * The commands that enable backups of the cluster's configuration to a target, and record the result of the
- * latest one.
+ * The commands that enable backups of the cluster's configuration to a backup target (a directory or an S3
+ * bucket), and record the result of the latest one.
  */
 
 import * as z from 'zod';

@@ -1,6 +1,7 @@
 /**
- * How the objects and jobs of a burn-in are recognized. Each run has a random UUID. Its guests store that
- * UUID, and its other objects are named after it. This file imports nothing, because the CLI loads it too.
+ * How the objects and jobs of a burn-in (a test of all hosts with temporary guests) are recognized. Each run
+ * has a random UUID. Its guests store that UUID, and its other objects are named after it. This file imports
+ * nothing, because the CLI loads it too.
  */
 
 export const run_pattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
@@ -19,5 +20,8 @@ export function runOfName(name: string): string | null {
 /** Each job of a run has this source in its reason trail, with the run's UUID as the text. */
 export const burnin_source = 'skein:burnin';
 
-/** The supervising job logs this line when the command may begin to create guests. */
+/**
+ * The job that supervises a run logs this line to tell the command `skein cluster burnin` that it may begin
+ * to create guests.
+ */
 export const burnin_ready = 'the cluster is ready for the burn-in';

@@ -100,8 +100,8 @@ export const cluster_commands = {
         refuse('not-found', `there is no network ${network}`);
       checkShape(schemas.cluster, after, 'cluster');
       if (after.generation !== before.generation) {
-        // Members compare their generations when they connect to each other, so only a recovery may change
-        // it.
+        // The generation counts the recoveries from a lost quorum. Nodes compare their generations when they
+        // connect to each other, so only a recovery may change it.
         refuse(
           'invalid',
           `the generation cannot change from ${before.generation} to ${after.generation} except by a recovery`,
@@ -147,9 +147,9 @@ export const cluster_commands = {
     },
   }),
   /**
-   * Clears every table except `meta`, so that no member number or job ID is assigned twice even if the same
-   * Raft log continues. The command is refused while an instance or a disk exists. It also removes the job
-   * that requested it.
+   * Clears every table except `meta`, whose counters ensure that no Raft member number or job ID is assigned
+   * twice even if the same Raft log continues. The command is refused while an instance or a disk exists. It
+   * also removes the job that requested it.
    */
   'cluster-destroy': command({
     level: 1,

@@ -43,8 +43,8 @@ export const recover_commands = {
         draft.put('nodes', other.uuid, touched({ ...other, ...lost }, time));
       }
       recoverMirrors(draft, node, time);
-      // The lost voters may have assigned epochs that are not in this Raft log. Skip far ahead, so that no
-      // epoch is used twice.
+      // An instance's epoch is a counter that rises with each change of its owner node. The lost voters may
+      // have assigned epochs that are not in this Raft log. Skip far ahead, so that no epoch is used twice.
       for (const instance of [...draft.values('instances')]) {
         const { owner } = instance;
         const last_epoch = Math.max(owner.epoch, instance.last_epoch ?? 0) + epochs_per_generation;
@@ -92,8 +92,8 @@ export function forgetUnseen(draft: Draft, uuid: string): void {
 }
 
 /**
- * Refuses to take an instance away from a node that is unseen since the recovery, unless the evidence is the
- * node's power state (`power`) or an operator's confirmation (`word`).
+ * Refuses to take an instance away from a node that is unseen since the recovery, unless the proof that its
+ * guests have stopped is the node's power state (`power`) or an operator's confirmation (`word`).
  */
 export function refuseUnseen(draft: Draft, owner_node: string, evidence: Evidence): void {
   if (evidence.kind === 'power' || evidence.kind === 'word') return;

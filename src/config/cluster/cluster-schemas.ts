@@ -13,7 +13,10 @@ import { checkIPolicyParts, type GroupIPolicy, type IPolicy } from './ipolicy.ts
 
 export const ha_fields = shapeOf(ha_parameters, {});
 
-/** A lease must last for several renewal intervals, or a single dropped packet would pause guests. */
+/**
+ * A node may run HA guests only while it holds a lease. The lease must last for several renewal intervals, or
+ * a single dropped packet would pause the guests.
+ */
 export const haParams = z.strictObject(ha_fields).refine((ha) => ha.lease_ms >= 3 * ha.renew_ms, {
   message: 'lease_ms must be at least three times renew_ms',
   params: { parameter: 'lease_ms' },
@@ -33,7 +36,10 @@ function ipolicyParts<T>(of: 'cluster' | 'group'): z.ZodType<T> {
 const clusterIPolicy = ipolicyParts<Partial<IPolicy>>('cluster');
 export const groupIPolicy = ipolicyParts<GroupIPolicy>('group');
 const gain = z.number().min(0).max(1_000);
-/** The settings of automatic balancing. A gain is a decrease of the cluster's score. */
+/**
+ * The settings of automatic balancing. The cluster's score measures how unevenly its nodes are loaded, and a
+ * gain is a decrease of that score.
+ */
 export const balancing = z
   .strictObject({
     moves_per_hour: z.int().min(1).max(60),
@@ -116,9 +122,11 @@ export const cluster_fields = {
   cluster_domain_secret: z.exactOptional(sealed),
   /** Like `osparams`, with encrypted values. */
   osparams_private_cluster: z.exactOptional(z.record(is.shortKey, is.sealedParams)),
-  /** Only `cluster recover` raises it. */
+  /** Counts the recoveries from a lost quorum. Only `cluster recover` raises it. */
   generation: is.count,
-  /** The feature level that an agent must support to take part. */
+  /**
+   * The version of the replicated state. A node's agent must support this level to take part in the cluster.
+   */
   feature_level: is.count,
 };
 

@@ -11,7 +11,7 @@ export const ganeti_collectors = [
 export const collector_names = [...ganeti_collectors, 'inst-status-kvm'] as const;
 export type CollectorName = (typeof collector_names)[number];
 
-/** Ganeti's default. */
+/** The default time between two samples of a collector, as in Ganeti. */
 export const default_interval_us = 5_000_000;
 export const max_interval_us = 3_600_000_000;
 

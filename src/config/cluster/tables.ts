@@ -23,13 +23,16 @@ export type HostShutdown = NonNullable<HaParams['host_shutdown']>;
 export type Admission = NonNullable<Cluster['admission']>;
 export type StaticState = Pick<Cluster, keyof typeof is.static_state>;
 
-/** The last `cluster recover`, and the nodes that have not been seen since. */
+/**
+ * The last `cluster recover`, which restarts the cluster from one node after the quorum was lost, and the
+ * nodes that have not been seen since.
+ */
 export interface Recovery {
   readonly generation: number;
   readonly time: number;
   /**
-   * The UUID of the node on which the cluster was recovered. The other nodes join the new generation when
-   * they are first seen in it.
+   * The UUID of the node on which the cluster was recovered. The other nodes rejoin the recovered cluster
+   * when they are first seen again.
    */
   readonly node: string;
   /**
@@ -46,7 +49,7 @@ export interface Meta {
   readonly recovery?: Recovery;
   /** Set while the job queue is drained, which means that new jobs are refused. */
   readonly queue_drained?: true;
-  /** Absent while high availability is armed. */
+  /** Set while an operator has suspended high availability. */
   readonly disarmed?: Disarmed;
   /**
    * Set while planned host shutdowns leave the cluster without a quorum. It is a unique ID, which the nodes
@@ -58,7 +61,10 @@ export interface Meta {
 
 /** What guests still wait for after the whole cluster was down. */
 export interface ColdStart {
-  /** The paired sites that have not yet said whether they have promoted any of this cluster's instances. */
+  /**
+   * The other clusters with which this one replicates instances, and which have not yet said whether they
+   * have taken over any of those instances.
+   */
   readonly sites: readonly string[];
   /**
    * Guests with a lower priority than this are not started automatically yet. Null if no guest waits for that

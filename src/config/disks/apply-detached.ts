@@ -89,8 +89,9 @@ function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): 
       `instance ${name} has mirrored disks and must be stopped first: skein instance shutdown ${name}`,
       because('instance-running', { instance: name }),
     );
-  // All disks are checked, because a choice between the two nodes depends on all of them. `in_sync` needs no
-  // check, because it includes the owner unless `own_failed` is set.
+  // All disks are checked, because the administrator's choice between the primary and the secondary node's
+  // data depends on all of them. `in_sync` needs no check, because it includes the primary node unless
+  // `own_failed` is set.
   for (const { mirror, iv_name } of instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? [])) {
     if (!mirror?.own_failed && !mirror?.doubted) continue;
     const what = mirror.own_failed
@@ -159,8 +160,8 @@ function unusedDisk(draft: Draft, { uuid, if_serial }: Seen, taker?: string): Di
       `disk ${diskLabel(disk)} holds a part of a snapshot; remove that first: skein snapshot remove ${draft.instance(snapshot.instance).name} ${snapshot.name}`,
     );
   if (disk.detached.node !== null) return disk;
-  // The recovery may have lost a Raft log entry that attached this shared disk to a guest on a node that is
-  // still unseen.
+  // After a lost quorum, `cluster recover` may have lost a Raft log entry that attached this shared disk to a
+  // guest on a node that has not been seen since.
   for (const [node, is_off] of unseenNodes(draft.meta().recovery)) {
     if (is_off) continue;
     const { name } = draft.node(node);

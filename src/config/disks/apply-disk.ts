@@ -31,8 +31,8 @@ export const disk_commands = {
        */
       measured: z.exactOptional(z.literal(true)),
       /**
-       * Set if no replica is larger than the disk's old size. The new space is then zero in both replicas,
-       * and the bitmap of a mirror job stays valid.
+       * Set if no replica is larger than the disk's old size. The new space is then zero in both replicas, so
+       * the dirty bitmap of their differences stays valid and no full resync is needed.
        */
       zeroed: z.exactOptional(z.literal(true)),
     },
@@ -65,7 +65,7 @@ export const disk_commands = {
 /**
  * Returns the disk's mirror state after growing. Identical replicas (`even`) stay in sync, because both are
  * extended with zeros. Otherwise the guest may be running, and it continues with only the primary replica
- * until the secondary is exported with the new size.
+ * until the secondary node serves its replica with the new size.
  */
 function grown(mirror: DiskMirror, owner: string, template: string, zeroed: boolean): DiskMirror {
   const epoch = mirror.epoch + 1;

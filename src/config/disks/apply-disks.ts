@@ -95,7 +95,8 @@ export const disks_commands = {
       for (const gone of [...instance.disks, ...attach.map((disk) => disk.uuid)])
         if (!uuids.includes(gone) && !kept.includes(gone)) deleteDisk(draft, gone);
       draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
-      // The only disk that was out of sync may be gone now.
+      // The only disk that was out of sync may have been removed. If so, the old replicas that were kept as a
+      // fallback can be deleted.
       releaseIfInSync(draft, draft.instance(uuid), time);
     },
   }),

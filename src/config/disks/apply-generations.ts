@@ -26,8 +26,9 @@ export const generations_per_entry = 64;
 export const generation_commands = {
   /**
    * Records generations that the node has durably stored with its replicas. These replicas are therefore not
-   * outdated. A replica is skipped if a later generation is already recorded, or if the mirror's `since` has
-   * changed, because the replica may then have been re-created.
+   * outdated. A replica is skipped if a later generation is already recorded. It is also skipped if `since`,
+   * which identifies the current pair of replicas, has changed, because the replica may then have been
+   * re-created.
    */
   'mirror-generations': command({
     level: 6,
@@ -92,16 +93,17 @@ export const generation_commands = {
         const epoch = mirror.epoch + 1;
         if (isUnwritten(draft, each))
           putMirror(draft, each, { ...mirror, epoch, in_sync: mirror.nodes }, time);
-        // Raising the epoch aborts a running resync. If the replica is only missing or unreadable, the resync
-        // may continue, because the guest still has the file open.
+        // Raising the disk's epoch (the counter that invalidates operations in progress) aborts a running
+        // resync. If the replica is only missing or unreadable, the resync may continue, because the guest
+        // still has the file open.
         else if (!isAbsent(fault)) putMirror(draft, each, { ...mirror, epoch }, time);
       }
     },
   }),
   /**
-   * Gives up an outdated secondary replica, after the owner has checked that its own replicas are current.
-   * The dirty bitmap no longer applies to that replica. The replica may be overwritten from now on, unless it
-   * is missing or unreadable.
+   * Gives up an outdated secondary replica, after the primary node has checked that its own replicas are
+   * current. The dirty bitmap no longer applies to that replica. The replica may be overwritten from now on,
+   * unless it is missing or unreadable.
    */
   'mirror-rebuild': command({
     level: 6,

@@ -1,6 +1,7 @@
 /**
- * When a replica is replaced, the old one can be kept until its successor is in sync. This file keeps and
- * releases such replicas. A kept replica is also listed in `stale`, so releasing it for deletion only removes
+ * When a replica of a mirrored disk is replaced, the old one can be kept as a fallback until its successor is
+ * in sync. This file keeps and releases such replicas. The list `stale` has all former replicas that still
+ * exist, and their nodes delete those that are not also in `kept`. Releasing a replica therefore only removes
  * it from `kept`.
  */
 

@@ -1,9 +1,10 @@
 /**
- * The commands that record which replicas of a mirrored disk are in sync (docs/internals/mirror.md). They
- * follow these rules:
+ * The commands that record which replicas of a mirrored disk are in sync (docs/internals/mirror.md). The
+ * owner is the node that runs the instance. An epoch is a counter that requests carry, so that outdated
+ * requests can be refused. The commands follow these rules:
+ *
  * - The owner's replica is always in sync.
- * - A command that marks a replica out of sync also raises the disk's epoch, so that requests with the old
- *   epoch are refused.
+ * - A command that marks a replica out of sync also raises the disk's epoch.
  * - A replica is marked in sync only in the epoch in which it was resynchronized.
  * - A replica is never marked out of sync in favour of one that has failed.
  *
@@ -31,8 +32,8 @@ import { isSwitched, switchedText, switchedTo } from './switched.ts';
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
 
 /**
- * A recovery raises epochs by this much. It is more than a disk or an instance can have used in the Raft log
- * entries that the recovered host has missed.
+ * A recovery from a lost quorum (`cluster recover`) raises epochs by this much. It is more than a disk or an
+ * instance can have used in the Raft log entries that the recovered host has missed.
  */
 export const epochs_per_generation = 1_000_000;
 
@@ -52,7 +53,10 @@ export const mirror_commands = {
       uuid: is.id,
       if_epoch: is.ordinal,
       disks: disksInEpoch,
-      /** Marks these disks as `activated`. If this is omitted, that mark is cleared. */
+      /**
+       * Marks these disks as `activated`: an administrator may write to them while the instance is stopped.
+       * If this is omitted, that mark is cleared.
+       */
       activated: z.exactOptional(z.literal(true)),
     },
     apply(draft, command): void {
@@ -184,7 +188,10 @@ export const mirror_commands = {
       }
     },
   }),
-  /** The node has removed its stale replica of the disk. Does nothing if it had none, or the disk is gone. */
+  /**
+   * Records that the node has deleted its former replica of the disk. Does nothing if it had none, if the
+   * replica is to be kept, or if the disk is gone.
+   */
   'mirror-copy-gone': command({
     level: 1,
     fields: { disk: is.id, node: is.id },
@@ -222,8 +229,8 @@ export function keepSoundCopy(draft: Draft, instance: Instance): void {
 /**
  * Updates the mirrored disks when `node` becomes the instance's owner. Normally only that node's replicas
  * stay in sync. After a migration (`together`), both stay in sync, because the guest is paused and its writes
- * are on both nodes. The new owner then records it before it continues without the secondary. Replicas that
- * are known to be identical (`even`) stay in sync for the same reason.
+ * are on both nodes. If the new owner later has to continue without the secondary, it first marks that
+ * replica out of sync. Replicas that are known to be identical (`even`) stay in sync for the same reason.
  * @throws a refusal unless every mirrored disk of the instance has a replica on that node that is in sync
  */
 export function promoteMirrors(
@@ -333,8 +340,8 @@ export function recoverMirrors(draft: Draft, survivor: string, time: number): vo
 }
 
 /**
- * Returns the UUID of the secondary node if all these disks are {@link DiskMirror.doubted}, and otherwise
- * null.
+ * Returns the UUID of the secondary node if, for all these disks, its replica was in sync before a cluster
+ * recovery but may be out of date now ({@link DiskMirror.doubted}). Otherwise returns null.
  */
 export function doubtedCopy(disks: readonly Pick<Disk, 'mirror'>[]): string | null {
   if (!disks.every(({ mirror }) => mirror?.doubted)) return null;

@@ -85,11 +85,12 @@ export const new_disks_commands = {
 /** @throws a refusal if a host that has any of the instance's data may still come back with that data */
 function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {
   const replica = draft.get('site_replicas', instance.uuid);
-  // A standby loses nothing, because its recovery points contain all of its data.
+  // A standby (the stopped copy of an instance from another site) loses nothing, because its disks can be
+  // rewritten from the backups that this site has received.
   if (replica?.role === 'standby' && replica.seed === undefined && replica.points.length > 0) return;
   const disks = instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
-  // Evidence of the kind `boot` means that the host has restarted. It is therefore back, even though that is
-  // not recorded yet.
+  // `kind` says how the old guest is known to have stopped. `boot` means that its host has restarted. The
+  // host and its data are therefore back, even though that is not recorded yet.
   if (kind !== 'boot' && isDataLost(instance, disks, (uuid) => draft.get('nodes', uuid))) return;
   refuse(
     'invalid',

@@ -14,7 +14,10 @@ import { refuse } from '../store/refused.ts';
 import { keepSoundCopy, leaveOwnerAlone } from './apply-mirror.ts';
 
 export const overwrite_commands = {
-  /** Sets `overwritten_by` and marks the secondary replicas out of sync. With null, it clears the field. */
+  /**
+   * Sets `overwritten_by` to `by`, which describes the rollback or restore, and marks the secondary replicas
+   * out of sync. If `by` is null, the command only clears the field.
+   */
   'instance-overwrite': command({
     level: 3,
     fields: { uuid: is.id, if_epoch: is.ordinal, by: z.nullable(is.text) },

@@ -28,7 +28,8 @@ export function switchObstacle(
   for (const { mirror, iv_name } of instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? [])) {
     if (!mirror || !currentNodes(mirror).includes(node))
       return `the secondary replica of ${iv_name} is out of sync`;
-    // The guest may have resumed on its primary replica since, and a resync may have copied the damage.
+    // The primary replica has failed before. The guest may have resumed on it since, and a resync may have
+    // copied the damage to the secondary.
     if (mirror.own_failed) return `${iv_name} has failed before`;
   }
   return null;
@@ -36,9 +37,10 @@ export function switchObstacle(
 
 export const switch_commands = {
   /**
-   * Records that only the replicas on `node` are in sync from now on. The epochs do not change, so the disk
-   * gates keep their connection. The primary's gate also cannot be released to continue without the
-   * secondary, because the release for an epoch is withdrawn before the secondary is marked in sync.
+   * Records that only the replicas on `node` are in sync from now on. The disks' epochs (counters that
+   * invalidate old connections) do not change, so the replication processes of the two hosts stay connected.
+   * This is safe: the primary's permission to write without the secondary in this epoch was withdrawn before
+   * the secondary was marked in sync.
    */
   'mirror-switched': command({
     level: switch_level,
@@ -49,8 +51,8 @@ export const switch_commands = {
       /** The epochs of all the instance's disks, in order. */
       if_disk_epochs: z.array(is.ordinal).min(1).max(limits.disks_per_instance),
       /**
-       * Set if the guest has already switched, but the cluster was recovered from a Raft log that lacked this
-       * entry.
+       * Set if the guest is found to have switched already. This happens when a cluster recovery has lost the
+       * Raft log entry of the switch.
        */
       observed: z.exactOptional(z.literal(true)),
     },

@@ -10,7 +10,10 @@ import { disk_roles } from './state-disks.ts';
  * data that is found on a host.
  */
 export const diskMirror = z.strictObject({
-  /** The uuids of the nodes with a replica: the owner, and the secondary node if there is one. */
+  /**
+   * The UUIDs of the nodes with a replica: the primary node (the instance's owner), and the secondary node if
+   * there is one.
+   */
   nodes: z.array(is.id).min(1).max(2),
   /**
    * A counter that is raised whenever a replica drops out of sync, and on some other changes. Operations that
@@ -18,8 +21,8 @@ export const diskMirror = z.strictObject({
    */
   epoch: is.ordinal,
   /**
-   * The uuids of the nodes whose replicas have every acknowledged write. See switched.ts for when the owner
-   * is not among them.
+   * The UUIDs of the nodes whose replicas have every acknowledged write. The primary node is among them,
+   * unless its storage has failed and the guest uses only the secondary replica (see switched.ts).
    */
   in_sync: z.array(is.id).min(1).max(2),
   /**
@@ -38,15 +41,15 @@ export const diskMirror = z.strictObject({
    */
   own_failed: z.exactOptional(z.literal(true)),
   /**
-   * The uuids of nodes that had a replica and may still have it. They remove it themselves, unless it is
-   * kept.
+   * The UUIDs of nodes that had a replica and may still have it. They delete it themselves, unless it is kept
+   * as a fallback until its successor is in sync.
    */
   stale: z.exactOptional(z.array(is.id).max(limits.stale_copies)),
 });
 
 /**
- * The ways in which a replica's storage can differ from its recorded generation. An `unmarked` replica has no
- * generation at all.
+ * The ways in which a replica can fail the check of its generation, which is a counter stored with the
+ * replica to detect outdated copies. An `unmarked` replica has no generation at all.
  */
 export const replicaFault = z.enum(['old', 'missing', 'unreadable', 'foreign', 'unmarked']);
 

@@ -9,8 +9,8 @@ import type { LogicalId } from '../value-types.ts';
 export const drbd_ports = { first: 11_000, last: 14_999 } as const;
 
 /**
- * What the owner reports if DRBD has detached the secondary's volume. Other nodes match this text, so it must
- * not change.
+ * The text that the primary node reports if DRBD has detached the secondary's volume. Other nodes match this
+ * text, so it must not change.
  */
 export const failed_volume = 'its volume has failed';
 

@@ -1,6 +1,7 @@
 /**
  * What the Raft log knows about the age of mirrored replicas (docs/internals/replica-generations.md). A
- * replica is "outdated" while its storage does not show the generation that its node has recorded.
+ * generation is a counter that is stored both with a replica and in the Raft log. A replica is "outdated"
+ * while its storage does not show the recorded generation. The owner is the instance's primary node.
  */
 
 import type { Disk, DiskMirror, Instance, ReplicaFault, ReplicaGeneration } from '../model.ts';
@@ -90,8 +91,9 @@ export function forgetGenerations(draft: Draft, disk: string, except?: string): 
 }
 
 /**
- * Records that nothing has been written in the disk's next epoch, if both replicas have all writes now. Call
- * this just before a change of owner raises the epoch and leaves only the new owner in sync.
+ * Records that nothing has been written in the disk's next epoch (the next value of `mirror.epoch`), if both
+ * replicas have all writes now. The secondary replica then stays usable if the primary turns out to be
+ * outdated. Call this just before a change of owner raises the epoch and leaves only the new owner in sync.
  */
 export function noteUnwritten(draft: Draft, disk: Disk & { readonly mirror: DiskMirror }): void {
   const record = draft.get('replica_generations', disk.uuid);

@@ -1,4 +1,7 @@
-/** Replaced replicas that are kept until their successor is in sync (docs/internals/deletion.md). Pure. */
+/**
+ * Functions on replaced replicas that are kept as a fallback until their successor is in sync
+ * (docs/internals/deletion.md). They have no side effects.
+ */
 
 import { usesDiskGate } from '../disk-templates.ts';
 import type { Disk, DiskMirror, Instance, KeptReplica } from '../model.ts';

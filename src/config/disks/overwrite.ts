@@ -1,4 +1,4 @@
-/** The guard against using disks that a rollback or a restore has not finished writing. Pure. */
+/** Prevents the use of disks that a rollback or a restore has not finished writing. */
 
 import type { Instance } from '../model.ts';
 

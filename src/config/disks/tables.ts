@@ -1,6 +1,7 @@
 /**
  * Declares the tables of the replicated state that hold disks, and the generations and comparisons of their
- * replicas.
+ * replicas. A generation is a counter that is also stored with the replica, so that an outdated copy can be
+ * detected. A disk's owner is the primary node of its instance.
  */
 
 import type { Stamps } from '../cluster/tables.ts';
@@ -36,7 +37,8 @@ export interface ReplicaGenerations {
   readonly disk: string;
   readonly replicas: readonly ReplicaGeneration[];
   /**
-   * An epoch of the disk in which nothing is written, and in which both replicas have every flushed write.
+   * A value of the disk's `mirror.epoch`. While the disk is in this epoch, nothing is written to it, and both
+   * replicas have every flushed write.
    */
   readonly unwritten_in?: number;
   readonly last_fault?: OutdatedReplica & { readonly time: number };
@@ -47,7 +49,10 @@ export type ComparisonOutcome = Infer<typeof schemas.comparisonOutcome>;
 /** The last comparison of a disk's replicas. Its key is the UUID of the disk. */
 export interface ReplicaComparison {
   readonly disk: string;
-  /** `since` and `epoch` are copied from the disk's `mirror` at the time of the comparison. */
+  /**
+   * `since` and `epoch` are copied from the disk's `mirror` at the time of the comparison. A different
+   * `since` shows that the secondary replica has been rebuilt or moved since.
+   */
   readonly since: number;
   readonly epoch: number;
   /** When the last comparison was completed, or null if every attempt has failed. */
@@ -59,9 +64,10 @@ export interface ReplicaComparison {
 
 export interface DiskMirror extends Infer<typeof schemas.diskMirror> {
   /**
-   * According to this Raft log, the secondary replica was in sync when the cluster was recovered, and the
-   * owner has not been seen since. An operator may start the guest from it. If the owner's replica has
-   * failed, the mark stays until an operator has chosen, even if the owner is seen.
+   * Set if the secondary replica may be out of date after a recovery from a lost quorum. According to the
+   * surviving Raft log it was in sync, but the owner has not been seen since. An operator may start the guest
+   * from it. If the owner's replica has failed, the mark stays until an operator has chosen a replica, even
+   * if the owner is seen.
    */
   readonly doubted?: true;
   /**
@@ -69,7 +75,7 @@ export interface DiskMirror extends Infer<typeof schemas.diskMirror> {
    * `in_sync`.
    */
   readonly outdated?: readonly OutdatedReplica[];
-  /** Those of the `stale` replicas that are not deleted yet, because no successor is in sync. */
+  /** The former replicas (`stale`) that must not be deleted yet, because their successor is not in sync. */
   readonly kept?: readonly KeptReplica[];
   /**
    * The administrator has activated the disk of a stopped instance, and may be writing the primary replica.

@@ -1,4 +1,4 @@
-/** Finds the disk or snapshot that a logical volume belongs to. Pure. */
+/** Finds the disk or snapshot that a logical volume belongs to. The functions have no side effects. */
 
 import { templateOf } from '../disk-templates.ts';
 import type { Disk, Snapshot } from '../model.ts';

@@ -41,8 +41,9 @@ function formerHolder(state: TableReader, instance: Instance, address: string): 
 }
 
 /**
- * Returns the NICs that list the address in `extra_sources`. Guests that share an address, as with VRRP,
- * usually have the same security groups, so only one NIC is returned for each address scope.
+ * Returns the NICs that list the address in `extra_sources`, the further addresses from which they may send.
+ * Guests that share an address, as with VRRP, usually have the same security groups. Therefore only one NIC
+ * is returned for each private network, and one for all other networks.
  */
 function extraHolders(state: TableReader, address: string): readonly Endpoint[] {
   const hasIt = (nic: Nic): boolean => nicFilter(nic, undefined).extra_sources.includes(address);

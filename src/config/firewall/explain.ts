@@ -156,7 +156,7 @@ function stepsOf(
   name_servers: readonly string[],
 ): readonly CheckStep[] {
   const { family, source, destination } = addresses;
-  // Only `icmp` has two numbers, one for each family.
+  // Only `icmp` has two IP protocol numbers: the first for IPv4, and the second for IPv6.
   const protocol = protocolNumbers(probe.protocol).at(family === 'IPv4' ? 0 : -1)!;
   const is_blocked = probe.from.guest !== null && isBlocked(probe.from.guest.nic);
   if (!is_blocked && probe.port === 53 && destination !== null && name_servers.includes(destination))

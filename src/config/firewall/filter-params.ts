@@ -1,4 +1,7 @@
-/** Parses the filter parameters of a NIC, and separates them from its other parameters. */
+/**
+ * Parses the parameters of a NIC that filter its traffic (security groups, source address checks and the
+ * connection limit), and separates them from its other parameters.
+ */
 
 import { invalidParameter, withInfo } from '../../errors/error-info.ts';
 import { addressValue, prefixRange } from '../networks/addresses.ts';
@@ -64,8 +67,8 @@ function parseSource(typed: string): string {
 /** The parser of each parameter. It returns the value to store, or null if nothing should be stored. */
 const parsers: Readonly<Record<FilterName, (text: string) => Params[string]>> = {
   firewall: (text) => parseList(text, max_nic_groups, parseGroup),
-  // The limit is doubled, because the list may also contain the groups that the original instance inherited
-  // from its network.
+  // The limit is doubled, because a copy of an instance from another cluster also lists the security groups
+  // that the original inherited from its network.
   missing_firewall: (text) => parseList(text, 2 * max_nic_groups, parseGroup),
   extra_sources: (text) => parseList(text, 64, parseSource),
   source_check(text) {

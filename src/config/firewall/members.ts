@@ -1,4 +1,4 @@
-/** Finds the instances that filters apply to. */
+/** Finds the instances whose traffic is filtered by security groups or source address checks. */
 
 import type { Instance } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';

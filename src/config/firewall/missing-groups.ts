@@ -13,8 +13,9 @@ import { max_nic_groups } from './filter-params.ts';
 import { isBlocked, missingGroups, ownGroups } from './nic-filter.ts';
 
 /**
- * The beginning of the warning that a standby gets about a NIC with missing groups. Every node searches for
- * this text when it applies commands, so it must not change.
+ * The beginning of the warning about a NIC with missing groups, which is stored for an instance that is
+ * replicated from another site. Every node searches for this text when it applies commands, so it must not
+ * change.
  */
 export const blockedText = (mac: string): string => `NIC ${mac} drops all traffic`;
 

@@ -97,8 +97,8 @@ function parsedRules(texts: readonly string[]): ReadonlyMap<string, Rule> {
 
 /**
  * Returns the rules that apply to the NIC, or null if it has no security group.
- * @param members Looks up the addresses of a group's members. A caller with many NICs can pass a function
- * that caches them.
+ * @param members Looks up the addresses of the NICs that are in a security group. A caller with many NICs can
+ * pass a function that caches them.
  */
 export function policyOf(
   state: Reader,

@@ -37,8 +37,8 @@ const peer_words = { in: 'from', out: 'to' } as const;
 const group_prefix = 'group:';
 
 /**
- * Returns why this cannot name a security group, or null. `none` and `default` are values of the NIC
- * parameter.
+ * Returns why this cannot name a security group, or null if it can. `none` and `default` are reserved as
+ * special values of the NIC parameter `firewall`.
  */
 export function checkGroupName(name: string): string | null {
   if (/^[a-z0-9][\w.-]{0,62}$/i.test(name) && !/^(none|default)$/i.test(name)) return null;

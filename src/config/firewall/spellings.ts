@@ -23,7 +23,7 @@ export const protocol_aliases: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** The list is fixed, because `/etc/services` differs between hosts. */
+/** Well-known ports by service name. The list is built in, because `/etc/services` differs between hosts. */
 export const service_ports: ReadonlyMap<string, number> = new Map(
   Object.entries({
     ftp: 21,

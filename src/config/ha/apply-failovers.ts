@@ -96,8 +96,8 @@ export function recordOwner(
     beginRecord(draft, from, before.owner.boot, { time, kind: 'rebooted', text }, null);
   const found = waiting(draft, ({ uuid }) => uuid === before.uuid);
   if (!found) return;
-  // After a failed start, the instance may be assigned to yet another node. The time and the evidence of the
-  // first assignment are kept.
+  // After a failed start, the instance may be assigned to yet another node. The time of the first assignment,
+  // and its proof that the old guest had stopped, are kept.
   const first = found.instance.assigned ?? { time, evidence: { kind: evidence.kind, text } };
   update(draft, found, { assigned: { ...first, node: to.name } });
 }

@@ -11,8 +11,8 @@ import { instancePriority } from './start-order.ts';
 type Reader = Pick<TableReader, 'get'>;
 
 /**
- * Returns a reason to wait if the instance's paired site has not answered yet, and otherwise null. This
- * blocks manual starts too, because the guest may be running at that site.
+ * Returns a reason to wait if the instance is replicated with another cluster (a site) that has not answered
+ * yet, and otherwise null. This blocks manual starts too, because that site may have taken over the guest.
  */
 export function waitForSite(state: Reader, { uuid }: Instance): string | null {
   const sites = state.get('meta', meta_key)?.cold_start?.sites;

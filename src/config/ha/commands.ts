@@ -1,6 +1,7 @@
 /**
- * The commands for high availability. They record cold starts, whether HA is armed, which instances a node
- * has stopped by itself, and the nodes' watchdogs (docs/internals/fencing.md).
+ * The commands for high availability (HA). They record what guests wait for after the whole cluster was down
+ * (a cold start), whether HA is on (armed), which instances a node has stopped by itself, and the nodes'
+ * watchdogs (docs/internals/fencing.md).
  */
 
 import * as z from 'zod';
@@ -20,8 +21,9 @@ export function forgetAbove(draft: Draft, level: number): void {
 
 export const commands = {
   /**
-   * Records what guests are waiting for after a cold start. If there is no site and no priority to wait for,
-   * the cold start is over.
+   * Records what guests are waiting for after a cold start: the other clusters (sites) that may have taken
+   * over instances, and the priority of the guests that start first. If there is neither, the cold start is
+   * over.
    */
   'cold-start': command({
     level: 4,
@@ -56,8 +58,8 @@ export const commands = {
     },
   }),
   /**
-   * Records that the node's keeper fences its guests again after the disarmed period `id`. It is refused
-   * while that period lasts.
+   * Records that the node's supervisor process (the keeper) again stops its guests when its lease expires,
+   * after the disarmed period `id`. It is refused while that period lasts.
    */
   'node-armed': command({
     level: 1,
@@ -70,8 +72,9 @@ export const commands = {
     },
   }),
   /**
-   * The node has stopped these instances and will never start them again under these epochs. Instances that
-   * it does not own under that epoch are left unchanged.
+   * Records that the node has stopped these instances, and will not start them again unless they are assigned
+   * to it again. An epoch numbers each assignment of an instance to a node. Instances that the node does not
+   * own in the given epoch are left unchanged.
    */
   'instances-released': command({
     level: 1,
@@ -93,8 +96,8 @@ export const commands = {
     },
   }),
   /**
-   * Records the watchdog that the node's keeper uses, or null for none. It is refused unless `boot` is the
-   * node's current boot. Within one boot, the recorded timeout can only increase.
+   * Records the watchdog that the node uses, or null for none. It is refused unless `boot` is the current
+   * value of the node's boot counter. Within one boot, the recorded timeout can only increase.
    */
   'node-watchdog': command({
     level: 1,

@@ -5,8 +5,9 @@
 import type { HaParams } from '../model.ts';
 
 /**
- * The timing parameters that the node's keeper may still be using. These are the largest values that it may
- * have, not necessarily the latest ones.
+ * The timing parameters that the node's keeper (the supervisor process that stops its guests when the lease
+ * expires) may still be using. These are the largest values that it may have, not necessarily the latest
+ * ones.
  */
 export interface HeldLease {
   readonly lease_ms: number;

@@ -1,7 +1,7 @@
 /**
  * Evaluates a host's watchdog (docs/internals/fencing.md, "Watchdog"): how long the leader must wait because
- * of it, and whether it is certain to reset a host that hangs completely. Also has helpers for disarmed HA.
- * The functions have no side effects.
+ * of it, and whether it is certain to reset a host that hangs completely. Also has helpers for the periods in
+ * which high availability is suspended ("disarmed"). The functions have no side effects.
  */
 
 import type { Disarmed, HaParams, Meta, Node } from '../model.ts';

@@ -1,6 +1,7 @@
 /**
  * Finds the node with the good replicas when a primary replica of a mirrored disk has failed or is outdated
- * (docs/internals/mirror.md, "Disk errors"). The functions have no side effects.
+ * (docs/internals/mirror.md, "Disk errors"). The owner is the instance's primary node. The functions have no
+ * side effects.
  */
 
 import {
@@ -72,8 +73,8 @@ export function soundNodeIn(state: Pick<TableReader, 'get'>, instance: Instance)
 
 /**
  * Returns the UUID of the secondary node if a primary replica has failed and the secondary replicas were in
- * sync until the cluster was recovered. Otherwise returns null. Either side may now lack writes, so an
- * administrator must choose one. Until then the secondary replicas are not overwritten.
+ * sync until the cluster was recovered from a lost quorum. Otherwise returns null. Either side may now lack
+ * writes, so an administrator must choose one. Until then the secondary replicas are not overwritten.
  */
 export function contestedCopy(
   { disks, owner }: Pick<Instance, 'disks' | 'owner'>,

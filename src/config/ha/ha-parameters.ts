@@ -9,15 +9,16 @@ export interface HaParameter {
   readonly unit?: 'ms' | 'fraction';
   /** The value that a new cluster gets. */
   readonly default: number | string;
-  /** Clusters that an early version created may not have it. */
+  /** If true, a cluster that an early version created may lack the parameter. */
   readonly optional?: true;
   readonly help: string;
 }
 
 const day_ms = 86_400_000;
 /**
- * This is half of the longest lease that a keeper accepts (`max_ahead_ms`). If a keeper rejected a lease, it
- * would keep the previous one and stop every guest when that expires.
+ * This is half of the longest lease (`max_ahead_ms`) that the keeper accepts, which is the supervisor process
+ * on each host. If a keeper rejected a lease, it would keep the previous one and stop every guest when that
+ * expires.
  */
 const max_lease_ms = 300_000;
 

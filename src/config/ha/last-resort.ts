@@ -23,8 +23,8 @@ export function lastResort(
   if (node === undefined || (wanted ?? node.uuid) !== node.uuid) return null;
   if (node.offline || !node.vm_capable || (node.health !== 'member' && node.health !== 'returning'))
     return null;
-  // This node is shutting down. `returns` alone does not show that, because it stays set for a while on a
-  // node that is `returning`.
+  // `returns` marks a planned shutdown. If the node is also healthy (`member`), it is shutting down now. The
+  // health is checked too, because `returns` stays set for a while after the node has come back.
   if (node.returns !== undefined && node.health === 'member') return null;
   if (!node.drained && node.health === 'member') return null;
   const condition = node.health === 'returning' ? 'has only just returned' : 'is drained';

@@ -1,7 +1,8 @@
 /**
- * Counts how often a node is lost. A node that is lost repeatedly is drained until an administrator undrains
- * it (docs/reference/repair.md, "Node conditions"). The times come from the leaders' wall clocks. A wrong
- * clock only causes a wrong count, which is not dangerous. The functions have no side effects.
+ * Counts how often a node is lost, which means that it sends no heartbeat for the failover timeout. A node
+ * that is lost repeatedly is drained until an administrator undrains it (docs/reference/repair.md, "Node
+ * conditions"). The times come from the leaders' wall clocks. A wrong clock only causes a wrong count, which
+ * is not dangerous. The functions have no side effects.
  */
 import type { HaParams, Node } from '../model.ts';
 

@@ -1,6 +1,8 @@
 /**
  * What the planned shutdown of hosts means for instances, replicas and the quorum
- * (docs/internals/shutdown.md). Pure.
+ * (docs/internals/shutdown.md). If shutdowns leave too few voters for a quorum, the remaining nodes are
+ * "disarmed": they keep their guests running although they cannot renew their leases. The functions have no
+ * side effects.
  */
 
 import { meta_key } from '../keys.ts';

@@ -1,6 +1,6 @@
 /**
  * Decides which instances may fail over automatically (docs/internals/fencing.md). These instances are
- * paused, killed and fenced when their host is cut off. Every node, agent and keeper must reach the same
+ * paused, killed and fenced when their host is cut off. Every process on every node must reach the same
  * decision, so the functions are pure and take the time as a parameter.
  */
 import { isReplicated, runsOnAnyNode, usesDrbd } from '../disk-templates.ts';
@@ -190,8 +190,8 @@ export function tooSmallPool({ candidate_pool_size }: Pick<Cluster, 'candidate_p
 }
 
 /**
- * Whether a guest that starts now, in a new epoch, should be HA-managed ({@link Instance.guarded}). `time` is
- * in seconds.
+ * Whether a guest that starts now should be HA-managed ({@link Instance.guarded}). Its host then stops it
+ * when the host's lease expires, so that it can fail over safely. `time` is in seconds.
  */
 export function isToBeGuarded(
   cluster: Pick<Cluster, 'tags' | 'ha'>,

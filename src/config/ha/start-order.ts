@@ -1,4 +1,4 @@
-/** The order in which guests start, as their tags state it. Pure. */
+/** Reads the order in which guests start from their tags. The functions have no side effects. */
 
 import type { Instance } from '../instances/tables.ts';
 

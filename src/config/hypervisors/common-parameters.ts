@@ -16,6 +16,7 @@ export const user_shutdown = parameter(
 );
 
 /**
- * The entry of `migration_caps` that lets a guest resume on the target before all of its memory has arrived.
+ * The entry of `migration_caps` that lets a guest resume on the destination node before all of its memory has
+ * arrived.
  */
 export const postcopy_capability = 'postcopy-ram';

@@ -1,7 +1,7 @@
 /**
  * Classifies hypervisor parameters by how much access to the host they give (`HostAccess`). This decides
- * which values are accepted for standbys and rehearsals, from backups, and from members of projects. The
- * functions have no side effects.
+ * which values are accepted from less trusted sources: instances that are replicated from another cluster,
+ * backups, and the users of projects (tenants). The functions have no side effects.
  */
 import { hypervisors, hypervisorTraits } from './index.ts';
 import type { Concern, HostAccess, HypervisorParameter, Value } from './parameter.ts';

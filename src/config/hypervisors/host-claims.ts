@@ -1,6 +1,6 @@
 /**
- * The devices and ports of its host that a guest's parameters name. Only one guest on a host can have each.
- * Pure.
+ * Finds the devices and ports of the host that a guest's parameters claim. Only one guest on a host can have
+ * each. The functions have no side effects.
  */
 import { type ExtraOption, extraOptions, property } from './kvm-extra.ts';
 import { usbDevices } from './kvm-values.ts';

@@ -8,8 +8,8 @@ const word_pattern = /\{\S*|(?:[^\s'"\\]|\\.|'[^']*'|"(?:[^"\\]|\\.)*")+/gs;
 const piece_pattern = /\\(.)|'([^']*)'|"((?:[^"\\]|\\.)*)"/gs;
 
 /**
- * Splits the text at spaces only, as Ganeti up to 3.0 does, and as Skein does for guests of hardware revision
- * 1.
+ * Splits the text at spaces only, as Ganeti up to 3.0 does. Skein does the same for guests that were started
+ * with the first revision of its virtual hardware.
  */
 export const splitAtSpaces = (text: string): readonly string[] => text.match(/\S+/g) ?? [];
 

@@ -19,8 +19,9 @@ export const firmware_parameters: ParameterTable = {
 };
 
 /**
- * Returns the roles of the state disks that a guest uses. Secure Boot has its own disk of UEFI variables,
- * because it would not be enforced with variables that were created without keys.
+ * Returns the roles of the state disks that a guest uses, which are the small disks for UEFI variables and
+ * the TPM. Secure Boot has its own disk of UEFI variables, because it would not be enforced with variables
+ * that were created without keys.
  */
 export function rolesInUse(params: Params): readonly DiskRole[] {
   return disk_roles.filter(

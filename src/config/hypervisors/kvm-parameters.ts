@@ -59,8 +59,8 @@ function diskType(...more: readonly string[]): ValueRule {
 }
 
 /**
- * The disk types that members of projects may choose. Some other types pass SCSI commands on to the host's
- * device.
+ * The disk types that the users of a project (a tenant) may choose. Some other types pass SCSI commands on to
+ * the host's device.
  */
 const member_disk_types = ['paravirtual', 'sata', 'ide', 'scsi-hd', 'scsi-cd'];
 
@@ -85,8 +85,8 @@ const nic_type = oneOf(
 );
 
 /**
- * These options defeat fencing: QEMU would escape its keeper, or something other than the agent would decide
- * when it runs.
+ * These options defeat fencing: QEMU would escape the supervisor process that must be able to kill it, or
+ * something other than Skein would decide when the guest runs.
  */
 const forbidden_extra = ['-daemonize', '-incoming', '-runas', '-run-with', '-qmp', '-preconfig'];
 const extra_options = textRule(
@@ -94,8 +94,8 @@ const extra_options = textRule(
   `text without ${forbidden_extra.join(', ')}`,
   (value) =>
     text.accepts(value) &&
-    // Check both ways of splitting, because for a guest of hardware revision 1 the text is split at spaces
-    // only.
+    // Check both ways of splitting, because for a guest with the first revision of Skein's virtual hardware
+    // the text is split at spaces only.
     ![...extraWords(value), ...splitAtSpaces(value)].some((word) =>
       forbidden_extra.includes(word.replace(/^--/, '-')),
     ),

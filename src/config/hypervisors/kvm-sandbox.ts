@@ -1,6 +1,6 @@
 /**
- * Which settings keep QEMU from running in its sandbox, where it has no privileges and sees only the guest's
- * own files. Pure.
+ * Determines which settings keep QEMU from running in its sandbox, where it has no privileges and sees only
+ * the guest's own files. The functions have no side effects.
  */
 import type { Params } from '../model.ts';
 import { postcopy_capability } from './common-parameters.ts';

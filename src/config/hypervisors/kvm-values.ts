@@ -15,7 +15,10 @@ export const isUrl = (value: unknown): boolean =>
 /** Whether QEMU is started without privileges, in a root directory of its own. */
 export const isSandboxed = (params: Params): boolean => params['sandbox'] === true;
 
-/** Whether QEMU starts as root and changes its user itself, which clears its parent-death signal. */
+/**
+ * Whether QEMU starts as root and changes its user itself. That clears its parent-death signal, so QEMU would
+ * survive the process that supervises it.
+ */
 export const changesUser = (params: Params): boolean =>
   !isSandboxed(params) && (params['security_model'] === 'user' || params['security_model'] === 'pool');
 

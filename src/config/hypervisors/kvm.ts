@@ -61,8 +61,8 @@ export function kvmParameterConflict(params: Params): Conflict | null {
 
 function diskConflicts(params: Params, disk_template: string): readonly Conflict[] {
   const found: Conflict[] = [];
-  // This check applies even if the instance is not HA-managed now, because a tag or a third host can change
-  // that.
+  // Such a guest is unsafe after an automatic failover. The check applies even if the instance cannot fail
+  // over now, because a tag or a third host can change that.
   if (changesUser(params) && !isLocal(disk_template)) {
     const why = 'a QEMU that changes its user survives its keeper and could keep running after a failover';
     found.push(

@@ -24,8 +24,9 @@ export interface ValueRule {
 
 /**
  * What a parameter affects:
+ *
  * - `guest`: virtual hardware, without naming a file, device, port or user of the host. Only these parameters
- *   are replicated to a standby.
+ *   are replicated to an instance's standby copy in another cluster.
  * - `host`: how the host runs the guest. The guest also works with another value.
  * - `host-resource`: a resource of the host, without which the guest may not work.
  * - `host-device`: a resource of the host that can also connect the guest to a real device or network.
@@ -36,8 +37,8 @@ export type Concern = 'guest' | 'host' | 'host-resource' | 'host-device';
 export interface HostAccess {
   readonly concerns: Concern;
   /**
-   * The values that the members of a project may choose, besides "" and the default. If this is undefined,
-   * members may not set the parameter.
+   * The values that the users of a project (a tenant) may choose, besides "" and the default. If this is
+   * undefined, they may not set the parameter.
    */
   readonly members?: 'any' | readonly string[];
   /**

@@ -13,7 +13,10 @@ export type HypervisorFeature =
   | 'qemu'
   /** It can boot a helper image, to install an OS or to zero free space. */
   | 'helper'
-  /** Its driver has `balloon.automatic`, and can start a guest with less than its maximum. */
+  /**
+   * Its driver can resize a guest's memory automatically (`balloon.automatic`), and can start a guest with
+   * less than its maximum.
+   */
   | 'auto-balloon'
   /** Guests can have exclusive CPUs and memory. */
   | 'exclusive'
@@ -75,8 +78,8 @@ export interface HypervisorTraits {
    */
   deviceProblem?(params: Params, devices: GuestDevices): string | null;
   /**
-   * Set if the keeper cannot fence this hypervisor's guests, which therefore never fail over automatically.
-   * The text gives the reason.
+   * Set if Skein cannot ensure that this hypervisor's guests stop writing when their host is cut off. They
+   * therefore never fail over automatically. The text gives the reason.
    */
   readonly unfenced?: string;
   /** Rewrites values that mean something else in Ganeti, when a cluster is imported. */

@@ -27,7 +27,8 @@ function deviceProblem(params: Params, { disk_template, disks, nic_modes }: Gues
   if (disks.length > most)
     return `allows ${most} disks with blockdev_prefix=${prefix}, not ${disks.length}; set blockdev_prefix=xvd`;
   if (nic_modes.includes('user')) return 'does not support the NIC mode user';
-  // The host cannot know which of a NIC's two interfaces the guest will use.
+  // An emulated NIC has two interfaces on the host, an emulated and a paravirtual one. The host cannot know
+  // which of them the guest will use, so it cannot route to it.
   if (nic_modes.includes('routed') && emulatesNics(params))
     return 'cannot route emulated NICs; set nic_type=paravirtual';
   return null;

@@ -1,7 +1,7 @@
 /**
  * The commands that create, change, move and remove instances. An instance always has exactly one owner node.
- * Every change of owner raises the instance's epoch, and is refused unless the command names the previous
- * epoch (docs/internals/fencing.md).
+ * Every change of owner raises a counter, the instance's epoch, and is refused unless the command names the
+ * previous epoch (docs/internals/fencing.md). A node's boot number counts its restarts.
  */
 
 import * as z from 'zod';
@@ -195,7 +195,8 @@ export const instance_commands = {
   /**
    * Makes `node` the owner of the instance, with an epoch that was never used before, and ends any migration.
    * It is refused unless the instance's epoch is `if_epoch` and `boot` is the node's current boot number.
-   * With the evidence `migrated`, the node must also be the target of the migration. Returns the new `Owner`.
+   * `evidence` says why the guest no longer runs on its previous node. If it is `migrated`, `node` must also
+   * be the destination of the migration. Returns the new `Owner`.
    */
   'instance-owner': command({
     level: 1,
@@ -210,9 +211,14 @@ export const instance_commands = {
        * too.
        */
       alone: z.exactOptional(z.literal(true)),
-      /** An operator has decided to continue from replicas whose state is uncertain since a recovery. */
+      /**
+       * An operator has decided to continue from replicas that may be out of date, because the cluster was
+       * recovered from a lost quorum.
+       */
       doubted: z.exactOptional(z.literal(true)),
-      /** An operator has decided to continue from the replicas that `node` has kept. */
+      /**
+       * An operator has decided to continue from the older disk replicas that `node` has kept as a fallback.
+       */
       from_kept: z.exactOptional(z.literal(true)),
       /**
        * After a migration: not all memory has arrived, so the source process must stay until `migration-end`.
@@ -332,8 +338,8 @@ export const instance_commands = {
       uuid: is.id,
       if_epoch: z.nullable(is.ordinal),
       /**
-       * Given if the instance's host is dead. The removal is then refused unless a failover would accept this
-       * evidence.
+       * The proof that the guest has stopped, if the instance's host is dead. The removal is then refused
+       * unless a failover would accept this proof.
        */
       evidence: z.exactOptional(schemas.evidence),
     },
@@ -346,8 +352,9 @@ export const instance_commands = {
       }
       removeSnapshotsOf(draft, instance);
       for (const disk of instance.disks) deleteDisk(draft, disk);
-      // Retired disks only remain here if the instance's node is lost. They become detached disks, so that
-      // the cluster keeps track of their files.
+      // Retired disks were removed from the instance while its guest still used them. They only remain here
+      // if the instance's node is lost. They become detached disks, so that the cluster keeps track of their
+      // files.
       for (const { uuid } of instance.retired?.disks ?? [])
         detachRetired(draft, instance, uuid, command.time);
       forgetBackupStatus(draft, instance.uuid);

@@ -14,7 +14,10 @@ import {
   user_data_params,
 } from './os-parameters.ts';
 
-/** Base64 encoding and encryption each increase the size by a third. */
+/**
+ * The limit for encrypted user data. It is twice the plain limit, because Base64 encoding and encryption each
+ * increase the size by a third.
+ */
 const max_sealed_chars = 2 * max_user_data_bytes;
 
 function withLongValues(

@@ -8,8 +8,8 @@ import { checkMac } from '../validate.ts';
 import { osParams, privateOsParams } from './cloud-init-values.ts';
 
 /**
- * The node that may run an instance, and the boot of that node in which it may do so. Every change of owner
- * raises `epoch`, and must name the previous epoch.
+ * The node that may run an instance, and the value of that node's boot counter for which the permission
+ * holds. `epoch` counts the changes of owner: each change raises it, and must name the previous value.
  */
 export const owner = z.strictObject({
   /** The uuid of the node. */
@@ -77,11 +77,14 @@ export const newInstance = z.strictObject({
    */
   original_uuid: z.exactOptional(is.id),
   /**
-   * Set if the instance is a temporary copy of a standby, for a rehearsal of this site. Its guest gets the
-   * name and the identity of the original instance.
+   * Set if the instance is a temporary copy that tests a failover from the other cluster `site`. Its guest
+   * gets the name and the identity of the original instance.
    */
   rehearsal: z.exactOptional(z.strictObject({ site: is.name, name: is.instanceName, identity: is.id })),
-  /** Set if the instance is a test guest of a burn-in. It is the UUID of that burn-in. */
+  /**
+   * Set if the instance is a temporary guest of a cluster test (`skein cluster burnin`). It is the UUID of
+   * that test run.
+   */
   burnin: z.exactOptional(is.id),
   /**
    * Set if the instance is only a reservation. It has no disks or other resources on any host, and is never

@@ -23,12 +23,12 @@ export interface Nic extends Infer<typeof schemas.nic> {}
 /** A live migration in progress. While it is recorded, neither side resumes the guest on its own. */
 export interface Migration {
   readonly job: number;
-  /** The uuid and the boot of the target node. */
+  /** The UUID of the destination node, and the value of its boot counter. */
   readonly node: string;
   readonly boot: number;
   /**
-   * The instance gets this `epoch` and this `guarded` when the target becomes its owner. The target process
-   * was started with both.
+   * The instance gets this `owner.epoch` and this `guarded` when the destination node becomes its owner. The
+   * guest process there was started with both.
    */
   readonly epoch: number;
   readonly guarded: boolean;
@@ -50,9 +50,9 @@ export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
   readonly running_size?: { readonly vcpus: number; readonly maxmem: number };
   readonly owner: Owner;
   /**
-   * True if the guest is HA-managed, which means that the owner's keeper stops it when the lease expires.
-   * Only then may missing heartbeats alone cause a failover. The value is fixed for each epoch, because the
-   * keeper receives it when the guest is started.
+   * True if the guest is HA-managed, which means that its host stops it when the host's lease expires. Only
+   * then may missing heartbeats alone cause a failover. The value is fixed until the next assignment of an
+   * owner, because the host's supervisor process receives it when the guest is started.
    */
   readonly guarded: boolean;
   readonly migration?: Migration;
@@ -62,17 +62,21 @@ export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
    */
   readonly memory_from?: Owner & { readonly job: number };
   /**
-   * The rollback or restore that has begun to write its disks and has not finished. The guest cannot start
-   * meanwhile.
+   * A description of the rollback or restore that has begun to write the instance's disks and has not
+   * finished. The guest cannot start meanwhile.
    */
   readonly overwritten_by?: string;
   /** The UUID of the drained node that the instance has left, and to which it returns with `node undrain`. */
   readonly home?: string;
-  /** Set if the owner has stopped the guest, and will never start it again in this epoch. */
+  /**
+   * Set if the owner node has stopped the guest, and will not start it again under this assignment (`epoch`).
+   * Another node may then take it over.
+   */
   readonly released?: { readonly epoch: number; readonly text: string };
   /**
-   * The highest epoch that must not be reused, if that is above the owner's. A migration target may still be
-   * waiting with it, or voters that were lost may have used it.
+   * An epoch numbers each assignment of an owner. This is the highest one that must not be reused, if that is
+   * above `owner.epoch`. The destination of a migration may still be waiting with it, or voters that were
+   * lost may have used it.
    */
   readonly last_epoch?: number;
   /** The last eight changes of owner, newest last. */

@@ -150,8 +150,8 @@ export const job_commands = {
     },
   }),
   /**
-   * Makes a job wait at its next hold point, if it has one, and records `why` as the reason. If `why` is
-   * null, the job continues.
+   * Makes a job pause at the next point at which its opcode allows that, and records `why` as the reason. If
+   * `why` is null, the job continues.
    */
   'job-hold': command({
     level: 1,
@@ -268,8 +268,8 @@ function refuseFullQueue(draft: Draft, more: number): void {
 }
 
 /**
- * Limits the unfinished jobs of projects, so that their members cannot fill the queue, which repairs need
- * too. No project exists below feature level 4.
+ * Limits the unfinished jobs of projects (tenants), so that their users cannot fill the queue, which repairs
+ * need too. No project exists below feature level 4.
  */
 function checkMemberJobs(draft: Draft, jobs: readonly Pick<Job, 'project'>[]): void {
   for (const uuid of new Set(jobs.flatMap(({ project }) => project ?? []))) {

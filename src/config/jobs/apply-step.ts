@@ -1,6 +1,7 @@
 /**
- * The commands that record the start and the result of each step of a running opcode. A step's result and its
- * configuration changes are in a single command, so no leader ever sees one without the other.
+ * The commands that record the start and the result of each step of a running opcode. A step is one recorded
+ * action, such as a call to a node, so that a new leader can resume the opcode after it. A step's result and
+ * its configuration changes are in a single command, so no leader ever sees one without the other.
  */
 
 import * as z from 'zod';

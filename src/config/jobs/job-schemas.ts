@@ -1,4 +1,7 @@
-/** The schemas of jobs, steps and job filters, as they appear in commands. */
+/**
+ * The schemas of jobs, steps and job filters, as they appear in commands. A step is one recorded action of a
+ * running opcode. Its `verb` names the operation that it calls.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
@@ -31,8 +34,8 @@ export const newFilter = z
   .strictObject({
     uuid: is.id,
     /**
-     * The filter with the lowest priority is checked first. Ties are broken by the lower watermark, and then
-     * by the lower UUID.
+     * The filter with the lowest priority is checked first. Ties are broken by the lower watermark (the
+     * highest job ID when the filter was set), and then by the lower UUID.
      */
     priority: z.int().min(0).max(1_000_000),
     /**
@@ -73,8 +76,8 @@ export const newStep = z.strictObject({
   node: z.union([z.literal(''), is.id]),
   verb: z.string().max(limits.id_chars),
   /**
-   * The hash of `verb` and `args`. When a job is replayed, it fails if it requests a step with a different
-   * hash.
+   * The hash of `verb` and `args`. When a new leader resumes a job by running its code again, the job fails
+   * if it requests a step with a different hash.
    */
   args_hash: z.string().max(limits.id_chars),
   args: anything,
@@ -82,7 +85,10 @@ export const newStep = z.strictObject({
   undo: z.nullable(z.strictObject({ verb: z.string().min(1).max(limits.id_chars), args: anything })),
 });
 
-/** It does not list the reasons, so that a later release can add one without a feature level. */
+/**
+ * The machine-readable cause of an opcode's error. `reason` is not an enum, so that a later release can add a
+ * reason without a new feature level.
+ */
 export const errorInfo = z.strictObject({
   reason: z.string().max(64),
   fields: z.record(z.string(), z.union([z.string(), z.number(), z.array(z.string()).readonly()])),

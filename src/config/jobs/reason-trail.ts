@@ -21,20 +21,20 @@ export function opcodeReasons(job: SubmittedJob): ReasonTrail {
 }
 
 /**
- * The source of the entry that names the API token with which a job was submitted. Clients of the remote API
- * cannot choose sources, so they cannot forge this entry.
+ * The `source` of the trail entry that names the API token with which a job was submitted. Clients of the
+ * remote API cannot choose sources, so they cannot forge this entry.
  */
 export const token_source = 'skein:token';
 /**
- * `user_source` marks the entry that names the submitting user of the cluster, and `file_user_source` the
- * entry for a user of the users file.
+ * The `source` of the trail entry that names the submitting user: `user_source` for a user who is stored in
+ * the cluster, and `file_user_source` for one who is defined in the remote API's users file.
  */
 export const user_source = 'skein:user';
 export const file_user_source = 'skein:file';
-/** The source of the line that names the Unix user who ran a command on a node. */
+/** The `source` of the trail entry that names the Unix user who ran a command on a node. */
 export const local_source = 'skein:local';
 
-/** Whether the job came from a token or a user, whose rights may be limited to some names. */
+/** Whether the job came from a token or a user, whose rights may be limited to objects with certain names. */
 export function hasLimitedSubmitter(reason: ReasonTrail): boolean {
   return reason.some(([source]) => source === token_source || source === user_source);
 }
@@ -52,7 +52,10 @@ export function submitterOf(reason: ReasonTrail): string {
   return `${source.slice('skein:'.length)} ${source === local_source ? text : text.split(' ')[0]}`;
 }
 
-/** The source of the line that has the UUID and the name of the job's object. */
+/**
+ * The `source` of the trail entry that has the UUID and the name of the object, such as an instance, on which
+ * the job acts.
+ */
 export const name_source = 'skein:object';
 
 /**

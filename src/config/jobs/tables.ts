@@ -56,7 +56,10 @@ export interface Job {
   /** The locks that it holds while it runs. A new leader takes them again before it grants any others. */
   readonly locks: readonly LockRequest[];
   readonly cancel_requested: boolean;
-  /** If set, the job waits at its next hold point until it is released. The text is the reason. */
+  /**
+   * If set, the job pauses at the next point at which its opcode allows that, until this field is cleared.
+   * The text is the reason.
+   */
   readonly hold?: string;
   readonly received_timestamp: number;
   readonly start_timestamp: number | null;
@@ -70,8 +73,8 @@ export interface JobFilter extends Infer<typeof schemas.newFilter> {
 }
 
 /**
- * A recorded step of a running job, removed when the job ends. Its key is `JOB/OP/STEP`, padded so that keys
- * sort.
+ * A step is one action of a running job, recorded so that a new leader can resume the job after it. The
+ * record is removed when the job ends. Its key is `JOB/OP/STEP`, padded so that keys sort.
  */
 export interface Step extends Infer<typeof schemas.newStep> {
   readonly status: 'open' | 'done' | 'failed' | 'node-lost' | 'undone';

@@ -18,7 +18,10 @@ export const max_counts = 5_000;
  */
 const expired_grace_s = 86_400;
 
-/** Gives a lifetime to a record that has none, for example because it is older than feature level 5. */
+/**
+ * Creates the lifetime (the counter of elapsed time) of a record that has none, for example because it is
+ * older than feature level 5.
+ */
 function adopt(draft: Draft, { key, expires }: TimedRecord, time: number): Lifetime {
   const began = Math.min(draft.cluster().ctime, time);
   const lasts_s = expires > time ? expires - time : expired_grace_s;

@@ -12,8 +12,8 @@ export interface TimedRecord {
   readonly key: string;
   readonly expires: number;
   /**
-   * Removes the expired record. Undefined for an API token, which is kept, and for a period of disarmed HA,
-   * which the leader's HA loop ends.
+   * Removes the expired record. Undefined for an API token, which is kept, and for a period in which high
+   * availability is suspended, which the leader ends by itself.
    */
   readonly remove?: (draft: Draft, time: number) => void;
 }

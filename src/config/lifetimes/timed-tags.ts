@@ -1,4 +1,7 @@
-/** The tags that suspend repair or pause the watcher until a given time. Pure. */
+/**
+ * Handles "timed tags", which suspend automatic repair or pause the restarting of guests until a time that is
+ * part of the tag.
+ */
 import type { Draft } from '../store/draft.ts';
 import { beginLifetime, lifetimeKey } from './lifetime.ts';
 
@@ -11,8 +14,8 @@ export function endOfTag(tag: string): number | null {
 }
 
 /**
- * Starts a lifetime for each timed tag that has none yet. Objects with the same tag share one lifetime,
- * because the tag's text contains its end time.
+ * Starts a lifetime (a counter of elapsed time) for each timed tag that has none yet. Objects with the same
+ * tag share one lifetime, because the tag's text contains its end time.
  */
 export function beginTagLifetimes(draft: Draft, tags: readonly string[], time: number): void {
   for (const tag of tags) {

@@ -45,8 +45,8 @@ import {
 
 export const network_commands = {
   /**
-   * Creates a network, and returns its UUID. With `overlay`, it is a private network, which gets a free `vni`
-   * and is connected to all node groups.
+   * Creates a network, and returns its UUID. With `overlay`, it is a private network, which gets a free VXLAN
+   * identifier (`vni`) and is connected to all node groups.
    */
   'network-add': command({
     level: 2,
@@ -309,7 +309,8 @@ export function withGivenAddresses(
   return named.map((nic) => {
     if (nic.network === null) return nic;
     const network = draft.network(nic.network);
-    // The running guest still uses the addresses of its other, retired NICs, so they are not free.
+    // The running guest still uses the addresses of NICs that were removed or changed since it started, so
+    // they are not free.
     const others = instance.retired?.nics.filter(({ uuid }) => uuid !== nic.uuid) ?? [];
     const retired = addressesInUse([{ name: instance.name, nics: others }], network.uuid);
     const addresses = addressesOf(nic).map((address) => {

@@ -1,4 +1,4 @@
-/** The tag that turns off the check whether a bridge reaches the other hosts. Pure. */
+/** Reads the tag that turns off the check whether a bridge reaches the other hosts. */
 import { cluster_key } from '../keys.ts';
 import type { TableReader } from '../store/table-reader.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Port forwards from the master IP. A forward never leads to an address that the pool could give to another
- * guest.
+ * Checks and cleans up port forwards, which lead from a port of the cluster's master IP to a guest in a
+ * private network. A forward never leads to an address that the pool could give to another guest.
  */
 
 import { invalidParameter } from '../../errors/error-info.ts';

@@ -56,7 +56,7 @@ export const service_changes = is.optional({
 export const default_dns_domain = 'internal';
 /** VXLAN over IPv4 takes 50 of Ethernet's 1500 bytes. */
 export const default_overlay_mtu = 1_450;
-/** The NIC mode of a private network's connections. Users cannot choose it. */
+/** The NIC mode with which a private (VXLAN) network is connected to node groups. Users cannot choose it. */
 export const overlay_mode = 'overlay';
 
 export const gateway_keys = ['gateway', 'gateway6'] as const;

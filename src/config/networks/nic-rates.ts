@@ -44,7 +44,7 @@ export function parseRate(typed: string): string | null {
   return `${bit_s / size}${unit}`;
 }
 
-/** Undefined if neither direction is limited. */
+/** Returns the NIC's limits in bits per second, or undefined if neither direction is limited. */
 export function ratesIn({ rate_in, rate_out }: RateParams): NicRates | undefined {
   const [in_bit_s, out_bit_s] = [bitsPerSecond(rate_in), bitsPerSecond(rate_out)];
   if (in_bit_s === undefined && out_bit_s === undefined) return undefined;

@@ -80,7 +80,8 @@ export function addressesOf(nic: Pick<Nic, 'ip' | 'more_ips'>): readonly string[
 }
 
 /**
- * The NICs whose addresses an instance holds: its own, and those that its guest uses until its next start.
+ * Returns the NICs whose addresses an instance holds: its configured NICs, and the removed or changed ones
+ * that its guest still uses until its next start.
  */
 export function heldNics({ nics, retired }: Pick<Instance, 'nics' | 'retired'>): readonly Nic[] {
   return retired === undefined ? nics : [...nics, ...retired.nics];

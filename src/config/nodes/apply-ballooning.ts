@@ -1,4 +1,7 @@
-/** The replicated part of automatic ballooning: its parameters, and the changes that nodes announce. */
+/**
+ * The replicated part of automatic memory ballooning: the checks of its parameters, and the command with
+ * which nodes report how they have resized guests.
+ */
 
 import * as is from '../field-schemas.ts';
 import { requireLevel } from '../levels.ts';

@@ -1,4 +1,7 @@
-/** Sets or removes the BMC of a node. */
+/**
+ * The command that sets or removes a node's BMC, the management controller that reports and switches the
+ * host's power.
+ */
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { command } from '../store/declare-command.ts';

@@ -40,7 +40,10 @@ type NodeJoin = CommandWith<typeof node_join_fields>;
 export interface NodeJoined {
   readonly uuid: string;
   readonly member: number;
-  /** Only set if the host has replaced the node that its token names, and has taken over that node's name. */
+  /**
+   * The node's name. It is only set if the host has replaced the node that its token names, and has taken
+   * over that node's name.
+   */
   readonly name?: string;
 }
 
@@ -275,7 +278,8 @@ function refuseUnlessGone(draft: Draft, node: Node, command: NodeJoin): void {
       ? `the job waits for that node, which has been unreachable since the cluster was recovered; if nothing runs on it any more: skein cluster recover --off ${node.name}`
       : `try again when the job has ended (skein job watch ${job})`;
   for (const job of draft.find('jobs', 'open')) {
-    // The job may still have to undo a step on this node, which only the host that executed the step can do.
+    // The job may still have to undo an action on this node, which only the host that executed the action can
+    // do.
     const works = job.locks.some((lock) => lock.name === `node/${node.uuid}`);
     if (works) no(`is locked by job ${job.id}: ${wait(job.id)}`);
   }

@@ -141,10 +141,10 @@ export const node_commands = {
     },
   }),
   /**
-   * Records a higher boot number that was seen in a lease renewal. The node then counts as powered on, and a
-   * fence confirmation or a planned shutdown from the earlier boot ends. A lower or equal number changes
-   * nothing, except that the machine of the current boot is recorded if it is not known yet. Returns the
-   * recorded boot number.
+   * Records a higher boot number (the node's count of its restarts) that was seen in a lease renewal. The
+   * node then counts as powered on, and a fence confirmation or a planned shutdown from the earlier boot
+   * ends. A lower or equal number changes nothing, except that the hardware (`machine`) of the current boot
+   * is recorded if it is not known yet. Returns the recorded boot number.
    */
   'node-boot': command({
     level: 1,
@@ -274,8 +274,9 @@ export const node_commands = {
     },
   }),
   /**
-   * Records the leader's remarks on nodes. A note that is outdated or repeated is ignored. The node's
-   * configuration does not change, so its serial number is not raised.
+   * Records the leader's informational remarks on nodes, such as that one is suspected to have failed. A
+   * remark that is outdated or repeated is ignored. The node's configuration does not change, so its serial
+   * number is not raised.
    */
   'nodes-noted': command({
     level: 2,

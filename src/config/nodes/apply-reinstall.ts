@@ -1,7 +1,8 @@
 /**
  * A reinstalled host takes the place of a node that is confirmed to be off (docs/internals/consensus.md). It
- * is a new node, with its own UUID, member number and key, so no vote, lease or epoch of the former node is
- * valid for it. It inherits the former node's instances, replicas, snapshots and backup targets.
+ * is a new node, with its own UUID, Raft member number and key, so no vote, lease or permission to run a
+ * guest of the former node is valid for it. It inherits the former node's instances, replicas, snapshots and
+ * backup targets.
  */
 
 import { because } from '../../errors/error-info.ts';
@@ -13,8 +14,8 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 
 /**
- * No keeper ever has this boot number. An instance that is owned in this boot therefore needs a new epoch
- * before it starts, as after a reboot.
+ * Hosts count their boots from 1, so no host ever has this boot number. An instance that is assigned to a
+ * node in this boot must therefore be assigned again before it starts, as after a reboot.
  */
 const earlier_boot = 0;
 
@@ -76,8 +77,8 @@ function handToSecondary(draft: Draft, instance: Instance, former: Node, time: n
 
 /**
  * Marks a secondary replica on the reinstalled host out of sync, unless it may be the last good one. In
- * either case the disk gets a new epoch, because the host has lost its record of what it agreed to in the old
- * epoch.
+ * either case the disk's epoch, the counter that invalidates earlier replication sessions, is raised. The
+ * host has lost its record of what it agreed to in the old epoch.
  */
 function distrustReplica(draft: Draft, disk: Disk, former: Node, time: number): void {
   const { even: _unknown, ...known } = disk.mirror!;

@@ -45,8 +45,8 @@ export function endShutdown(draft: Draft, before: Node, time: number): Node {
     node = { ...node, drained: false, master_candidate: node.master_candidate || is_promoted };
     if (draft.find('instances', `home ${node.uuid}`).length > 0) node = { ...node, awaits_instances: true };
   }
-  // After a planned shutdown, the node is healthy at once. It skips the state `returning`, in which it could
-  // not be the target of a failover.
+  // After a planned shutdown, the node is healthy (`member`) at once. It skips the state `returning`, in
+  // which no instance could fail over to it.
   if (returns === undefined || node.health === 'member') return node;
   const text = 'it is back after a planned shutdown';
   recordHealth(draft, node, { time, kind: 'member', text }, null);
@@ -92,8 +92,9 @@ export const shutdown_commands = {
     },
   }),
   /**
-   * The host is about to switch off. If that ends the quorum, the nodes in `disarm` are disarmed, so that
-   * their guests keep running without a lease. `id` must never have been used before.
+   * Records that the host is about to switch off. If that ends the quorum, high availability is suspended on
+   * the nodes in `disarm`, so that their guests keep running although they cannot renew their leases. `id`
+   * identifies this suspension, and must never have been used before.
    */
   'node-leaving': command({
     level: 5,
@@ -110,8 +111,8 @@ export const shutdown_commands = {
     },
   }),
   /**
-   * Lets the hosts arm HA again, because enough voters for a quorum are staying up. Does nothing if so many
-   * voters have left in the meantime that this is no longer true.
+   * Lets the hosts turn high availability on again, because enough voters for a quorum are staying up. Does
+   * nothing if so many voters have left in the meantime that this is no longer true.
    */
   'shutdown-rearm': command({
     level: 5,
@@ -131,7 +132,7 @@ export const shutdown_commands = {
       draft.put('nodes', uuid, touched(endShutdown(draft, node, time), time));
     },
   }),
-  /** A job has been submitted that moves the node's instances back to it. */
+  /** Clears `awaits_instances`, after a job has been submitted that moves the node's instances back to it. */
   'node-instances-recalled': command({
     level: 5,
     fields: { uuid: is.id },

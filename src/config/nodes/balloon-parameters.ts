@@ -1,6 +1,6 @@
 /**
- * The node parameters of automatic ballooning. They are absent unless set, so that older feature levels never
- * see them.
+ * The node parameters of automatic memory ballooning. They are stored only if they are set, so that older
+ * releases in the cluster never see them.
  */
 import type { Params } from '../model.ts';
 
@@ -16,6 +16,6 @@ const isBalloonParam = (name: string): boolean => Object.hasOwn(default_balloon_
 
 export const setsBallooning = (ndparams: Params): boolean => Object.keys(ndparams).some(isBalloonParam);
 
-/** Ganeti refuses node parameters that it does not know. */
+/** Removes these parameters for an export to Ganeti, which refuses node parameters that it does not know. */
 export const withoutBallooning = (ndparams: Params): Params =>
   Object.fromEntries(Object.entries(ndparams).filter(([name]) => !isBalloonParam(name)));

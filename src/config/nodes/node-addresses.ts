@@ -1,4 +1,7 @@
-/** What changes about a node when its host gets another IP address. Pure. */
+/**
+ * Computes and checks what changes about a node when its host gets another IP address. The functions have no
+ * side effects.
+ */
 
 import type { Cluster, Node } from '../model.ts';
 import { canonical } from '../networks/addresses.ts';

@@ -88,8 +88,8 @@ export const machine = z.strictObject({
 });
 
 /**
- * A successful watchdog test. After the keeper stopped feeding the watchdog, the host ran for another
- * `lived_ms`, was reset, and came back in a later boot.
+ * A successful watchdog test. After the host's supervisor process (the keeper) stopped feeding the watchdog,
+ * the host ran for another `lived_ms`, was reset, and came back in a later boot.
  */
 export const watchdogTest = z.strictObject({
   identity: is.text,
@@ -138,7 +138,7 @@ export const nodeCondition = z.enum(['suspect', 'repaired', 'heard']);
  */
 export const nodeNote = z.strictObject({ uuid: is.id, condition: nodeCondition, reason: is.text });
 
-/** Changes of balloon targets. `name` is that of the instance. */
+/** The changes that ballooning has made to the memory sizes of guests. `name` is that of the instance. */
 export const balloonChanges = z
   .array(z.strictObject({ name: is.text, from_mib: is.count, to_mib: is.count, why: is.text }))
   .max(limits.balloon_changes);
@@ -151,8 +151,8 @@ export const node = z.strictObject({
   member: is.ordinal,
   peer_id: is.id,
   /**
-   * The ID (`life`) of the agent run that requested the join. That run may repeat the request. The cluster's
-   * first node does not have this.
+   * The ID of the agent's run that requested the join. Only that run gets the same reply if it repeats the
+   * request. The cluster's first node does not have this.
    */
   joined_in: z.exactOptional(is.id),
   /** The multiaddrs at which the other agents connect to the node. */
@@ -249,8 +249,8 @@ export const node = z.strictObject({
   cpu_support: z.exactOptional(z.array(cpuSupport).max(2)),
   watchdog: z.exactOptional(watchdog),
   /**
-   * The ID of the last period of disarmed HA, until the node's keeper reports that it is armed again. While
-   * this is set, missing heartbeats do not prove that its guests have stopped.
+   * The ID of the last period in which high availability was suspended (disarmed), until the node reports
+   * that it is armed again. While this is set, missing heartbeats do not prove that its guests have stopped.
    */
   disarmed: z.exactOptional(is.id),
   /**
@@ -258,7 +258,10 @@ export const node = z.strictObject({
    * given it.
    */
   secrets_key: z.exactOptional(is.text),
-  /** The highest boot number that it was seen with. Ownership of an instance is valid for one boot. */
+  /**
+   * The highest boot number (the count of its restarts) with which the node was seen. Its permission to run
+   * an instance is valid for one boot.
+   */
   boot: is.count,
   /** The machine on which that boot runs. It is recorded from feature level 6 on. */
   machine: z.exactOptional(machine),

@@ -14,7 +14,10 @@ export interface NodeSwitch {
 /** Below this feature level, the parameters are stored and have no effect. */
 export const switch_level = 3;
 
-/** Linux allows more, but these characters mean nothing special to `ip` or `ovs-vsctl`. */
+/**
+ * Linux allows more characters in an interface name. Only these are accepted, because they mean nothing
+ * special to `ip` or `ovs-vsctl`.
+ */
 const isInterfaceName = (name: string): boolean => /^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$/.test(name);
 
 const linksIn = (ovs_link: unknown): readonly string[] => String(ovs_link).split(/[+ ]/).filter(Boolean);

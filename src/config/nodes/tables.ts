@@ -13,8 +13,8 @@ export interface NodeGroup extends Infer<typeof schemas.nodeGroup> {}
 
 export interface Node extends Infer<typeof schemas.node> {
   /**
-   * The times at which the node was recently lost. Only losses within an hour of the last one are kept, and
-   * undraining the node clears them.
+   * The times at which the node recently became unreachable for longer than the failover timeout. Only those
+   * within an hour of the last one are kept, and undraining the node clears them.
    */
   readonly losses?: readonly number[];
 }

@@ -1,4 +1,7 @@
-/** The limits within which a project schedules and prunes its backups. Pure. */
+/**
+ * The limits within which a project (a tenant) may schedule and prune its backups. The functions have no side
+ * effects.
+ */
 
 export const default_backup_limits = {
   /** How many backup schedules the project may have. */
@@ -7,7 +10,7 @@ export const default_backup_limits = {
   runs_per_day: 24,
   /**
    * The project's schedules and its pruning always keep at least this many of an instance's newest backups in
-   * a target.
+   * each backup target.
    */
   min_keep: 1,
   /** The largest sum of one schedule's retention counts. */

@@ -79,8 +79,8 @@ function checkNic(draft: Draft, project: Project, subject: string, was: Nic | un
 }
 
 /**
- * Turns on the source check in the NIC's own parameters, unless the NIC already sets it. A change of the
- * network's default then cannot remove the check.
+ * Turns on the source check, which lets a NIC send only from its own addresses, in the NIC's own parameters,
+ * unless the NIC already sets it. A change of the network's default then cannot remove the check.
  */
 export function withSourceCheck<T extends Pick<Nic, 'nicparams'>>(nic: T): T {
   return { ...nic, nicparams: { source_check: true, ...nic.nicparams } };

@@ -61,7 +61,7 @@ export const commands = {
       put(draft, touched({ ...needProject(draft, name), ...changes }, time));
     },
   }),
-  /** Replaces the member's role. Null revokes it. */
+  /** Sets the role that a user or a group of users has in the project. Null revokes it. */
   'project-grant': command({
     level: 4,
     fields: { name: is.name, member: schemas.grant.shape.member, role: z.nullable(schemas.role) },
@@ -118,7 +118,10 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
     if (backup_limits) yield [15, `limits on backups; restore their defaults in project ${name} first`];
 }
 
-/** The defaults are not stored, so that they do not block a downgrade. */
+/**
+ * Checks a project's backup limits, and returns the field to store. The default limits are not stored, so
+ * that they do not prevent lowering the feature level.
+ */
 function storedLimits(draft: Draft, backup_limits: BackupLimits): Pick<Project, 'backup_limits'> {
   checkLevel('a limit on the backups of a project', draft.cluster().feature_level);
   const { min_keep, max_keep } = backup_limits;

@@ -1,4 +1,7 @@
-/** The one place where the rules of projects are enforced: after a command has been applied to its draft. */
+/**
+ * Enforces the isolation and the quotas of projects. This happens in one place for all commands, after a
+ * command has been applied to a draft of the state and before that draft is committed.
+ */
 
 import type { Command } from '../commands.ts';
 import { checkBoundaries } from './boundaries.ts';
@@ -30,7 +33,7 @@ export function enforceProjects(change: Transition, command: Command): void {
 }
 
 /**
- * Whether the parts of a batch must be checked separately. Steps of different jobs may share a batch, and
+ * Whether the parts of a batch must be checked separately. Changes of different jobs may share a batch, and
  * none may use another's reserved quota or exemption.
  */
 export function hasSeparateParts(command: Command): boolean {

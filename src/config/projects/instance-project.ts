@@ -15,7 +15,10 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { withSourceCheck } from './boundaries.ts';
 
-/** If `project` is null, the instance leaves its project. Its NICs then keep their source checks. */
+/**
+ * If `project` is null, the instance leaves its project. Its NICs then keep the checks of their source
+ * addresses, which the project required.
+ */
 export const instance_project = command({
   level: 4,
   fields: { uuid: is.id, project: z.nullable(is.name) },

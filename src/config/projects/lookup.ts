@@ -1,4 +1,6 @@
-/** Finds projects and what they may use, and reads the names of their members. */
+/**
+ * Finds projects and what they may use, and parses the names of the users and groups that have roles in them.
+ */
 
 import { because } from '../../errors/error-info.ts';
 import type { Node } from '../model.ts';

@@ -33,7 +33,10 @@ export const backupLimits = z.strictObject({
 export const max_grants = 256;
 
 export const grant = z.strictObject({
-  /** `user:NAME` for a local user, or `group:REALM:NAME` for a group of a realm. */
+  /**
+   * `user:NAME` for a local user, or `group:REALM:NAME` for a group of users from an LDAP or OpenID Connect
+   * login source.
+   */
   member: z.string().min(1).max(600),
   role,
 });
@@ -51,7 +54,7 @@ export const project = z.strictObject({
   networks: z.array(is.id).max(256),
   /** The UUIDs of the node groups that its instances may be placed in. Null allows all. */
   groups: z.nullable(z.array(is.id).max(256)),
-  /** The names of the backup targets that its members may use. */
+  /** The names of the backup targets that the project's users may use. */
   backup_targets: z.array(is.name).max(64),
   /** Undefined while the project has the default limits (see backup-limits.ts). */
   backup_limits: z.exactOptional(backupLimits),

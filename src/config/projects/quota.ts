@@ -39,8 +39,9 @@ function touchedInstances(change: Transition): ReadonlySet<string> {
 }
 
 /**
- * Whether the instance is a standby, whose changes are exempt from the quota. A standby copies its original,
- * which the other site's quota limits. Its usage still counts when other changes are checked.
+ * Whether the instance is a standby, the stopped copy of an instance from another cluster. Its changes are
+ * exempt from the quota, because it only follows its original, which the other cluster's quota limits. Its
+ * usage still counts when other changes are checked.
  */
 function followsOriginal({ after }: Transition, uuid: string): boolean {
   return (

@@ -1,4 +1,4 @@
-/** Compares the roles that members have in projects. Each role includes the lower ones. */
+/** Compares the roles that users have in projects. Each role includes the lower ones. */
 
 import type { Role } from './project-schemas.ts';
 

@@ -15,7 +15,7 @@ export interface Project extends Infer<typeof schemas.project>, Stamps {
   readonly holds?: readonly QuotaHold[];
 }
 
-/** The part of a quota that an op has reserved for a change that it will commit. */
+/** The part of a quota that an opcode of a running job has reserved for a change that it will commit. */
 export interface QuotaHold {
   readonly job: number;
   readonly op: number;

@@ -1,6 +1,7 @@
 /**
- * The commands that record the comparison of a standby's disks with the checksums of their recovery point.
- * This file also discards the results when they no longer apply.
+ * A standby is the stopped copy of an instance from another cluster (site). Its disks are written from a
+ * recovery point, which is a backup that the other site has sent. These commands record the comparison of the
+ * disks with the checksums of that point. This file also discards the results when they no longer apply.
  */
 
 import * as z from 'zod';
@@ -27,8 +28,9 @@ function update(draft: Draft, uuid: string, changes: Partial<Comparison>): void 
 }
 
 /**
- * Returns the standby's record, or refuses if its disks no longer contain the recovery point `id`. A handover
- * takes no lock, so the role can change while the disks are being read.
+ * Returns the standby's record, or refuses if its disks no longer contain the recovery point `id`. The other
+ * site can hand the instance over without taking a lock, so it may stop being a standby while the disks are
+ * being read.
  */
 function needApplied(draft: Draft, uuid: string, id: string): SiteReplica {
   const replica = draft.get('site_replicas', uuid);
@@ -62,8 +64,8 @@ export const comparison_commands = {
     },
   }),
   /**
-   * Records that the disks differ from the recovery point `id`. This clears `applied`, so neither a promotion
-   * nor a handover uses the disks until all of them have been rewritten.
+   * Records that the disks differ from the recovery point `id`. This clears `applied`, so the standby cannot
+   * become the running instance until all its disks have been rewritten.
    */
   'replica-damaged': command({
     level: 5,
@@ -111,7 +113,10 @@ function follow(draft: Draft, was: SiteReplica, is: SiteReplica): void {
   }
 }
 
-/** Updates the comparison results after every command. A promoted instance keeps only the flag `compared`. */
+/**
+ * Updates the comparison results after every command. A standby that becomes the primary instance keeps only
+ * the flag `compared`.
+ */
 export function followComparisons(change: Transition): void {
   const { after } = change;
   for (const [was, is] of changed(change, 'site_replicas'))

@@ -1,6 +1,7 @@
 /**
- * The commands that record the recovery points of a standby instance, and which point has been written to its
- * disks.
+ * A standby is the stopped copy of an instance from another cluster (site). These commands record its
+ * recovery points, which are the backups that the other site has sent, and which point has been written to
+ * its disks.
  */
 
 import * as z from 'zod';
@@ -36,7 +37,8 @@ function retention(
 
 export const point_commands = {
   /**
-   * Adds the incoming recovery point, after it has been checked and stored as a backup in the site's target.
+   * Adds the incoming recovery point, after it has been checked and stored in the backup target that is
+   * configured for the site.
    */
   'replica-point-add': command({
     level: 4,
@@ -51,8 +53,8 @@ export const point_commands = {
     },
   }),
   /**
-   * Records that a former primary has saved its own disks as a recovery point. `saved` is null if that has
-   * failed.
+   * Records that an instance that used to run here, and is now a standby, has saved its own disks as a
+   * recovery point. `saved` is null if that has failed.
    */
   'replica-seeded': command({
     level: 4,
@@ -133,8 +135,8 @@ export const point_commands = {
     },
   }),
   /**
-   * Adds a private network for a rehearsal, unless the job for another instance of the rehearsal has already
-   * added it.
+   * Adds a private network for a rehearsal, which is a test that boots copies of the standbys. Does nothing
+   * if the job for another instance of the rehearsal has already added it.
    */
   'rehearsal-network': command({
     level: 4,

@@ -1,6 +1,8 @@
 /**
- * The commands that decide which instances are replicated to another site, and which site is the primary of
- * each instance.
+ * The commands that decide which instances are replicated to another cluster (a site), and the role that each
+ * instance has here. It is the `primary`, which may run, or a stopped `standby` copy. A former primary is
+ * `diverged` if the other site has taken over without its cooperation. A recovery point is a backup that one
+ * site sends to the other.
  */
 
 import * as z from 'zod';
@@ -111,7 +113,8 @@ export const role_commands = {
   }),
   /**
    * Turns a primary into a standby, to hand the instance over to the other site. The guest must have been
-   * confirmed as stopped in the owner epoch `if_epoch`, before the recovery point `point` was captured.
+   * confirmed as stopped before the recovery point `point` was captured. `if_epoch` ensures that the instance
+   * has not been assigned to a node again since.
    */
   'replica-hand-over': command({
     level: 4,
@@ -128,7 +131,10 @@ export const role_commands = {
       markStopped(draft, uuid, time);
     },
   }),
-  /** Makes all handovers of a switch visible to the other site at once. */
+  /**
+   * Makes all handovers of one planned move between the sites (`switch_job`) visible to the other site at
+   * once.
+   */
   'replicas-announce': command({
     level: 4,
     fields: { switch_job: is.jobId },

@@ -43,8 +43,8 @@ function checkExpiry(draft: Draft, { keep_removed_s }: Pick<Site, 'keep_removed_
 }
 
 /**
- * Forgets a site's recovery points when the site gets another backup target. Their files stay in the old
- * target as ordinary backups.
+ * Forgets a site's recovery points (the backups that it has sent here) when the site gets another backup
+ * target. Their files stay in the old target as ordinary backups.
  */
 function leaveTarget(draft: Draft, site: string): void {
   for (const replica of replicasOf(draft, site)) {
@@ -59,8 +59,8 @@ function leaveTarget(draft: Draft, site: string): void {
         'in-use',
         `the disks of standby instance ${replica.folder} are incomplete without the present target; wait for its job, or remove the instance`,
       );
-    // Keep the applied point. The standby's disks still contain it, so the standby can be promoted before the
-    // next point arrives.
+    // Keep the point that was written to the disks of the standby (the local copy of the instance). The
+    // standby can then still take over before the next point arrives.
     const points = replica.points.filter(({ id }) => id === replica.applied);
     draft.put('site_replicas', replica.instance, { ...replica, points, incoming: null });
   }

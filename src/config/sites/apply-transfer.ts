@@ -1,4 +1,7 @@
-/** The commands that record the start and the end of the transfer of a recovery point between two sites. */
+/**
+ * The commands that record the start and the end of the transfer of a recovery point. That is a backup that
+ * one cluster (site) sends to another, to update the stopped standby copy of an instance.
+ */
 
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';

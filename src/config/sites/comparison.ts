@@ -1,6 +1,7 @@
 /**
- * Reads the results of comparing a standby's disks with the stored checksums of their recovery point
- * (docs/internals/sites.md). The functions have no side effects.
+ * A standby is the stopped copy of an instance from another cluster (site), written from a backup that is
+ * called a recovery point. This file reads the results of comparing its disks with the stored checksums of
+ * that point (docs/internals/sites.md). The functions have no side effects.
  */
 
 import { cluster_key } from '../keys.ts';
@@ -42,8 +43,9 @@ export function lacksComparison(state: Reader, uuid: string, since: number): boo
 }
 
 /**
- * Whether the instance has diverged, and the other site promoted its copy without comparing it. Releasing the
- * instance would then let unchecked data overwrite the original. Older releases never report a comparison.
+ * Whether the other site has taken over the instance by force (`diverged`), without first checking its copy
+ * against the checksums. Turning the instance here into a standby would then let unchecked data overwrite the
+ * original. Older releases never report a comparison.
  */
 export const isPromotedUncompared = ({ role, peer }: SiteReplica): boolean =>
   role === 'diverged' && peer?.compared !== true;

@@ -1,4 +1,7 @@
-/** Which instances the replication rules cover. Pure. */
+/**
+ * Determines which instances the rules for replication to another cluster cover. The functions have no side
+ * effects.
+ */
 
 import type { Instance } from '../model.ts';
 import { newReplica, type SiteReplica } from './replica.ts';
@@ -13,8 +16,8 @@ export function ruleCovers({ tags }: ReplicationRule, instance: Instance): boole
 
 /**
  * Returns the replication record that an instance should have under these rules, or the same object if
- * nothing changes. An instance is replicated to only one site. If several rules cover it, it gets the
- * shortest interval and the largest number of recovery points.
+ * nothing changes. An instance is replicated to only one other cluster. If several rules cover it, it gets
+ * the shortest interval and the largest number of backups to keep.
  */
 export function enrolled(
   rules: readonly ReplicationRule[],

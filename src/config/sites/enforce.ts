@@ -1,6 +1,8 @@
 /**
- * Enforces the rules for standby and diverged instances, such as that they must not run. The rules hold for
- * every command, and are checked after the command has been applied to its draft.
+ * Enforces the rules for instances that are active in another cluster (site), such as that they must not run
+ * here. These are standbys (stopped copies) and diverged instances (former primaries that the other site has
+ * taken over). The rules hold for every command, and are checked after the command has been applied to its
+ * draft.
  */
 
 import type { Instance } from '../model.ts';

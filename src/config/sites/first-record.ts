@@ -1,6 +1,6 @@
 /**
- * Creates the replication record for an instance that another site sends for the first time. The refusal
- * messages are shown at the sending site, so "it" in them refers to this site.
+ * Creates the replication record for an instance that another cluster (a site) sends for the first time. The
+ * refusal messages are shown at the sending site, so "it" in them refers to this site.
  */
 
 import { identityOf } from '../backups/backup-owner.ts';
@@ -21,8 +21,8 @@ interface Arrival extends Pick<SiteReplica, 'site' | 'instance' | 'epoch' | 'ide
 }
 
 /**
- * Marks an older standby of the same guest as removed. Below feature level 5, a restore gives an instance a
- * new UUID, which leaves the standby with the old UUID behind.
+ * Marks an older standby (the local copy) of the same guest as removed. Below feature level 5, a restore at
+ * the sending site gives an instance a new UUID, which leaves the standby with the old UUID behind.
  */
 function retireFormer(draft: Draft, { site, instance, identity = instance, name }: Arrival): void {
   for (const other of [...draft.values('instances')]) {

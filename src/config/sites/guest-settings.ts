@@ -1,7 +1,7 @@
 /**
- * Collects the settings that a recovery point needs in addition to a normal backup. These are the settings
- * that the instance inherits from its own cluster, which the other site would otherwise not know. The
- * functions have no side effects.
+ * Collects the settings that must be sent with a backup when an instance is replicated to another cluster.
+ * These are the settings that the instance inherits from its own cluster, which the other one would otherwise
+ * not know. The functions have no side effects.
  */
 
 import * as z from 'zod';

@@ -1,7 +1,8 @@
 /**
- * Lets both sites agree on whether a replicated instance was removed or restored (docs/internals/sites.md).
- * The primary site numbers these events in the field `life`, and the other site adopts the highest number
- * that it sees. The functions have no side effects.
+ * Lets two paired clusters (sites) agree on whether a replicated instance was removed or restored
+ * (docs/internals/sites.md). The primary site numbers these events in the field `life`, and the other site
+ * adopts the highest number that it sees. The epoch counts how often the primary site has changed. A recovery
+ * point is a backup that the primary site has sent. The functions have no side effects.
  */
 
 import type { Life, ReplicaReport, SiteReplica } from './replica.ts';

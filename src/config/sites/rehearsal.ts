@@ -1,6 +1,7 @@
 /**
- * Enforces the isolation of rehearsals, which boot test copies of standby instances. A copy has its
- * original's MAC addresses, so its NICs must stay in the rehearsal's private networks.
+ * Enforces the isolation of rehearsals, which test disaster recovery by booting copies of the instances that
+ * another cluster (a site) replicates to this one. A copy has its original's MAC addresses, so its NICs must
+ * stay in the rehearsal's private networks.
  */
 
 import type { Instance, Network } from '../model.ts';

@@ -1,6 +1,7 @@
 /**
- * Handles the removal and the restore of replicated instances. The replication record outlives its instance,
- * so that a restored instance continues in the same role.
+ * Handles the removal and the restore of instances that are replicated between two clusters (sites). An
+ * instance is the `primary` at one site, and a stopped `standby` copy at the other. The replication record
+ * outlives its instance, so that a restored instance continues in the same role.
  */
 
 import * as z from 'zod';
@@ -29,8 +30,9 @@ export const remembersRemovals = (state: Reader): boolean =>
   levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the removal of a replicated instance');
 
 /**
- * Returns the first owner epoch for a new instance. If a removed instance had the same UUID, its epochs are
- * not reused, because its guest may still run on a lost node.
+ * Returns the first value of `owner.epoch`, the counter of an instance's assignments to nodes, for a new
+ * instance. If a removed instance had the same UUID, its values are not reused, because its guest may still
+ * run on a lost node.
  */
 export const firstEpoch = (state: Reader, uuid: string): number =>
   (state.get('site_replicas', uuid)?.absent?.last_epoch ?? 0) + 1;
@@ -97,7 +99,8 @@ export function followInstance(draft: Draft, was: Instance | undefined, is: Inst
 export const removal_commands = {
   /**
    * Records that a backup is about to be restored into the instance. If this site is not its primary, it
-   * becomes diverged, and may not run until it is promoted.
+   * becomes `diverged`: its disks no longer follow the other site, and it may not run until it is made the
+   * primary.
    */
   'replica-restore': command({
     level: 5,
@@ -111,8 +114,8 @@ export const removal_commands = {
     },
   }),
   /**
-   * Records that the settings of a standby have changed without a new recovery point. `yielded` means that it
-   * has given up its name or addresses to another instance.
+   * Records that the settings of a standby have changed without a new transfer from the other site. `yielded`
+   * means that it has given up its name or addresses to another instance.
    */
   'replica-adjusted': command({
     level: 5,
@@ -120,8 +123,8 @@ export const removal_commands = {
     apply(draft, { instance, warnings, yielded }): void {
       const replica = draft.get('site_replicas', instance);
       if (replica?.role !== 'standby') refuse('stale', `instance ${instance} is no longer a standby`);
-      // `created` makes the standby take its name and NICs from later recovery points, even if it is the
-      // original instance.
+      // `created` makes the standby take its name and NICs from the other site's later transfers, even if it
+      // is the original instance.
       draft.put('site_replicas', instance, { ...replica, warnings, ...(yielded && { created: true }) });
     },
   }),
@@ -141,7 +144,7 @@ export const removal_commands = {
   }),
   /**
    * Adds `seconds` to the time since these instances were removed. The leader measures that time on its own
-   * clock, so a wrong date cannot make a recovery point expire.
+   * clock, so a wrong date cannot make their received backups expire.
    */
   'replicas-age': command({
     level: 5,

@@ -1,6 +1,7 @@
 /**
- * The record that a site keeps for each instance that is replicated between two sites, and the reports that
- * the sites exchange about it (docs/internals/sites.md).
+ * The record that a cluster (a site) keeps for each instance that is replicated between two sites, and the
+ * reports that the sites exchange about it (docs/internals/sites.md). The instance runs at its primary site.
+ * The other site has a standby, which is a stopped copy. Promoting a standby makes it the primary.
  */
 
 import * as z from 'zod';
@@ -8,7 +9,10 @@ import * as is from '../field-schemas.ts';
 import type { Immutable } from '../table-schema.ts';
 import type { ReplicationSchedule } from './site.ts';
 
-/** A recovery point is a backup in the site's target, and has that backup's id. */
+/**
+ * A recovery point is a backup that the primary site has sent, from which the standby's disks are written.
+ * Its ID is that of the backup.
+ */
 export const pointId = z.string().regex(/^\d{8}T\d{6}Z-[0-9a-f]{6}$/);
 
 export const recoveryPoint = z.strictObject({
@@ -91,8 +95,8 @@ export interface Comparison {
   /** The damage that was found. It stays recorded until a later comparison finds no difference. */
   readonly damage: { readonly job: number; readonly text: string; readonly repaired: boolean } | null;
   /**
-   * True if the other site is preparing a switch, but is too old to request a comparison. This site then
-   * compares the disks without being asked.
+   * True if the other site is preparing a planned move of the guest to this site, but runs a release that is
+   * too old to request a comparison. This site then compares the disks without being asked.
    */
   readonly before_switch: boolean;
 }
@@ -111,8 +115,9 @@ export interface SiteReplica extends ReplicaReport {
   /** The identity under which the instance's backups are recorded. The default is its UUID. */
   readonly identity?: string;
   /**
-   * Set if the instance was removed at this site. `last_epoch` is the highest owner epoch that it had used.
-   * `unknown_there` means that the other site has since answered that it has no record of the instance.
+   * Set if the instance was removed at this site. `last_epoch` is the highest value that its `owner.epoch`
+   * had reached. `unknown_there` means that the other site has since answered that it has no record of the
+   * instance.
    */
   readonly absent?: {
     readonly name: string;
@@ -137,7 +142,7 @@ export interface SiteReplica extends ReplicaReport {
   readonly rule: string | null;
   /** The replication schedule, or null if the instance is no longer replicated. */
   readonly schedule: ReplicationSchedule | null;
-  /** The points in this site's target, oldest first. */
+  /** The recovery points that this site has stored, oldest first. */
   readonly points: readonly RecoveryPoint[];
   /**
    * The recovery point that is being received. The other site may only write the files of this point, and
@@ -170,8 +175,8 @@ export interface SiteReplica extends ReplicaReport {
   readonly rehearsal: { readonly time: number; readonly point: string; readonly error: string | null } | null;
   readonly comparison?: Comparison;
   /**
-   * The ID of the job that runs the switch, while that job has not announced this handover to the other site.
-   * Otherwise null.
+   * The ID of the job that moves guests to the other site, while that job has not announced this handover
+   * there. Otherwise null.
    */
   readonly switch_job: number | null;
   /** The other site's last report. */

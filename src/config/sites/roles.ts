@@ -1,6 +1,8 @@
 /**
- * The state machine for the role (primary, standby or diverged) of a replicated instance
- * (docs/internals/sites.md). The functions have no side effects.
+ * The state machine for the role of an instance that is replicated between two clusters, or sites
+ * (docs/internals/sites.md). Only the `primary` may run. A `standby` is a stopped copy, written from backups
+ * that are called recovery points. A `diverged` instance is a former primary with writes that the other site
+ * may lack. The epoch rises whenever the primary site changes. The functions have no side effects.
  */
 
 import { isRemoved, lifeAfter } from './life.ts';
@@ -9,8 +11,9 @@ import type { ReplicaReport, SiteReplica } from './replica.ts';
 const withoutOwnLife = ({ life: _life, removed_s: _counted, ...rest }: SiteReplica): SiteReplica => rest;
 
 /**
- * Moves the record to another epoch and drops its `life`. A removal only applies to the epoch in which it
- * happened, so a promotion overrides it.
+ * Moves the record to another epoch and drops `life`, which records the last removal or restore of the
+ * instance. A removal only applies to the epoch in which it happened, so a change of the primary site
+ * overrides it.
  */
 function inEpoch(replica: SiteReplica, epoch: number): SiteReplica {
   return epoch === replica.epoch ? replica : { ...withoutOwnLife(replica), epoch };

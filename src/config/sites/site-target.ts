@@ -1,4 +1,7 @@
-/** Ensures that a site's backup target holds only that site's recovery points. */
+/**
+ * Ensures that the backup target that stores the backups received from another cluster (a site) holds nothing
+ * else. Those backups are called recovery points.
+ */
 
 import { usesEncoding } from '../backups/backups.ts';
 import { runOfName } from '../burnin/names.ts';
@@ -11,7 +14,10 @@ interface Lists {
   list<T extends TableName>(table: T): readonly Tables[T][];
 }
 
-/** Returns an error message if the backup target is reserved for a site or a burn-in, and otherwise null. */
+/**
+ * Returns an error message if the backup target is reserved for a site or for a cluster test (burn-in), and
+ * otherwise null.
+ */
 export function whyReserved(sites: Iterable<Site>, target: string): string | null {
   if (runOfName(target) !== null) return `backup target ${target} is reserved for a burn-in`;
   const site = [...sites].find((each) => each.target === target);

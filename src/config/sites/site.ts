@@ -19,18 +19,24 @@ export const max_addresses = 16;
 export const siteSettings = z.strictObject({
   /** `HOST:PORT` of some of the other site's nodes. */
   addresses: z.array(is.name).max(max_addresses),
-  /** The backup target that stores the recovery points from that site, and nothing else. */
+  /**
+   * The backup target that stores the backups received from that site (its recovery points), and nothing
+   * else.
+   */
   target: is.name,
   /**
-   * The disk template for standby instances. If it is null, a standby gets the original's template if that is
-   * enabled here, and otherwise the default template.
+   * The disk template for standbys, which are the stopped copies of that site's instances. If it is null, a
+   * standby gets the original's template if that is enabled here, and otherwise the default template.
    */
   disk_template: z.nullable(is.name),
   /** Maps the name of a network or link at the other site to the one that is used here. */
   networks: z.record(is.name, is.name),
   /** The bandwidth limit for all transfers to that site together. 0 means unlimited. */
   bandwidth_mbit: is.count,
-  /** How long a cold start waits for that site's answer before it starts replicated guests. */
+  /**
+   * After this whole cluster was down, how long it waits to hear whether that site has taken over replicated
+   * guests, before it starts them itself.
+   */
   start_wait_s: is.count,
   /** Every recovery point is kept at least this long, whatever the other site asks for. */
   min_keep_s: is.count,

@@ -1,6 +1,6 @@
 /**
- * The schemas of the request to check whether a standby could be started, and of the result. Both are also
- * sent between the sites.
+ * The schemas of the request to check whether a standby (the stopped copy of an instance from another
+ * cluster) could be started, and of the result. Both are also sent between the two clusters.
  */
 
 import * as z from 'zod';
@@ -24,11 +24,14 @@ export const switchQuestion = z.object({
 export type SwitchQuestion = z.infer<typeof switchQuestion>;
 
 export interface StandbyQuestion extends SwitchQuestion {
-  /** The recovery point whose settings the standby would get, or null if it keeps its own. */
+  /**
+   * The ID of the received backup (recovery point) whose settings the standby would get, or null if it keeps
+   * its own.
+   */
   readonly point: string | null;
   /**
-   * Set if the check is for a planned switch, which first transfers a new recovery point and reconfigures the
-   * standby.
+   * Set if the check is for a planned move of the guest to the standby's cluster, which first transfers a new
+   * recovery point and reconfigures the standby.
    */
   readonly is_switch?: boolean;
 }

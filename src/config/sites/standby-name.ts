@@ -1,6 +1,6 @@
 /**
- * Chooses the name of a standby instance, which needs a different name if another instance already has the
- * original's name.
+ * Chooses the name of a standby, the local copy of an instance from another cluster. It needs a different
+ * name if another instance here already has the original's name.
  */
 
 import type { StateView } from '../api.ts';

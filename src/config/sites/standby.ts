@@ -1,6 +1,7 @@
 /**
- * Answers questions about standby instances: whether they have work pending, whether they may run, and which
- * of their recovery points have expired. The functions have no side effects.
+ * Answers questions about standbys, the stopped copies of instances from another cluster (site): whether they
+ * have work pending, whether they may run, and which of their recovery points (received backups) have
+ * expired. The functions have no side effects.
  */
 
 import type { Instance } from '../model.ts';
@@ -10,14 +11,17 @@ import type { RecoveryPoint, SiteReplica } from './replica.ts';
 
 type Reader = Pick<TableReader, 'get'>;
 
-/** Whether OP_REPLICA_RECEIVE has work to do. */
+/**
+ * Whether the opcode OP_REPLICA_RECEIVE, which stores, applies and prunes a standby's recovery points, has
+ * work to do.
+ */
 export function needsReceive(state: Reader, replica: SiteReplica): boolean {
   if (replica.role !== 'standby' || replica.handover !== null) return false;
   if (replica.incoming?.complete || replica.seed === 'wanted') return true;
   if (secondsToExpiry(state, replica) === 0) return true;
   const newest = replica.points.at(-1);
   // If the administrator has removed the standby, it is only re-created for a new recovery point or to
-  // complete a switch.
+  // complete a planned move of the guest to this site.
   const is_wanted =
     state.get('instances', replica.instance) !== undefined ||
     (replica.absent !== undefined && Boolean(replica.peer?.handover));

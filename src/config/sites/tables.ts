@@ -1,6 +1,6 @@
 /**
- * Declares the tables of the replicated state that hold paired sites, replication rules and replicated
- * instances.
+ * Declares the tables of the replicated state for replication to other clusters: the paired clusters (sites),
+ * the replication rules and the replicated instances.
  */
 
 import { table } from '../store/declare-table.ts';

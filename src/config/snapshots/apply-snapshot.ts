@@ -128,8 +128,9 @@ export function removeSnapshotsOf(draft: Draft, instance: Instance): void {
 }
 
 /**
- * Refuses a change that would separate disks from their snapshots (see {@link snapshotsForbid}). A standby is
- * exempt: it must follow its primary, so it may lose disks, and keeps their snapshots.
+ * Refuses a change that would separate disks from their snapshots (see {@link snapshotsForbid}). A standby
+ * (the copy of an instance from another cluster) is exempt: it must follow its original, so it may lose
+ * disks, and keeps their snapshots.
  */
 export function refuseWithSnapshots(
   draft: Draft,

@@ -114,8 +114,8 @@ export function dependentSnapshot(
 }
 
 /**
- * Below feature level 4, a node may have copied a running guest's disks with writes from after the snapshot's
- * instant.
+ * Whether the snapshot may be inconsistent. Below feature level 4, a node may have copied a running guest's
+ * disks with writes from after the snapshot's instant.
  */
 export function mayBeDamaged({ method, consistency, one_instant }: Snapshot): boolean {
   return method === 'copy' && consistency !== undefined && consistency !== 'stopped' && !one_instant;

@@ -37,8 +37,8 @@ export function applyCommand(draft: Draft, command: Command, depth = 0): unknown
 }
 
 /**
- * Applies a nested command. The rules of projects and sites are not checked here, but once for the whole
- * outer command.
+ * Applies a nested command. The rules of projects and of replication between clusters are not checked here,
+ * but once for the whole outer command.
  */
 function applyPart(draft: Draft, command: Command, depth: number): unknown {
   checkCommandLevel(draft, command);

@@ -1,4 +1,7 @@
-/** Prepares the state for a lower feature level, as the tables and subjects have declared. */
+/**
+ * Prepares the state for a lower feature level. What must be refused or dropped is declared by the tables,
+ * and by each subject of the state (disks, nodes, jobs and so on).
+ */
 
 import { subjects } from '../commands.ts';
 import { table_names, tables } from '../tables.ts';

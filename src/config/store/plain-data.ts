@@ -1,7 +1,8 @@
 /**
- * Plain data: null, booleans, finite numbers, well-formed strings, arrays and objects of these. Only this may
- * enter the replicated state: it survives encoding unchanged, so that memory, image and snapshot hash alike
- * on every replica.
+ * Checks, copies and freezes plain data: null, booleans, finite numbers, well-formed strings, and arrays and
+ * objects of these. Only plain data may enter the replicated state. It survives encoding unchanged, so the
+ * state has the same hash on every node, whether it was computed in memory or loaded from disk or from a Raft
+ * snapshot.
  */
 
 import { limits } from '../limits.ts';

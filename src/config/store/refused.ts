@@ -17,7 +17,10 @@ export interface Refusal {
     | 'over-quota'
     | 'no-cluster';
   readonly message: string;
-  /** Only refusals that somebody acts on have a reason and fields. */
+  /**
+   * A machine-readable cause and its details. They are only set if a client needs to react to this particular
+   * refusal.
+   */
   readonly reason?: ErrorInfo['reason'];
   readonly fields?: ErrorInfo['fields'];
 }

@@ -59,7 +59,10 @@ function outcomeOf(draft: Draft, command: Command): ApplyResult {
 class ClusterState implements State {
   #index = 0;
   #tables = createTables();
-  /** Keyed by table and key; a key that changes again moves to the end. */
+  /**
+   * The changes that `takeChanges` has not returned yet, by table and key. An object that changes again moves
+   * to the end.
+   */
   #changes = new Map<string, Change>();
   /**
    * The cached result of {@link ClusterState.hash}, or null if it has not been computed since the last
@@ -166,7 +169,8 @@ class ClusterState implements State {
       }
     }
     this.#tables = after;
-    // Pinned views keep reading the old tables, which no longer change, so they need no further updates.
+    // The views that `pin` has returned keep reading the old tables, which no longer change, so they need no
+    // further updates.
     this.#pins.clear();
     this.#hash = null;
     this.#index = index;

@@ -20,8 +20,8 @@ const chars_per_object = 4096;
 const none: readonly never[] = Object.freeze([]);
 
 /**
- * The keys of the objects that have an index term. Most terms have only one key, which is stored without an
- * array to save memory.
+ * The keys of the objects that have an index term, which is a text such as `name web1` by which objects are
+ * looked up. Most terms have only one key, which is stored without an array to save memory.
  */
 type Keys = string | string[];
 
@@ -257,7 +257,7 @@ export class Table<T> {
 /** Returns the index of `key` in the sorted list, or the index at which it would be inserted. */
 function position(keys: readonly string[], key: string): number {
   const last = keys.at(-1);
-  // A fast path, because new objects such as jobs and steps usually sort last.
+  // A fast path, because the keys of new objects, such as jobs, usually sort last.
   if (last === undefined || last < key) return keys.length;
   let low = 0;
   let high = keys.length;

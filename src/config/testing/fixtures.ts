@@ -178,7 +178,7 @@ export function step(
   };
 }
 
-/** A running job 1 with one running op. */
+/** The commands that submit job 1, and start it and its only opcode. */
 export const running: readonly Command[] = [
   submit('r-running'),
   { type: 'job-start', time: now + 4, job: 1, locks: [{ name: 'cluster', exclusive: false }] },

@@ -1,9 +1,9 @@
 /**
  * Batches the committed entries that go to learners through the relay tree, in which learners forward entries
- * to other learners. It applies only with adaptive timing. No commit waits for these learners, and each
- * append costs each of them a wake-up and a disk sync. A batch is sent with a heartbeat. A learner that needs
- * an entry sooner asks the leader for it (seek.ts). Batching only delays messages, so no guarantee depends on
- * it.
+ * to other learners. No commit waits for these learners, and each append costs each of them a wake-up and a
+ * disk sync. A batch is sent with a heartbeat. A learner that needs an entry sooner asks the leader for it
+ * (seek.ts). Batching only delays messages, so no guarantee depends on it. It applies only if all members of
+ * the group support it (`adaptive`).
  */
 import type { CoreState } from './core-state.ts';
 
@@ -22,7 +22,10 @@ export function batchEnd(s: CoreState): number {
   return s.batch_end;
 }
 
-/** Lets everything that is committed go out to the learners of the tree. */
+/**
+ * Ends the current batch at the commit index, so that all committed entries may be sent to the learners of
+ * the tree.
+ */
 export function closeBatch(s: CoreState): void {
   s.batch_end = s.commit;
 }

@@ -46,7 +46,7 @@ export function isLoneVoter(configuration: Configuration, id: MemberId): boolean
   return !isJoint(configuration) && configuration.voters.length === 1 && configuration.voters[0] === id;
 }
 
-/** The payload of a config entry. */
+/** Returns the payload of a Raft log entry of kind `config`. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const { voters, voters_outgoing, learners, learners_next, auto_leave } = configuration;
   return new TextEncoder().encode(

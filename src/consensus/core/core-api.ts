@@ -33,8 +33,8 @@ export interface CoreOptions {
    */
   readonly max_uncommitted_bytes: number;
   /**
-   * When and how widely learners relay entries to other learners. The default is `relay_limits` in
-   * relay-plan.ts.
+   * When learners start to relay the leader's entries to other learners, and to how many. The default is
+   * `relay_limits` in relay-plan.ts.
    */
   readonly relays?: RelayLimits;
   /**
@@ -42,11 +42,17 @@ export interface CoreOptions {
    * it is sent at once.
    */
   readonly defer_commit?: boolean;
-  /** Whether to use adaptive timing, which all members must support. See `ReplicaOptions.adaptive`. */
+  /**
+   * Whether to use adaptive timing, in which voters notice late heartbeats early and learners get fewer
+   * heartbeats. All members of the group must support it. See `ReplicaOptions.adaptive`.
+   */
   readonly adaptive?: () => boolean;
-  /** The factor that lengthens the timeouts for relayed learners. See `ReplicaOptions.relayTimeoutFactor`. */
+  /**
+   * The factor that lengthens the timeouts for learners that get their entries from another learner. See
+   * `ReplicaOptions.relayTimeoutFactor`.
+   */
   readonly relayTimeoutFactor?: (() => number) | undefined;
-  /** Uniform in [0, 1). */
+  /** Returns a random number that is uniformly distributed in [0, 1). */
   readonly random: () => number;
 }
 
@@ -81,9 +87,15 @@ export interface Core {
    * ticks that are due before any other input.
    */
   idleTicks(): number;
-  /** Returns the leader if timing is adaptive, this member votes and a heartbeat is late, and otherwise 0. */
+  /**
+   * Returns the leader's ID if timing is adaptive, this member is a voter and the leader's heartbeat is late.
+   * Otherwise it returns 0.
+   */
   lateLeader(): MemberId;
-  /** The leader's host does not answer: forget the leader, and start a pre-vote in `delay_ticks`. */
+  /**
+   * Reports that the leader's host does not answer. This member forgets the leader, and starts a pre-vote in
+   * `delay_ticks`.
+   */
   leaderUnreachable(delay_ticks: number): void;
   /**
    * Only on a leader: returns how long its voters had been without contact to an earlier leader when they
@@ -92,8 +104,9 @@ export interface Core {
   electedAfter(): Silence;
   step(message: Message): void;
   /**
-   * Returns how the message proves that this member has lost entries that it acknowledged, or null. Such a
-   * message breaks an invariant in {@link step}, unless {@link markFaulty} is called first.
+   * Returns a description of the loss if the message proves that this member has lost entries that it
+   * acknowledged, and otherwise null. Such a message breaks an invariant in {@link step}, unless
+   * {@link markFaulty} is called first.
    */
   provenLoss(message: Message): string | null;
   /**
@@ -118,7 +131,10 @@ export interface Core {
    * starts a pre-vote after `delay_ticks` (at once if 0).
    */
   leaderLost(id: MemberId, delay_ticks: number): void;
-  /** Flow control: the connection to a peer came up (probe it at once) or went down. */
+  /**
+   * Reports that the connection to a peer has come up or gone down. When it comes up, a leader sends an
+   * append at once to learn where the peer's log ends.
+   */
   peer(id: MemberId, up: boolean): void;
   /**
    * Notes that a local caller waits for this entry, which this member may not have yet. A learner that gets

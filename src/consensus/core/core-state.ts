@@ -1,7 +1,7 @@
 /**
- * The state of one Raft member (Ongaro's thesis, figure 3.1), and the methods that change it. They assert
- * that terms only grow, that there is one vote per term, and that committed entries are never replaced.
- * election.ts, follower.ts and leader.ts decide when to call them.
+ * The state of one member of the Raft group (Ongaro's thesis, figure 3.1), and the methods that change it.
+ * They assert that terms only grow, that there is one vote per term, and that committed entries are never
+ * replaced. election.ts, follower.ts and leader.ts decide when to call them.
  *
  * A relay is a learner that forwards entries to other learners. A round is one numbered heartbeat of the
  * leader.
@@ -37,9 +37,10 @@ export interface Leadership {
   uncommitted_bytes: number;
   transfer: { readonly to: MemberId; elapsed: number; told: boolean } | null;
   /**
-   * The targets of abandoned leadership transfers that were already told to campaign. They may still do so,
-   * and win at once. An entry stays after `heirMayStillWin` in leader.ts has ruled that out. Each value holds
-   * the last round and the last log index when the transfer was abandoned.
+   * The members to which a leadership transfer was abandoned after they had been told to campaign. They may
+   * still do so, and win at once. Each value holds the last round and the last log index when the transfer
+   * was abandoned. `heirMayStillWin` in leader.ts uses them to decide whether the member can still win.
+   * Entries are kept even after it cannot.
    */
   readonly told: Map<MemberId, { readonly round: number; readonly last_index: number }>;
 }
@@ -89,7 +90,10 @@ export class CoreState {
    * removed.
    */
   readonly faulty = new Map<MemberId, string>();
-  /** This member has acknowledged no entries in any later term, unless its storage has gone back in time. */
+  /**
+   * The latest term in which this member may have acknowledged entries. A leader that has an acknowledgement
+   * from a later term proves that this member's storage has lost data.
+   */
   acknowledged_term: number;
   #term: number;
   #vote: MemberId;
@@ -183,9 +187,9 @@ export class CoreState {
    */
   get promotable(): boolean {
     if (this.listensOnly) return false;
-    // A forced recovery from a lost majority raises the term by `term_step`. This member has seen such a
-    // term, but its log ends before the recovery, so the voters that it lists are obsolete and may have
-    // discarded their old logs.
+    // A forced recovery, which an operator runs after a majority of the voters is lost, raises the term by
+    // `term_step`. This member has seen such a term, but its log ends before the recovery. The voters that it
+    // lists are therefore obsolete, and may have discarded their old logs.
     if (this.term - this.log.lastTerm >= term_step) return false;
     return isVoter(this.configuration, this.id) || isVoter(this.configs.committed(this.#commit), this.id);
   }

@@ -49,8 +49,8 @@ import { continueTransfer, stepDown, transfer } from './transfer.ts';
 import { becomeFollower } from './transitions.ts';
 
 /**
- * The result of {@link Core.quorumAgeTicks} if the leader cannot rely on any heartbeat round. It exceeds
- * every timeout.
+ * The result of {@link Core.quorumAgeTicks} if no answered heartbeat shows that this member still leads. It
+ * exceeds every timeout.
  */
 export const no_quorum_round = Number.MAX_SAFE_INTEGER;
 
@@ -276,8 +276,8 @@ class RaftCore implements Core {
     const s = this.#s;
     if (s.leadership === null) return 0;
     const { rounds, transfer: under_way } = s.leadership;
-    // The target of a transfer that was told to campaign can win without an election timeout, so a recent
-    // round no longer shows that this member still leads.
+    // The target of a leadership transfer that was told to campaign can win without an election timeout. A
+    // recently answered heartbeat round then no longer shows that this member still leads.
     if (rounds.over_began_at === null || under_way?.told === true) return no_quorum_round;
     if (heirMayStillWin(s)) return no_quorum_round;
     return s.now - rounds.over_began_at;

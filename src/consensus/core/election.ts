@@ -1,7 +1,7 @@
 /**
- * Elections: pre-vote, vote, and the voter's side of both (thesis, sections 3.4, 4.2.3 and 9.6). A pre-vote
- * changes neither the voter's term, nor its vote, nor its idea of when a leader was last heard. A member
- * counts its own vote only once that vote is on disk.
+ * Raft elections: the pre-vote, the vote, and the voter's side of both (Ongaro's thesis, sections 3.4, 4.2.3
+ * and 9.6). A pre-vote changes neither the voter's term, nor its vote, nor the time of its last contact with
+ * a leader. A member counts its own vote only once that vote is on disk.
  */
 
 import type { Message } from '../types.ts';

@@ -31,8 +31,8 @@ export class EntryLog {
   constructor(snapshot: Pick<SnapshotMeta, 'index' | 'term'>, entries: readonly Entry[]) {
     const first = entries[0];
     if (first !== undefined && first.index <= snapshot.index) {
-      // The entries overlap the snapshot. The first one serves as the boundary, because its predecessor's
-      // term is unknown.
+      // The entries overlap the snapshot. The first one becomes the boundary, the index and term just before
+      // the entries in memory, because its predecessor's term is unknown.
       this.#boundary = { index: first.index, term: first.term };
       this.#entries = entries.slice(1);
     } else {
@@ -100,8 +100,9 @@ export class EntryLog {
   }
 
   /**
-   * The highest index at or below `index` whose term is not above `term`, or the first one whose term is
-   * unknown here: where two logs may agree (thesis, section 3.5: fast back-off).
+   * Returns the highest index at or below `index` at which this log may agree with a log whose entry at
+   * `index` has `term`. That is the highest one whose term is not above `term`, or is no longer in memory. It
+   * lets the leader skip many mismatched entries at once (Ongaro's thesis, section 3.5).
    */
   agreement(index: number, term: number): number {
     let at = Math.min(index, this.lastIndex);
@@ -165,7 +166,7 @@ export class EntryLog {
     this.#boundary = { index: upto, term };
   }
 
-  /** The store now holds a snapshot and nothing else. */
+  /** Empties the log, after the log store on disk has been replaced by the snapshot `meta`. */
   restore(meta: Pick<SnapshotMeta, 'index' | 'term'>): void {
     this.#boundary = { index: meta.index, term: meta.term };
     this.#entries = [];

@@ -58,9 +58,9 @@ export function onHeartbeat(s: CoreState, m: Heartbeat): void {
 }
 
 /**
- * Returns how a heartbeat proves that this member has lost what it once made durable, or null. The
- * heartbeat's commit index never exceeds what this member has acknowledged to the sender, and an
- * acknowledgement waits for the disk.
+ * Returns a description of the loss if a heartbeat proves that this member has lost entries that it once made
+ * durable, and otherwise null. The heartbeat's commit index never exceeds what this member has acknowledged
+ * to the sender, and an acknowledgement waits for the disk.
  */
 export function provenLoss(s: CoreState, m: Heartbeat): string | null {
   if (s.listensOnly || m.to !== s.id) return null;

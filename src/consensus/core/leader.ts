@@ -54,8 +54,8 @@ export function becomeLeader(s: CoreState, elected_after: Silence): void {
 }
 
 /**
- * Appends to the leader's own log; the next Ready carries it to the others and to the disk. Returns the first
- * index.
+ * Appends to the leader's own log, and returns the first new index. The next batch of work from `Core.ready`
+ * sends the entries to the other members and writes them to disk.
  */
 export function appendOwn(s: CoreState, kind: EntryKind, payloads: readonly Uint8Array[]): number {
   const first = s.log.lastIndex + 1;

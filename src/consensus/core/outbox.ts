@@ -1,8 +1,8 @@
 /**
- * Collects messages and read results for the next Ready, the batch of work that the core gives its caller. It
- * also tracks which hard state (term, vote and commit index) is on disk. No message leaves before what it
- * promises is durable: votes, vote requests and acknowledgements wait until their Ready is synced, as does
- * any message of a term that is not on disk.
+ * Collects messages and read results for the next Ready, the batch of work that the Raft core gives its
+ * caller. It also tracks which hard state (term, vote and commit index) is on disk. No message leaves before
+ * what it promises is durable: votes, vote requests and acknowledgements wait until their Ready is synced, as
+ * does any message of a term that is not on disk.
  */
 import { invariant } from '../invariant.ts';
 import type { HardState, Message } from '../types.ts';
@@ -66,7 +66,7 @@ export class Outbox {
     for (const context of contexts) this.#reads_failed.push(context);
   }
 
-  /** The number of the Ready that is being made. */
+  /** Allocates the sequence number of the next Ready. */
   nextSeq(): number {
     return ++this.#seq;
   }

@@ -1,6 +1,7 @@
 /**
- * How often heartbeats are sent and expected, and for how long a member has nothing to do. All times are in
- * ticks.
+ * How often Raft heartbeats are sent and expected, and for how long a member of the group has nothing to do.
+ * All times are in ticks. A relay is a learner that forwards entries to other learners. With adaptive timing,
+ * a mode that all members must support, voters get heartbeats more often and learners less often.
  */
 import { isLoneVoter, isVoter } from './configuration.ts';
 import type { CoreState } from './core-state.ts';

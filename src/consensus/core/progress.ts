@@ -48,7 +48,8 @@ export class Progress {
    */
   #snapshot_taken_at: number | null = null;
   /**
-   * The highest commit index that an append or `tellCommit` has sent. Regular heartbeats do not update it.
+   * The highest commit index that has been sent to the member in an append or by `tellCommit`
+   * (replication.ts). Regular heartbeats do not update it.
    */
   commit_sent = 0;
   /**
@@ -166,7 +167,7 @@ export class Progress {
     this.#snapshot_index = index;
   }
 
-  /** @returns false when no snapshot was under way */
+  /** Records whether the member has accepted the snapshot. Returns false if no snapshot was being sent. */
   snapshotSent(ok: boolean, now: number): boolean {
     if (this.#state !== 'snapshot') return false;
     if (ok) {

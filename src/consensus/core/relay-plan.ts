@@ -1,12 +1,14 @@
 /**
- * The leader's side of relays (docs/internals/consensus.md). To "feed" a member is to send it entries and
- * heartbeats. With many learners, the leader feeds a few, and these relays feed the others in a tree. The
- * leader keeps flow control (`lead.progress`) for the members that it feeds, and only the relays' reports for
- * the others.
+ * Plans, on the Raft leader, which learners forward entries to other learners (docs/internals/consensus.md).
+ * To "feed" a member is to send it entries and heartbeats. With many learners, the leader feeds a few, and
+ * these "relays" feed the others in a tree. The leader keeps flow control (`lead.progress`) for the members
+ * that it feeds, and only the relays' reports for the others. A round is one numbered heartbeat. With
+ * adaptive timing, a mode that all members must support, learners get heartbeats less often, and get entries
+ * in batches.
  *
- * Votes, commits and quorum rounds never depend on relays, because only learners are in the tree. The leader
- * feeds a member directly as soon as it becomes a voter, stops answering, or needs entries that its relay no
- * longer has.
+ * Votes, commits and the confirmation of the leadership never depend on relays, because only learners are in
+ * the tree. The leader feeds a member directly as soon as it becomes a voter, stops answering, or needs
+ * entries that its relay no longer has.
  */
 
 import type { MemberId, MemberProgress, RelayReport } from '../types.ts';
@@ -56,8 +58,8 @@ export function usesRelays(s: CoreState): boolean {
 }
 
 /**
- * How much longer than a voter a learner waits for a heartbeat. Below a relay, that lets the leader replace
- * the relay first.
+ * Returns how many ticks longer than a voter a learner waits for a heartbeat before it forgets its leader. If
+ * the learner's relay fails, the leader thus has time to replace the relay first.
  */
 export function learnerPatienceTicks(s: CoreState): number {
   // One level is added, because the leader's own wait begins only when the learner's last report has arrived.
@@ -123,8 +125,8 @@ export function takeBack(s: CoreState, id: MemberId): void {
 
 /**
  * Makes the leader feed all members below a relay that needs a snapshot, because that relay loses the entries
- * that they lack. If the leader waited for their timeouts, they could go without entries for so long that
- * they would lose their leases.
+ * that they lack. If the leader waited for their timeouts, these nodes could go without entries for so long
+ * that their leases would expire, which stops their high-availability guests.
  */
 export function takeBackBelow(s: CoreState, relay: MemberId): void {
   for (const [id, parent] of [...s.lead.relays.tree]) {
@@ -168,8 +170,9 @@ function takeBackUnreachable(s: CoreState): void {
   const { tree, relayed, shunned, resting } = s.lead.relays;
   for (const [pair, until] of shunned) if (s.now > until) shunned.delete(pair);
   for (const [id, until] of resting) if (s.now > until) resting.delete(id);
-  // A learner that gets no entries for the failover timeout loses its lease. The leader therefore allows only
-  // for the learner's actual depth in the tree, and not for the maximum.
+  // A node that gets no entries for the failover timeout loses its lease, which permits it to run
+  // high-availability guests. The leader must not wait that long, so it allows only for the learner's actual
+  // depth in the tree, and not for the maximum.
   const levels = levelsOf(tree);
   for (const [id, { heard_at }] of [...relayed]) {
     if (s.now - heard_at <= patience(s, relayed_heartbeats, levels.get(id) ?? max_depth)) continue;

@@ -14,7 +14,7 @@ export interface RelayLimits {
   readonly fan_out: number;
 }
 
-/** A learner below a relay, as it was reported last. */
+/** The progress of a learner that a relay feeds, according to the relay's last report. */
 export interface Relayed {
   match: number;
   round: number;
@@ -37,11 +37,14 @@ export interface Relays {
    */
   readonly shunned: Map<string, number>;
   /**
-   * With adaptive timing, the learners that stopped answering below a relay, and the tick until which each
-   * stays out of the tree.
+   * The learners that stopped answering below a relay, and the tick until which each stays out of the tree.
+   * It is used only with adaptive timing (`CoreOptions.adaptive`).
    */
   readonly resting: Map<MemberId, number>;
-  /** The commit index at the last heartbeats, oldest first. */
+  /**
+   * The commit index at each of the last heartbeats, oldest first. It shows whether a learner is recent
+   * enough to join the tree or be a relay.
+   */
   readonly commits: number[];
 }
 

@@ -20,8 +20,9 @@ type Heartbeat = Extract<Message, { type: 'heartbeat' }>;
 type Reply = Extract<Message, { type: 'append-reply' | 'heartbeat-reply' }>;
 
 /**
- * The duty lasts for this many heartbeat intervals plus `learnerDelayTicks`. Without adaptive timing, it thus
- * survives two lost heartbeats in a row.
+ * The duty lasts for this many heartbeat intervals, plus the extra interval between heartbeats to learners
+ * (`learnerDelayTicks`). If learners get every heartbeat, the duty thus survives two lost heartbeats in a
+ * row.
  */
 const duty_heartbeats = 3;
 

@@ -85,7 +85,10 @@ export function sendEntries(
   progress.sent(last, bytes, Math.min(s.commit, last));
 }
 
-/** Takes an answer to an append. Returns true if it raises the member's `match` or ends a probe. */
+/**
+ * Handles a reply to an append. Returns true if it shows that more of the member's log matches, or ends the
+ * search for the point where the two logs agree (the `probe` state).
+ */
 export function onAppendReply(s: CoreState, progress: Progress, m: AppendReply): boolean {
   invariant(!m.ok || m.index <= s.log.lastIndex, () => {
     return `member ${m.from} acknowledged ${m.index}, the log ends at ${s.log.lastIndex}`;
@@ -133,9 +136,9 @@ export function untoldCommit(s: CoreState): number {
 }
 
 /**
- * Sends the commit index to the members that have not been sent `upto`. It uses a heartbeat with round 0,
- * which gets no reply. If that is lost, the next heartbeat repeats the index. A member with damaged storage
- * accepts it only from appends.
+ * Sends the commit index to the members that have not been sent one of at least `upto`. It uses a heartbeat
+ * with the round number 0, which gets no reply. If that is lost, the next heartbeat repeats the index. A
+ * member with damaged storage accepts the index only from appends.
  */
 export function tellCommit(s: CoreState, upto: number): void {
   for (const progress of s.lead.progress.values()) {

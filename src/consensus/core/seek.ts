@@ -1,8 +1,8 @@
 /**
- * A member may lose its link to the leader, even in only one direction, while it still reaches other members.
- * It then "seeks": it asks them in turn for the entries after its commit index. It thus keeps applying
- * entries, which its host needs in order to keep a lease that peers forward to it
- * (docs/internals/consensus.md).
+ * A member of the Raft group may lose its link to the leader, even in only one direction, while it still
+ * reaches other members. It then "seeks": it asks them in turn for the entries after its commit index. It
+ * thus keeps applying entries. Its node needs that to keep its lease (the permission to run high-availability
+ * guests) while other nodes forward the renewals (docs/internals/consensus.md).
  *
  * Only committed entries travel this way, so none is ever replaced. These messages never show that a leader
  * is alive, and a request never raises the term of its receiver.
@@ -44,7 +44,7 @@ function whomToAsk({ configuration, id: self }: CoreState): readonly MemberId[] 
   });
 }
 
-/** Asks this member at once, because the host knows that it reaches the leader. */
+/** Asks the member `id` for entries at once, because the caller knows that it can reach the leader. */
 export function seekFrom(s: CoreState, id: MemberId): void {
   if (s.leader !== 0 || s.role === 'leader' || s.listensOnly || id === s.id) return;
   s.sought = id;
@@ -70,8 +70,8 @@ export function seekAwaited(s: CoreState): void {
 
 /**
  * Answers a request with one append, after which the sender must ask again. A follower answers only if it has
- * a live leader, and the leader answers only the learners of its relay tree. A request from this member's own
- * leader means that the leader has stepped down.
+ * a live leader. The leader answers only the learners of its relay tree, which get their entries in delayed
+ * batches. A request from this member's own leader means that the leader has stepped down.
  */
 export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): void {
   if (m.from === s.leader && m.term === s.term && s.role === 'follower') {

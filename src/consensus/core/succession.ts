@@ -30,7 +30,10 @@ export class LeaderContact {
   #heard_at = 0;
   /** Whether the last leader is taken to be gone, because it gave up its role or its connection closed. */
   #has_left = false;
-  /** The tick until which the leaders before the last one may rely on their last quorum round. */
+  /**
+   * The tick until which the leaders before the last one may still believe that they lead, because of their
+   * last quorum round.
+   */
   #earlier_until = 0;
 
   constructor(election_ticks: number) {
@@ -48,7 +51,10 @@ export class LeaderContact {
     this.#has_left = true;
   }
 
-  /** This member was elected. If it leaves again soon, its successor must wait for the same predecessors. */
+  /**
+   * Records that this member was elected. If it stops leading soon, its successor must still wait until the
+   * same earlier leaders have given up.
+   */
   elected(term: number, now: number, { wait_ticks }: Silence): void {
     this.#term = term;
     this.#earlier_until = now + wait_ticks;

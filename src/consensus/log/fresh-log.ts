@@ -9,7 +9,7 @@ import { chain_bytes } from './crc.ts';
 import type { ChainPoint } from './segment.ts';
 import { SegmentWriter } from './segment-writer.ts';
 
-/** The number of the first segment of a log. */
+/** The number of the log's first segment file. */
 export const first_segment = 1;
 
 export async function beginLog(

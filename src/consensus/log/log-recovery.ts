@@ -95,9 +95,10 @@ export async function recoverLog(disk: LogDisk): Promise<RecoveredLog> {
   const point = sealed?.end ?? slot.base;
   const last_index = entries.at(-1)?.index ?? boundary.meta.index;
   const newest = sealed !== undefined && sealed.end.batch > slot.batch ? sealed.hard_state : slot.hard_state;
-  // A crash can leave a slot on disk without the batch that was written with it. The slot's term and vote are
-  // then still valid, but its commit index refers to entries that were lost. The log may have another
-  // leader's uncommitted entries at those indexes, so the commit index of the last complete batch is used.
+  // A crash can leave a slot on disk without the batch of entries that was written with it. The slot's term
+  // and vote are then still valid, but its commit index refers to entries that were lost. The log may have
+  // another leader's uncommitted entries at those indexes, so the commit index of the last complete batch is
+  // used.
   const kept = slot.batch > point.batch ? lastSealed(scanned)?.hard_state.commit : newest.commit;
   const commit = Math.min(Math.max(kept ?? 0, boundary.meta.index), last_index);
   return {
@@ -162,7 +163,8 @@ export async function assessDamage(
 
 /**
  * Removes the last segment from `scanned` if it is unused, and returns its name, or else null. A crash during
- * the switch to a new segment can leave an empty segment whose predecessor is not yet sealed.
+ * the switch to a new segment can leave an empty segment whose predecessor is not yet marked as complete
+ * (sealed).
  */
 function dropUnused(scanned: Scanned[]): string | null {
   const last = scanned.at(-1);

@@ -45,8 +45,8 @@ export interface LogStoreOptions {
    */
   readonly room_bytes?: number;
   /**
-   * A timer function. If it is given, the slot is written at most once in {@link burst_ms}, and otherwise
-   * with every batch.
+   * A timer function. If it is given, batches within {@link burst_ms} of a slot write may skip the slot,
+   * which makes them cheaper. Otherwise the slot is written with every batch.
    */
   readonly after?: ReplicaEnv['after'] | undefined;
   readonly warn?: (message: string, fields: Record<string, unknown>) => void;
@@ -288,7 +288,10 @@ class Store implements DiskLogStore {
     this.#working = null;
   }
 
-  /** One exclusive call, or as many appends as fit one write. */
+  /**
+   * Takes the next work from the queue: either one compaction or reset, which must run alone, or as many
+   * appends as fit into one write.
+   */
   #take(): readonly (Append | Exclusive)[] {
     const first = this.#queue.shift();
     if (first === undefined) return [];
@@ -340,13 +343,14 @@ class Store implements DiskLogStore {
 
   #endBurst(): void {
     this.#cancelBurst = null;
-    // The slot is written when the queue becomes empty. If that fails, the next call is rejected.
+    // Queue an empty call, because the slot is written when the queue becomes empty. If that write fails, the
+    // next call is rejected.
     if (this.#writer.slot_is_behind) this.#exclusive(() => Promise.resolve()).catch(() => undefined);
   }
 
   /**
-   * Switches to a new segment. The order matters: the new segment is made durable, then the old one is
-   * sealed, and only then is anything written to the new one.
+   * Switches to a new segment. The order matters: the new segment is made durable, then the old one is marked
+   * as complete (sealed), and only then is anything written to the new one.
    */
   async #roll(): Promise<void> {
     const { hard_state, point, number } = this.#writer;

@@ -1,7 +1,8 @@
 /**
- * Writes one segment file of the Raft log. The format, including its two header copies ("slots"), is
- * described in segment.ts. After a failed call, the writer is in an unknown state, and may only be closed.
- * Only a failed write of a record may be repeated, through the `guard`.
+ * Writes one segment file of the Raft log. The file has two copies of its header ("slots"), which hold the
+ * term and the vote, followed by batches of entries. segment.ts describes the format. After a failed call,
+ * the writer is in an unknown state, and may only be closed. Only a failed write of a record may be repeated,
+ * through the `guard`.
  */
 
 import type { Entry, HardState, LogDisk, LogFile } from '../types.ts';
@@ -109,7 +110,10 @@ export class SegmentWriter {
     return this.#slot.hard_state;
   }
 
-  /** Whether the file can store a batch without a sync of the whole file. */
+  /**
+   * Whether the file supports a write that is durable by itself. A batch can then be stored without writing
+   * the slot and syncing the whole file.
+   */
   get can_skip_slot(): boolean {
     return this.#file.writeDurable !== undefined;
   }

@@ -179,7 +179,7 @@ export interface ScannedBatch {
 export interface ScannedSegment {
   /** The newest readable slot; null when neither is. */
   readonly slot: Slot | null;
-  /** The number of that slot. */
+  /** Which of the two header copies `slot` was read from. */
   readonly which: 0 | 1;
   readonly batches: readonly ScannedBatch[];
   /** Where the last sealed batch ends. */

@@ -12,13 +12,14 @@ import type { Configuration, Entry, StateMachine } from '../types.ts';
  */
 export const apply_slice = { entries: 256, bytes: 32 * 1024 } as const;
 /**
- * No commit waits for a learner, so it leaves more time to the other work of its host, such as renewing the
- * lease.
+ * The limits that slow down applying on a learner. No commit waits for a learner, so it leaves more time to
+ * its host's other work, such as renewing the lease that keeps high-availability guests running.
  */
 const learner_pace = { bytes: 8 * 1024, slow_slice_ms: 100, longest_rest_ms: 1_000 } as const;
 
 /**
- * How long a learner waits after a slice that took this long. Only a host that lacks CPU time waits at all.
+ * Returns how long a learner pauses after a slice that took `slice_ms`. Only a host that lacks CPU time
+ * pauses at all.
  */
 export function learnerRestMs(slice_ms: number): number {
   return slice_ms < learner_pace.slow_slice_ms ? 0 : Math.min(slice_ms, learner_pace.longest_rest_ms);
@@ -113,8 +114,8 @@ export class ApplyQueue {
   }
 
   /**
-   * Removes the next slice from the queue. A configuration entry ends a slice, so that the state machine's
-   * image never mixes two configurations.
+   * Removes the next slice from the queue. A configuration entry ends a slice, so that a saved snapshot of
+   * the state machine never mixes two configurations.
    */
   #takeSlice(most_bytes: number): readonly Entry[] {
     let bytes = 0;

@@ -11,7 +11,10 @@ import type { MemberId, ReplicaEnv, Transport } from '../types.ts';
  * decides nothing. Each call of `look` sends one probe.
  */
 const least_looks = 3;
-/** A longer election timeout is meant for a slower network, and gives probes more time too. */
+/**
+ * The number of unanswered probes to allow for each tick of the election timeout. A longer election timeout
+ * is meant for a slower network, and so gives probes more time too.
+ */
 const looks_per_timeout = 1 / 12;
 
 export class LeaderProbe {

@@ -1,7 +1,7 @@
 /**
- * Fetches committed entries promptly for a member that reaches the leader only through a peer. The core's own
- * seeking asks once in an election timeout, which keeps a lease but is too slow for reads and for the steps
- * of jobs.
+ * Fetches committed entries promptly for a member of the Raft group that reaches the leader only through a
+ * peer. The Raft core (core/seek.ts) asks peers only once in an election timeout. That is enough to renew the
+ * node's lease for high-availability guests, but too slow for reads and jobs.
  */
 import type { MemberId, ReplicaEnv } from '../types.ts';
 

@@ -19,8 +19,8 @@ export interface ReplicaOptions {
    */
   readonly adaptive?: () => boolean;
   /**
-   * Multiplies the time for which an unresponsive or lagging learner keeps its place in the relay tree. The
-   * default is 1.
+   * Multiplies the time for which an unresponsive or lagging learner keeps its place in the relay tree, in
+   * which learners forward entries to other learners. The default is 1.
    */
   readonly relayTimeoutFactor?: () => number;
 }

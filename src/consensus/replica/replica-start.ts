@@ -1,6 +1,6 @@
 /**
- * Checks at start-up that the Raft log and the state machine's saved image fit together, and decides what to
- * do if a crash has left one ahead of the other.
+ * Checks at start-up that the Raft log and the state machine's image (its state as saved on disk) fit
+ * together, and decides what to do if a crash has left one ahead of the other.
  */
 import { decodeConfiguration } from '../core/configuration.ts';
 import type { CoreInitial } from '../core/core-api.ts';

@@ -257,7 +257,7 @@ class Replica implements ReplicaApi {
     await this.#deps.log.close();
   }
 
-  // ---------------------------------------------------------------- what comes in
+  // ---------------------------------------------------------------- incoming messages and timers
 
   #onMessage(from: MemberId, bytes: Uint8Array): void {
     if (this.#closed) return;
@@ -320,15 +320,16 @@ class Replica implements ReplicaApi {
     const late = ticks > 0 ? this.#core.lateLeader() : 0;
     if (late !== 0 && this.#probe.look(late)) {
       this.#deps.env.log('warn', "the leader's host is unreachable", { leader: late });
-      // The other voters reach the same verdict within a tick.
+      // The other voters also find the leader unreachable within a tick, so the delay covers that tick and
+      // then staggers the campaigns.
       this.#core.leaderUnreachable(1 + campaignDelay(this.#core.status().configuration, this.#id, late));
     }
     this.#pump();
   }
 
   /**
-   * Delivers the ticks that are due, and returns their number. It comes before everything else that the core
-   * is told.
+   * Delivers the ticks that are due to the core, and returns their number. It must run before any other input
+   * reaches the core.
    */
   #catchUp(): number {
     if (this.#held !== null) return 0;
@@ -363,8 +364,9 @@ class Replica implements ReplicaApi {
   }
 
   /**
-   * Both times are computed at the first call, which is after the election. That makes them later than the
-   * true times, which is the safe direction.
+   * Returns when earlier leaders last had contact with a majority, and until when they may believe that they
+   * lead. Both times are computed at the first call, which is after the election. That makes them later than
+   * the true times, which is the safe direction.
    */
   #predecessorsOf(term: number): Predecessors {
     if (this.#predecessors?.term !== term) {
@@ -380,7 +382,7 @@ class Replica implements ReplicaApi {
     return this.#predecessors;
   }
 
-  // ---------------------------------------------------------------- what the core wants done
+  // ---------------------------------------------------------------- processing the core's output
 
   #act(act: () => void): void {
     if (this.#closed) return;

@@ -58,7 +58,7 @@ export class TickClock {
     return ticks;
   }
 
-  /** Discards the time since the last tick, during which the core was suspended on purpose. */
+  /** Discards the time since the last tick, during which the Raft core was suspended on purpose. */
   skip(now_ms: number): void {
     this.#base_ms = now_ms;
     this.#last_seen_ms = now_ms;

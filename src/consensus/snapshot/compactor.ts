@@ -1,13 +1,13 @@
 /**
- * Compacts the Raft log. It periodically makes the state machine's image durable, and then discards the
- * entries that the image covers. It tracks which configuration was in effect at which index, so that a
- * compaction always records the right one.
+ * Compacts the Raft log. It periodically saves the state machine's state to disk (its "image"), and then
+ * discards the entries that the image covers. It tracks which configuration was in effect at which index, so
+ * that a compaction always records the right one.
  */
 import { invariant } from '../invariant.ts';
 import type { Configuration, LogStore, SnapshotMeta, StateMachine } from '../types.ts';
 
 export interface CompactorLimits {
-  /** Applied entries, or their bytes, after which the image is made durable. */
+  /** A compaction is due after this many applied entries, or after `every_bytes` bytes of them. */
   readonly every_entries: number;
   readonly every_bytes: number;
   /**

@@ -1,7 +1,7 @@
 /**
  * Stores the boundary of the Raft log. It records the index up to which the log has been compacted into the
- * state machine's image, and the first segment that is still in use. There are two copies, which are written
- * and synced one after the other, so that one of them is always intact.
+ * state machine's saved state, and the first segment file that is still in use. There are two copies, which
+ * are written and synced one after the other, so that one of them is always intact.
  */
 import { crc32 } from '../log/crc.ts';
 import { LogCorruptError, LogMissingError } from '../log/log-errors.ts';

@@ -1,8 +1,8 @@
 /**
  * Replaces the state machine and the Raft log with a received snapshot. The state machine is replaced first,
- * durably, and then the log. After a crash in between, the log is behind the image, which the next start
- * detects and repairs (replica-start.ts). The opposite order would leave a gap. The caller suspends the core
- * while the log is replaced.
+ * durably, and then the log. After a crash in between, the log is behind the saved state machine, which the
+ * next start detects and repairs (replica-start.ts). The opposite order would leave a gap. The caller
+ * suspends the Raft core while the log is replaced.
  */
 
 import type { Core } from '../core/core-api.ts';
@@ -25,7 +25,10 @@ export interface InstallerDeps {
   readonly installed: (meta: SnapshotMeta) => void;
 }
 
-/** Resolves to false when the state machine refused it and nothing changed. */
+/**
+ * Installs a snapshot. Resolves with false if the state machine refused it, in which case nothing has
+ * changed.
+ */
 export async function installSnapshot(
   deps: InstallerDeps,
   meta: SnapshotMeta,

@@ -1,11 +1,11 @@
 /**
- * Receives a snapshot on a follower, one transfer at a time. It stores the chunks in order in a spool,
- * acknowledges each stored chunk, verifies the hash over all of them, and only then installs the snapshot.
- * The state machine is not touched before that.
+ * Receives a Raft snapshot on a follower, one transfer at a time. It stores the chunks in order in temporary
+ * storage (the spool), acknowledges each stored chunk, verifies the hash over all of them, and only then
+ * installs the snapshot. The state machine is not touched before that.
  *
  * An interrupted transfer resumes if the same leader offers the same snapshot again. Any other offer replaces
- * it and starts from the beginning. A full disk ends the transfer. Any other disk error causes a rejection,
- * which is fatal.
+ * it and starts from the beginning. A full disk ends the transfer. Any other disk error rejects the returned
+ * promise, which the replica treats as fatal.
  */
 import { sameBytes } from '../log/crc.ts';
 import { isDiskFull } from '../log/reserve-file.ts';

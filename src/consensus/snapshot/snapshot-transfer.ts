@@ -61,8 +61,8 @@ interface Snapshot {
   /** The members that have begun to receive this snapshot and have not finished. */
   readonly receivers: Set<MemberId>;
   /**
-   * When the snapshot was created, or a receiver last acknowledged something. It expires after that, so that
-   * a receiver that is gone for good does not block the compaction of the log forever.
+   * When the snapshot was created, or a receiver last acknowledged something. It expires `keep_ms` later, so
+   * that a receiver that is gone for good does not block the compaction of the Raft log forever.
    */
   used_ms: number;
 }

@@ -56,7 +56,7 @@ export interface Faults {
 
 export const no_faults: Faults = { drop: 0, duplicate: 0, reorder: 0, sync_steps: 0 };
 
-/** One member: its core, its disk, and its state machine (a list of what was applied). */
+/** One member of the Raft group: its core, its disk, and its state machine (a list of what was applied). */
 export interface Member {
   core: Core;
   up: boolean;
@@ -183,7 +183,7 @@ export class TestCluster {
 
   /**
    * Damages the storage of a member that is down. It gets an empty log, and loses its term and vote. It also
-   * loses its state machine's image, unless `keeps_image` is set.
+   * loses its state machine's saved snapshot, unless `keeps_image` is set.
    */
   damage(id: MemberId, keeps_image: boolean): void {
     const member = this.member(id);
@@ -387,7 +387,10 @@ export class TestCluster {
     if (last !== undefined) member.core.applied(last.index);
   }
 
-  /** Election safety, and leader completeness at the moment of election. */
+  /**
+   * Checks two Raft properties: a term has at most one leader, and a newly elected leader has all committed
+   * entries.
+   */
   #checkLeader(id: MemberId, member: Member): void {
     const { role, term, last_index, commit } = member.core.status();
     if (role !== 'leader') return;

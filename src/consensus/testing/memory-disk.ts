@@ -55,7 +55,7 @@ export class MemoryDisk implements LogDisk {
     this.faults = faults;
   }
 
-  /** Operations so far. */
+  /** The number of disk operations so far. */
   get count(): number {
     return this.#count;
   }

@@ -22,7 +22,7 @@ export class MemoryNetwork {
   readonly #up = new Set<string>();
   /** The one-way latency. It may be changed at any time, and frames still arrive in order. */
   latency_ms = 1;
-  /** Share of frames lost. */
+  /** The share of frames that are lost, from 0 to 1. */
   loss = 0;
   /** Sees each frame before it is sent; false drops it. */
   filter: (from: MemberId, to: MemberId, bytes: Uint8Array) => boolean = () => true;

@@ -1,7 +1,8 @@
 /**
- * Scenarios for relay.test.ts, with five voters and many learners in virtual time, on a network whose links
- * can be closed and cut. Each scenario runs in a worker thread, because the test runner tracks every promise,
- * which makes a million of them twenty times as slow.
+ * Scenarios for relay.test.ts, which tests relays: Raft learners that forward ("feed") the leader's entries
+ * to other learners. They have five voters and many learners in virtual time, on a network whose links can be
+ * closed and cut. Each scenario runs in a worker thread, because the test runner tracks every promise, which
+ * makes a million of them twenty times as slow.
  */
 import assert from 'node:assert/strict';
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
@@ -211,7 +212,7 @@ async function cutFromLeader(): Promise<void> {
   assert.ok(below.length > 0);
   cluster.network.cut(1, relay);
   cluster.network.cut(relay, 1);
-  // The relay's learners must be moved sooner than their own timeouts would cause.
+  // The leader must move the relay's learners to other parents before those learners time out themselves.
   const moved = () => below.every((id) => parentOf(cluster, id) !== relay);
   await until(cluster, moved, 5 * heartbeat_ms, 'those below get other parents');
   await cluster.clock.run(1000);

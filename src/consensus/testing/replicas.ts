@@ -181,7 +181,7 @@ export class Cluster {
     return [...this.members.values()].filter((m) => m.replica.status().established);
   }
 
-  /** Waits for an established leader, which must be `id` unless that is 0. */
+  /** Waits for a leader that has applied an entry of its own term. It must be `id`, unless that is 0. */
   async settled(id: MemberId = 0, limit_ms = 20_000): Promise<Member> {
     const found = () => this.leaders().find((m) => id === 0 || m.id === id);
     assert.ok(await this.clock.until(() => found() !== undefined, limit_ms), this.trace('no leader'));

@@ -18,7 +18,10 @@ interface Timer {
  */
 const turns_per_event = 64;
 
-/** mulberry32: 32 bits of state, enough for schedules. */
+/**
+ * Returns a seeded generator of numbers in [0, 1). It uses mulberry32, whose 32 bits of state are enough for
+ * ordering test events.
+ */
 export function seededRandom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -1,4 +1,6 @@
-/** Repeats a request while the CA says that it is busy (RFC 8555, section 6.6). */
+/**
+ * Repeats an ACME request while the certificate authority (CA) says that it is busy (RFC 8555, section 6.6).
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffDelay } from '../../runtime/backoff.ts';
 

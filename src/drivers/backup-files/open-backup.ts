@@ -29,7 +29,10 @@ export async function removeTrees(...paths: string[]): Promise<void> {
   await runCommand(['rm', '-rf', '--one-file-system', '--', ...paths], { timeout_ms: 600_000 });
 }
 
-/** Twice the usual reserve stays free, so that browsing stops before a running backup or snapshot has to. */
+/**
+ * Throws unless `bytes` fit into the directory. Twice the free space that backup transfers must leave
+ * (`reserveOf`) has to remain, so that browsing a backup stops before a running backup or snapshot has to.
+ */
 async function needSpace(directory: string, bytes: number): Promise<void> {
   const { bavail, blocks, bsize } = await statfs(directory);
   const needed_bytes = bytes + 2 * reserveOf(blocks * bsize);

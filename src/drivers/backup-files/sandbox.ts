@@ -13,7 +13,8 @@ for dir in /var/tmp /dev/shm /run; do mount -n -t tmpfs -o ro,mode=755 none "$di
 exec "$@"`;
 
 export async function sandboxedGuestfish(directory: string, use_kvm: boolean): Promise<readonly string[]> {
-  // If the device belongs to root's group, libguestfs falls back to emulation.
+  // If /dev/kvm belongs to root's group, guestfish is not given that group, and libguestfs falls back to
+  // emulation.
   const kvm_gid = use_kvm ? (await stat('/dev/kvm')).gid : 0;
   const groups = kvm_gid === 0 ? '--clear-groups' : `--groups=${kvm_gid}`;
   return containedArgv([

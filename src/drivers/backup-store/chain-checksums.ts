@@ -1,4 +1,7 @@
-/** Opens, checks and rebuilds the checksum files of a chain. */
+/**
+ * Opens, checks and rebuilds the checksum files of a backup chain, which is a full backup and the incremental
+ * backups that build on it.
+ */
 
 import { DriverError } from '../types.ts';
 import { runTransfer } from './run-transfer.ts';

@@ -1,6 +1,7 @@
 /**
- * The layout of the "held" blocks, which are the blocks received so far in an unfinished transfer. They are
- * stored in sparse files, each at its offset on the disk. This module does no I/O.
+ * The layout of the "held" blocks, which are the disk blocks that an unfinished transfer from another cluster
+ * has delivered so far. They are stored in sparse files, each at its offset on the disk. A block is one qcow2
+ * cluster. This module does no I/O.
  */
 
 import { cluster_bytes } from './transfer/cluster-map.ts';
@@ -32,7 +33,7 @@ export function heldRuns(clusters: readonly number[]): readonly HeldRun[] {
 }
 
 /**
- * Returns the space that a transfer must leave free. The target may share its file system with a node's state
- * and with guests' disks.
+ * Returns the number of bytes that a transfer must leave free in a file system of this size. The backup
+ * directory may share its file system with a node's state and with guests' disks.
  */
 export const reserveOf = (total_bytes: number): number => Math.min(2 * 2 ** 30, total_bytes / 10);

@@ -15,7 +15,10 @@ const pause_ms = 1_000;
 const refusal =
   /status code: 4(?!08|29)\d\d|\b40[0-4] [A-Z]|not found|does not exist|x509|gave HTTP response/;
 
-/** Returns the time after which an idle connection is replaced. It is well below the target's timeout. */
+/**
+ * Returns the number of seconds after which rclone replaces an idle connection: a third of the backup
+ * target's timeout, but at least 20.
+ */
 export const silenceLimitS = (timeout_s: number): number => Math.max(20, Math.floor(timeout_s / 3));
 
 /**

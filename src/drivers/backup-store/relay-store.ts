@@ -1,6 +1,6 @@
 /**
- * A backup target in a directory of another node. The agent passes the data between the transfer process and
- * the mesh.
+ * A backup target in a directory of another node. The agent relays the data between the local child process
+ * that reads or writes the backup file (the transfer process) and the connection to that node.
  */
 
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-/** Runs the transfer process for one file, and kills it when it stalls. */
+/** Runs the child process that transfers one backup file, and kills it when it stalls. */
 
 import { fileURLToPath } from 'node:url';
 import { caVariables } from '../outbound/site-settings.ts';

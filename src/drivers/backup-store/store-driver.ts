@@ -1,4 +1,7 @@
-/** Copies disks to chains of qcow2 files in a target, and back. */
+/**
+ * Copies disks to a backup target and back. A disk is stored as a chain of qcow2 files: one for the full
+ * backup, and one for each incremental backup.
+ */
 
 import type { DiskExport } from '../nbd/disk-reader.ts';
 import type { DiskAccess } from '../storage/types.ts';

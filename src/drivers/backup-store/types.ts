@@ -1,4 +1,7 @@
-/** The driver interface for backup targets: directories and S3 buckets that hold chains of qcow2 files. */
+/**
+ * The driver interface for backup targets, which are directories and S3 buckets. They store each disk as a
+ * chain of qcow2 files: one for the full backup, and one for each incremental backup.
+ */
 
 import type { BlockChecksum } from '../nbd/block-checksums.ts';
 import type { DiskAccess } from '../storage/types.ts';
@@ -17,8 +20,8 @@ export interface BackupEntry {
   readonly project?: string;
   readonly time: number;
   /**
-   * The cluster that made the backup, and the index of its Raft log at that time. Earlier releases did not
-   * record this.
+   * The cluster that made the backup, and the index of its Raft log at that time, which orders backups
+   * independently of the clock. Earlier releases did not record this.
    */
   readonly log?: { readonly cluster_uuid: string; readonly index: number };
   /**
@@ -29,10 +32,16 @@ export interface BackupEntry {
   readonly kind: 'full' | 'incremental';
   /** The size of the backup's own files, without the backups that it builds on. */
   readonly size_bytes: number;
-  /** Why it is not incremental. */
+  /**
+   * A message that says why a full backup was made instead of an incremental one. Null for an incremental
+   * backup, and for one whose manifest is unreadable.
+   */
   readonly full_reason: string | null;
   readonly consistency: 'stopped' | 'frozen' | 'crash';
-  /** Why it cannot be restored, as far as a listing shows that. */
+  /**
+   * A message that says why the backup cannot be restored, or null if listing the backups has shown no
+   * problem.
+   */
   readonly problem: string | null;
   readonly verified: Verification | null;
 }
@@ -59,14 +68,17 @@ export interface RcloneEndpoint {
   readonly timeout_s: number;
 }
 
-/** How the transfer process reaches the data of one file. */
+/** How the child process that transfers a backup file reaches that file. */
 export type Endpoint = { readonly filters?: Filters } & (
   | { readonly kind: 'file'; readonly path: string }
   | RcloneEndpoint
   | { readonly kind: 'socket'; readonly path: string }
 );
 
-/** A target. It has one folder for each instance. Every call ends in bounded time. */
+/**
+ * Access to the files of a backup target, which has one folder for each instance. Every call ends in bounded
+ * time.
+ */
 export interface BackupStore {
   /** The suffix of the large files that this store writes, which shows their compression and encryption. */
   readonly suffix?: FileSuffix;
@@ -140,8 +152,8 @@ export interface Layer extends HashedFile {
    */
   readonly stored?: StoredAs;
   /**
-   * The size of the disk when the file was written, if it has grown since. Only recovery points have such
-   * files.
+   * The size of the disk when the file was written, if it has grown since. Only backups that were replicated
+   * from another cluster ("recovery points") have such files.
    */
   readonly disk_bytes?: number;
 }
@@ -193,7 +205,8 @@ export interface DiskDestination {
    */
   readonly first?: number;
   /**
-   * Registers the process that writes the disk for fencing. The process writes nothing until this resolves.
+   * Registers the process that writes the disk, so that it is killed if this host may no longer write to the
+   * disk (fencing). The process writes nothing until this resolves.
    */
   readonly admit?: (pid: number) => Promise<void>;
   /** Runs when the disk is open, before the first write. */

@@ -1,6 +1,7 @@
 /**
  * Carries out on this host what an operator requests from another node: running a shell command, running a
- * restricted command, or copying a file.
+ * restricted command (a program that the host's administrator has put into `restricted_dir`), or copying a
+ * file.
  *
  * Every command has a timeout, and only the end of its output is kept. A copied file appears completely or
  * not at all.

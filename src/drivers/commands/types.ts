@@ -22,7 +22,8 @@ export interface CommandDriver {
     signal: AbortSignal,
   ): Promise<{ readonly code: number; readonly output: string }>;
   /**
-   * Runs one of the operator's restricted commands, without arguments, and resolves with its output.
+   * Runs a program from this host's directory of restricted commands, without arguments, and resolves with
+   * its output.
    * @throws DriverError `invalid` if there is no such command, or if somebody other than root could have
    * changed it
    */

@@ -1,6 +1,6 @@
 /**
- * The files of an export while another host sends them. They stay open, so a late write for an abandoned
- * attempt cannot reach the files of the next one.
+ * Writes the files of an export (a local backup of an instance) while another host sends them. The files stay
+ * open, so a late write for an abandoned attempt cannot reach the files of the next attempt.
  */
 
 import { dirname, join } from 'node:path';

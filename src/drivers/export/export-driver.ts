@@ -15,7 +15,10 @@ import { createDraft } from './draft.ts';
 import type { BackupDriver } from './types.ts';
 
 const description_file = 'instance.json';
-/** Ganeti's exports have only this description. */
+/**
+ * The description of an export in Ganeti's format. An export that Ganeti made has only this file, and no
+ * `instance.json`.
+ */
 const config_file = 'config.ini';
 const settled_ms = 1_000;
 const name_rule = /^[a-z0-9][a-z0-9._-]*$/i;

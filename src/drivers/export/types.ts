@@ -12,7 +12,7 @@ export interface ChunkReader {
   read(offset: number): Promise<Uint8Array | null>;
 }
 
-/** The files of a backup that is being written. What is not written reads as zeros. */
+/** The files of a backup that is being written. Ranges that are never written read as zeros. */
 export interface Draft {
   /** @param bytes at most one chunk */
   write(file: string, offset: number, bytes: Uint8Array): Promise<void>;
@@ -36,7 +36,10 @@ export interface BackupDriver {
   /** Returns a counter that increases whenever this driver completes or removes a backup. */
   changes(): number;
   directoryOf(name: string): string;
-  /** Reads a description in any directory; null if the file does not exist. */
+  /**
+   * Reads a small text file, such as the description of a backup, from any path. Resolves with null if the
+   * file does not exist.
+   */
   readText(path: string): Promise<string | null>;
   /** Returns the size of a disk dump in bytes, or null unless it is a regular file. */
   dumpSize(path: string): Promise<number | null>;
@@ -50,7 +53,10 @@ export interface BackupDriver {
   describe(name: string): Promise<string | null>;
   /** Starts a new, empty backup. The previous backup stays until the new one is complete. */
   begin(name: string): Promise<void>;
-  /** Like {@link begin}, for writing through {@link draft}. It ends any other attempt. */
+  /**
+   * Like {@link begin}, for writing through {@link draft}. `attempt` identifies this try, and any other open
+   * attempt for the same backup is abandoned.
+   */
   openDraft(name: string, attempt: string): Promise<void>;
   /**
    * Returns the files of an attempt that {@link openDraft} has begun.

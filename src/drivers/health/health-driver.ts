@@ -2,8 +2,8 @@
  * Detects definite faults of this host: memory errors, a file system that has become read-only, a disk that
  * reports that it is failing, and anything that the operator's own program reports.
  *
- * If a source cannot be queried, its last result is kept. The checks leave nothing behind on the host, never
- * wake a sleeping disk, and always end in bounded time.
+ * If one of these checks cannot be carried out, its last result is kept. The checks leave nothing behind on
+ * the host, never wake a sleeping disk, and always end in bounded time.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,7 +23,10 @@ export interface HealthDriverOptions {
    */
   readonly program: string;
   readonly program_timeout_ms: number;
-  /** Called when a source cannot be queried. It is not called again while the reason stays the same. */
+  /**
+   * Called with the error message when a check cannot be carried out. It is not called again for that check
+   * while the message stays the same.
+   */
   onWarning(text: string): void;
   /** This and the next two options are for tests only. */
   readonly edac_dir?: string;

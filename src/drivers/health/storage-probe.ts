@@ -42,15 +42,15 @@ async function withMarker<T>(directory: string, use: (name: string) => Promise<T
     await (is_local ? writeLocally(path, 'wx') : files.withFile(path, 'wx', fill));
     return await use(name);
   } finally {
-    // Ignore a failure to remove the marker. It must not hide an earlier error, and a leftover marker does no
-    // harm.
+    // Ignore a failure to remove the test file. It must not hide an earlier error, and a leftover file does
+    // no harm.
     await (is_local ? rm : files.rm)(path, { force: true }).catch(() => undefined);
   }
 }
 
 /**
- * Writes an unnamed test file. On the root file system this is done without the storage helper process, so
- * that an idle node does not need that process.
+ * Writes an unnamed test file. Other file systems may hang, so they are accessed through a helper process
+ * (`filesIn`). The root file system is written directly, so that an idle node does not need that process.
  */
 async function writeUnnamed(directory: string): Promise<void> {
   if (!(await isOnRootFileSystem(directory)))

@@ -27,9 +27,15 @@ export interface HostCheckSettings {
   /** The storage directory, or null if its disk template is not enabled. */
   readonly file_storage_dir: string | null;
   readonly shared_file_storage_dir: string | null;
-  /** False if only fake guests run here, so that QEMU is not needed. */
+  /**
+   * False if this host uses only the fake hypervisor, which simulates guests for tests, so that QEMU is not
+   * needed.
+   */
   readonly qemu: boolean;
-  /** Disks of guests appear here as block devices that the host's LVM would scan. */
+  /**
+   * True if the disks of guests appear on this host as block devices. The host's LVM must then be kept from
+   * scanning them, or it may activate the guests' own volume groups.
+   */
   readonly guest_devices?: boolean;
 }
 
@@ -37,8 +43,8 @@ export interface HostCheckContext {
   /** TCP ports that must be free. */
   readonly ports: readonly number[];
   /**
-   * Resolves with why KVM does not work although its device exists, or with '' if it works. If it is
-   * undefined, only the device is checked.
+   * Resolves with a message that says why KVM does not work although /dev/kvm exists, or with '' if it works.
+   * Without this function, only the existence of the device is checked.
    */
   readonly kvmProblem?: () => Promise<string>;
   /** Tests only: where /dev, /proc and /sys are. */
@@ -127,7 +133,10 @@ async function checkDhcpChecksums({ root = '' }: HostCheckContext): Promise<Resu
   );
 }
 
-/** The type of the file system that `directory` is on, or the problem. */
+/**
+ * Returns the type of the file system that `directory` is on. If the directory is missing or not writable,
+ * returns a failed check result instead.
+ */
 async function fileSystemOf(directory: string, missing: Result): Promise<string | Result> {
   if ((await run('test', '-d', directory)).code !== 0) return missing;
   if ((await run('test', '-w', directory)).code !== 0)

@@ -85,7 +85,10 @@ export function parseDiskStats(text: string): readonly DiskStats[] {
   });
 }
 
-/** Reads /proc/net/dev. Directions are the host's. */
+/**
+ * Parses /proc/net/dev into counters by interface name. "Receive" and "transmit" are from the host's point of
+ * view.
+ */
 export function parseInterfaces(text: string): ReadonlyMap<string, TrafficCounters> {
   return new Map(
     [...text.matchAll(/^ *([^\s:]+):(.*)$/gm)].map(([, name = '', columns = '']) => {
@@ -115,7 +118,7 @@ function physicalInterfaces(): HostCounters['interfaces'] {
     .filter(([ifname]) => ifname !== 'lo' && !isGuestInterface({ ifname }))
     .map(([name, counters]) => ({ name, ...counters }));
   const physical = own.filter(({ name }) => existsSync(`/sys/class/net/${name}/device`));
-  // A host in a container or a lab has only virtual interfaces.
+  // A host that runs in a container or a network namespace has only virtual interfaces.
   return physical.length > 0 ? physical : own.filter(({ name }) => !/^(br|ifb)/.test(name));
 }
 

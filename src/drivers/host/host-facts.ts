@@ -32,7 +32,10 @@ export interface HostFacts {
   /** Creates an empty file if it is missing. It never rejects. */
   mark(path: string): Promise<void>;
   hasInterface(name: string): boolean;
-  /** Whether packets that arrive on an uplink are forwarded. */
+  /**
+   * Returns whether the host forwards IP packets that arrive on its own network interfaces, as opposed to
+   * those of guests.
+   */
   forwards(family: 4 | 6): boolean | Promise<boolean>;
   /**
    * Returns whether no cgroup freezer is usable. It is always false for an agent without root, which is not
@@ -41,11 +44,11 @@ export interface HostFacts {
   lacksFreezer(): boolean;
   isWatchdogDisabled(): boolean;
   /**
-   * Returns the keeper's resource limits that are not unlimited, under systemd's names. Guests inherit these
-   * limits and can run into them.
+   * Returns the systemd names (such as `LimitFSIZE`) of the resource limits that are set on this agent's
+   * parent, the supervisor process that starts guests. Guests inherit these limits and can run into them.
    */
   guestLimits(): readonly string[];
-  /** @throws DriverError if this host cannot create taps */
+  /** @throws DriverError if this host cannot create tap devices for the NICs of guests */
   checkTun(): void;
   readonly firewall: HostFirewall;
 }

@@ -23,8 +23,9 @@ export interface Tracking {
    */
   readonly since: string | null;
   /**
-   * The token that was passed when the guest was stopped. By giving it here, the caller asserts that nothing
-   * has written to the guest's disks since. A token can be used only once.
+   * The token that was passed to the driver's `stop` when the guest was stopped. By giving it here, the
+   * caller asserts that nothing has written to the guest's disks since, so that the changes recorded before
+   * the stop are still complete. A token can be used only once.
    */
   readonly stop_token?: string | undefined;
 }
@@ -49,7 +50,10 @@ export interface ServeOptions {
 }
 
 export interface Instant {
-  /** Why the changes after {@link Tracking.since} are unknown. Null if every export has its bitmap. */
+  /**
+   * A message that says why the changes after {@link Tracking.since} are unknown. Null if every export has a
+   * dirty bitmap of those changes.
+   */
   readonly untracked: string | null;
   /** How long the guest's writes were held back to fix the instant. */
   readonly paused_ms: number;
@@ -88,7 +92,10 @@ export interface CarriedChanges {
   ): Promise<readonly (readonly ChangedRange[])[] | null>;
 }
 
-/** A guest has at most one capture. A slow or absent reader never slows the guest down. */
+/**
+ * The operations on the capture of a guest, which has at most one at a time. A slow or absent reader never
+ * slows the guest down.
+ */
 export interface DiskCapture {
   readonly carried?: CarriedChanges;
   /**

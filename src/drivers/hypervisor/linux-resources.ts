@@ -15,7 +15,7 @@ import type { HostResources, HugePages, NumaResources } from './types.ts';
 
 type Cpus = Pick<HostResources, 'cpus' | 'topology'>;
 
-/** Read once, because that takes several files per CPU. */
+/** The host's CPU count and topology. They are read only once, because that takes several files per CPU. */
 let known_cpus: Cpus | undefined;
 
 function readCpus(): Cpus {

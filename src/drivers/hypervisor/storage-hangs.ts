@@ -25,8 +25,9 @@ export interface StuckProcess {
   /** Removes the guest's network interfaces, which the kernel would otherwise keep serving. */
   disconnect(): Promise<void>;
   /**
-   * Makes the keeper freeze the process. Otherwise the watchdog would reset the host because of this process
-   * when the lease next expires.
+   * Makes the keeper, the host's supervisor process, freeze the guest's process. Otherwise that process would
+   * count as a guest that may still run, and the watchdog would reset the host when the node's lease next
+   * expires.
    */
   hold(): Promise<void>;
 }

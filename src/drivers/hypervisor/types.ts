@@ -19,8 +19,9 @@ export interface GuestDisk {
   readonly mode: 'rw' | 'ro';
   readonly uuid: string;
   /**
-   * Writes also go to an NBD export on a Unix socket, named by the disk's uuid. A write is acknowledged when
-   * both copies have it, or when the export returns an error.
+   * Set if the disk is mirrored to a replica on another node. Writes then also go to the disk gate, the local
+   * process that forwards them to that replica. The gate has an NBD export on a Unix socket, named by the
+   * disk's uuid. A write is acknowledged when both copies have it, or when the export returns an error.
    */
   readonly mirror?: GuestMirror;
   /** True if the disk is opened first and gets its `mirror` later, as on the target of a migration. */
@@ -43,7 +44,10 @@ export interface GuestDisk {
   /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
   readonly slot?: number;
   readonly limits?: DiskLimits;
-  /** Set for a state disk. The guest does not see it as a disk, so it has no place on a bus. */
+  /**
+   * Set for a disk that holds UEFI variables or TPM state. The guest does not see it as a disk, so it has no
+   * place on a bus.
+   */
   readonly role?: DiskRole;
   /** Set by the hypervisor if the disk has moved to another volume since the guest booted. */
   readonly moved?: { readonly times: number; readonly first_uuid: string };
@@ -51,12 +55,18 @@ export interface GuestDisk {
 
 export interface GuestMirror {
   readonly socket: string;
-  /** Where the guest's flushes are sent. Without it, the secondary syncs every write. */
+  /**
+   * The path of the disk gate's socket to which the guest's flushes are sent. Without it, the secondary
+   * replica syncs every write.
+   */
   readonly flush_socket?: string;
   /** True if the disk gates replicate discards. */
   readonly may_discard?: true;
   readonly size_bytes: number;
-  /** The disk's epoch when the guest was started. */
+  /**
+   * The disk's epoch when the guest was started. The epoch is a counter in the cluster's configuration that
+   * rises whenever a replica of the disk stops counting as in sync.
+   */
   readonly epoch: number;
   /**
    * True if the secondary replica is already identical to the local replica, so that only new writes need to
@@ -79,7 +89,7 @@ export interface GuestSpec {
   readonly name: string;
   readonly epoch: number;
   readonly memory_mib: number;
-  /** The guest can be asked to return memory while it runs. */
+  /** True if the guest has a balloon device, through which it can be asked to return memory while it runs. */
   readonly balloon?: true;
   /** The hotplugged memory modules, set by the hypervisor. `memory_mib` includes them. */
   readonly memory_modules?: readonly MemoryModule[];
@@ -99,8 +109,8 @@ export interface GuestSpec {
   /** The guest gets whole cores or NUMA nodes to itself. Undefined if it shares them. */
   readonly exclusive?: 'cpu' | 'numa';
   /**
-   * All memory is allocated at the start. With `exclusive`, it comes from the NUMA nodes of the guest's
-   * cores.
+   * True if all of the guest's memory is allocated at the start. With `exclusive`, it comes from the NUMA
+   * nodes of the guest's cores.
    */
   readonly exclusive_memory?: true;
   /** The cluster's UID pool, for `security_model=pool`. */
@@ -135,7 +145,10 @@ export interface GuestSpec {
 
 /** An image that an instance boots once, instead of its own operating system. */
 export interface Helper {
-  /** Identifies this run. */
+  /**
+   * Identifies this boot of the helper image, so that {@link HypervisorDriver.endHelper} stops no other guest
+   * of the instance.
+   */
   readonly id: string;
   /** A raw disk image, which is never written. */
   readonly image: string;
@@ -149,7 +162,7 @@ export interface Accelerator {
 }
 
 export interface HostAccelerator extends Accelerator {
-  /** True if emulated guests are not reported as a fault on this host, as in a lab. */
+  /** True if emulated guests are not reported as a fault on this host, as in a test cluster. */
   readonly emulation_allowed: boolean;
 }
 
@@ -161,7 +174,7 @@ export interface GuestPlatform {
   readonly accel: 'kvm' | 'tcg';
   readonly cpu_vendor: string;
   readonly cpu_flags: readonly string[];
-  /** The width of physical addresses that the guest was told. Older agents do not report it. */
+  /** The width of physical addresses that the guest's CPU reports. Older agents do not send it. */
   readonly address_bits?: number;
 }
 
@@ -174,17 +187,17 @@ export interface HostResources {
   /** Includes memory that can be reclaimed. */
   readonly free_memory_mib: number;
   readonly cpus: number;
-  /** Undefined if unknown. */
+  /** The layout of the host's CPUs, or undefined if it is unknown. */
   readonly topology?: {
     readonly threads_per_core: number;
     readonly numa_nodes: number;
     readonly sockets: number;
   };
-  /** Undefined if the host has only one NUMA node. */
+  /** The CPUs and memory of each NUMA node. Undefined if the host has only one NUMA node. */
   readonly numa?: readonly NumaResources[];
   /** The mount points of huge pages. It is set only together with `numa`. */
   readonly hugetlbfs?: readonly string[];
-  /** Undefined if no huge pages are mounted. */
+  /** The free huge pages of each size. Undefined if no huge pages are mounted. */
   readonly huge_pages?: readonly HugePages[];
 }
 
@@ -251,7 +264,7 @@ export interface GuestInfo {
    * fencing would take `paused` as proof that the guest cannot write.
    */
   readonly halt?: GuestHalt;
-  /** The guest is `killed`, and its network interfaces are gone. */
+  /** True if the guest is `killed` and its network interfaces have been removed. */
   readonly is_isolated?: true;
   /** Set if a request to one of the guest's mirrored replicas on this host makes no progress. */
   readonly storage_hang?: StorageHang;
@@ -261,38 +274,43 @@ export interface GuestInfo {
    */
   readonly is_blocked?: true;
   /**
-   * The hypervisor has not reported `state` since the agent started or the guest was thawed, so it may be
-   * wrong.
+   * True if the hypervisor has not reported `state` since the agent started or the guest was thawed, so that
+   * it may be wrong.
    */
   readonly is_state_assumed?: true;
-  /** Excludes memory that the balloon has returned. */
+  /** The memory that the guest has now, without what it has returned through its balloon. */
   readonly memory_mib: number;
   readonly vcpus: number;
   readonly pid: number;
   readonly accel?: Accelerator['accel'];
   /** The TCP port on which VNC or SPICE listens. */
   readonly screen_port?: number;
-  /** Undefined if the guest shares its CPUs. */
+  /** The CPUs and NUMA nodes that the guest has to itself. Undefined if it shares its CPUs. */
   readonly assignment?: Assignment;
   /**
    * The indexes of disks that ran out of space. The guest is paused until
    * {@link HypervisorDriver.retryWrites} succeeds.
    */
   readonly full_disks?: readonly number[];
-  /** The uuids of mirrored disks with {@link MirrorJob.own_failed}. */
+  /**
+   * The uuids of the mirrored disks whose replicas on this host have failed ({@link MirrorJob.own_failed}).
+   */
   readonly failed_disks?: readonly string[];
   /**
    * The UUIDs of the disks whose errors have paused the guest. Only {@link GuestMirroring.retry} resumes it.
    */
   readonly paused_by_disks?: readonly string[];
-  /** The node that was given to {@link GuestMirroring.switchTo}. */
+  /**
+   * Set if the guest uses only its secondary replicas, after {@link GuestMirroring.switchTo}. It is the node
+   * that has them.
+   */
   readonly switched_to?: string;
-  /** The keeper has frozen the guest on request. */
+  /** True if the keeper, the host's supervisor process, has frozen the guest because it was asked to. */
   readonly held?: boolean;
 }
 
 export interface SpiceEndpoint {
-  /** Empty if it listens on all addresses of its host. */
+  /** The address on which SPICE listens, or '' if it listens on all addresses of its host. */
   readonly host: string;
   readonly port: number;
   /** The CA certificate in PEM if the port uses TLS; otherwise null. */
@@ -337,13 +355,13 @@ export interface MigrationLimits {
 export interface MigrationProgress {
   readonly what: 'disks' | 'memory';
   readonly sent_bytes: number;
-  /** Still to be sent, or to be sent again. */
+  /** The bytes that are still to be sent, or to be sent again. */
   readonly left_bytes: number;
 }
 
 export interface MigrationResult {
   readonly total_ms: number;
-  /** The downtime. */
+  /** The downtime: how long the guest was paused for the migration. */
   readonly stood_ms: number;
   readonly sent_bytes: number;
   /**
@@ -360,7 +378,10 @@ export interface PlugChange {
   readonly nics: boolean;
   /** The net number of added devices. */
   readonly more: number;
-  /** The guest must remain able to migrate to hosts below feature level 3. */
+  /**
+   * True if the cluster is below feature level 3, so that the guest must remain able to migrate to hosts with
+   * an older release.
+   */
   readonly older_hosts?: boolean;
 }
 
@@ -481,9 +502,9 @@ export interface Resize {
 export type DisksOpened = ((disk_uuid?: string) => Promise<void>) | undefined;
 
 export interface BalloonSetting {
-  /** The guest's maximum minus its target. */
+  /** The guest's maximum memory minus the memory that the balloon is set to leave it. */
   readonly withheld_mib: number;
-  /** An administrator chose this size, so automatic ballooning leaves it alone. */
+  /** True if an administrator chose this size, so that automatic ballooning leaves it alone. */
   readonly manual?: true;
 }
 
@@ -509,7 +530,10 @@ export interface AutomaticBalloon {
    * guest.
    */
   inspect(name: string): Promise<BalloonReading>;
-  /** Sets a target that is not manual, and does not wait for the guest. */
+  /**
+   * Sets the memory that the guest should have, without marking that size as an administrator's choice. It
+   * does not wait for the guest.
+   */
   ask(name: string, memory_mib: number): Promise<void>;
 }
 
@@ -567,7 +591,7 @@ export interface GuestMirroring {
 export interface DiskMoveProgress {
   readonly done_bytes: number;
   readonly total_bytes: number;
-  /** Everything is copied, so {@link DiskMoves.join} can be called. */
+  /** True if everything is copied, so that {@link DiskMoves.join} can be called. */
   readonly ready: boolean;
 }
 
@@ -580,8 +604,9 @@ export interface DiskMoves {
   /** Rejects if a copy has failed. */
   progress(name: string): Promise<DiskMoveProgress>;
   /**
-   * Pauses the guest briefly. When it resolves, the new volumes durably have all data, and until
-   * {@link settle} a write or flush succeeds only if it succeeds on both volumes.
+   * Makes the guest write to both the old and the new volumes, and pauses it briefly for that. When it
+   * resolves, the new volumes durably have all data, and until {@link settle} a write or flush succeeds only
+   * if it succeeds on both volumes.
    */
   join(name: string): Promise<void>;
   /**
@@ -665,12 +690,16 @@ export interface Remains {
 export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   readonly name: string;
   capabilities(): Promise<Capabilities>;
-  /** Called for every lease renewal, so it must be fast. */
+  /**
+   * Returns the host's memory and CPUs. It is called for every heartbeat that the node sends to the leader,
+   * so it must be fast.
+   */
   resources(): Promise<HostResources>;
   /** @throws DriverError `invalid`, naming the parameter, the value and what was expected */
   validate(hvparams: GuestSpec['hvparams']): void;
   /**
-   * Starts a guest. It refuses if a guest of that name is running with another UUID or epoch.
+   * Starts a guest. It refuses if a guest of that name is running with another UUID or epoch (the counter
+   * that rises when an instance changes its owner).
    * @param options With `paused`, the guest is created without starting its CPUs. With `here`, the call fails
    * unless the guest's process already exists.
    */
@@ -683,8 +712,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * process has provably ended and its NICs are down.
    * @param pause_first Whether a guest with mirrored disks is paused before it is killed, which may take
    * seconds. The default is true unless the timeout is 0.
-   * @param stop_token A capture that presents this token may use the guest's dirty bitmaps afterwards, on any
-   * kind of storage.
+   * @param stop_token If given, the guest's dirty bitmaps are kept on any kind of storage. A backup that
+   * later presents the same token may use them to find the changed blocks.
    * @returns the final state of its mirrored disks if it could be paused first, and otherwise only the disks
    * known to have failed
    */
@@ -705,7 +734,7 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   /**
    * Runs `act` while the guest is paused and its writes are flushed. The guest continues after `limit_ms` at
    * the latest. Rejects unless it was paused all the time. If the agent dies meanwhile, the next agent
-   * resumes the guest under a lease.
+   * resumes the guest once the node has a lease, which is the leader's permission to run guests.
    */
   whilePaused?(name: string, limit_ms: number, act: () => Promise<void>): Promise<void>;
   /**
@@ -724,7 +753,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   /** Removes the sockets, logs and taps of a guest that is gone. */
   cleanup(name: string): Promise<void>;
 
-  // This member and all that follow are optional. A driver omits those that do not apply to it.
+  // Finds and cleans up what ended guests have left on this host. This member and all that follow are
+  // optional. A driver omits those that do not apply to it.
 
   readonly remains?: Remains;
   /** The contents of a new UEFI variable store. */
@@ -756,7 +786,10 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * check.
    */
   dryStart?(guest: GuestSpec): Promise<readonly string[]>;
-  /** Whether a process of this guest has outlived an earlier keeper, because it waits for its storage. */
+  /**
+   * Returns whether a killed process of this guest still exists, because it waits for its storage, although
+   * the keeper that started it has since been replaced.
+   */
   hasOrphan?(name: string): Promise<boolean>;
   /**
    * Makes a guest with `full_disks` retry its writes. Does nothing for other guests, or after a
@@ -780,7 +813,10 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * Returns the NICs of all guests of this driver. A driver whose NICs cannot be filtered omits this method.
    */
   attachedNics?(): Promise<readonly AttachedNic[]>;
-  /** Empties the first CD-ROM drive of a running guest. */
+  /**
+   * Empties the first CD-ROM drive of a running guest, and the second if it holds an ISO from the image
+   * catalog.
+   */
   eject?(name: string): Promise<void>;
   /** A VNC server without a password, for the agent to relay. */
   screen?(name: string): ConsoleInfo;

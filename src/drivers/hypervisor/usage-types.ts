@@ -35,17 +35,20 @@ export interface NicCounters extends TrafficCounters {
 export interface GuestCounters {
   readonly name: string;
   readonly uuid: string;
-  /** Changes whenever the counters start again from zero. */
+  /**
+   * Identifies this run of the guest, such as by its PID. It changes whenever the counters start again from
+   * zero.
+   */
   readonly run: number;
   readonly vcpus: number;
-  /** Includes the hypervisor's own work for the guest. */
+  /** The CPU time that the guest has used, including the hypervisor's own work for it. */
   readonly cpu_s: number;
   /** How long its vCPUs were ready to run but waited for a host CPU. Null if unknown. */
   readonly steal_s: number | null;
   readonly memory_total_bytes: number;
   /** The host memory that it occupies. */
   readonly memory_used_bytes: number;
-  /** Empty if the hypervisor does not tell, or did not answer in time. */
+  /** The counters of each disk. Empty if the hypervisor does not report them, or did not answer in time. */
   readonly disks: readonly DiskCounters[];
   /** Only NICs with an interface on the host are counted. */
   readonly nics: readonly NicCounters[];

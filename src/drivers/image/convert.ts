@@ -1,7 +1,7 @@
 /**
- * Writes an image file of any format to a volume. Two processes share the work. An unprivileged qemu-nbd
- * parses the image and cannot reach the volume. qemu-img copies raw data from it to the volume, and is the
- * one that the keeper fences.
+ * Writes an image file of any format to a volume. Two processes share the work. An unprivileged qemu-nbd (the
+ * "parser") parses the image and cannot reach the volume. qemu-img copies raw data from it to the volume.
+ * Only qemu-img is registered for fencing, which stops its writes if another host may take the volume over.
  */
 
 import { existsSync } from 'node:fs';
@@ -22,8 +22,8 @@ import { isRoot, parser_env, parser_input, parser_uid, unprivileged } from './un
 const start_timeout_ms = 60_000;
 const poll_ms = 5;
 /**
- * This timeout is only a fallback. The job's step that writes the image ends the copy sooner if it is
- * canceled.
+ * The timeout for the copy. It is only a fallback, because canceling the job that writes the image ends the
+ * copy sooner.
  */
 const copy_timeout_ms = 86_400_000;
 /** This limit is only a fallback, because qemu-nbd is stopped when the copy ends. */

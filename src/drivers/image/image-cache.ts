@@ -1,6 +1,6 @@
 /**
- * This host's cache of catalog images. A file `DIR/UUID` is complete and verified. The files `DIR/UUID.*` are
- * temporary.
+ * This host's cache of the images in the cluster's catalog. A file `DIR/UUID` is complete and verified. The
+ * files `DIR/UUID.*` are temporary.
  */
 
 import { dirname, join } from 'node:path';
@@ -102,7 +102,7 @@ export class FileImageCache implements ImageCache {
         return { ...shape, sha256, file_bytes };
       } finally {
         // Keep the partial download after an abort, so that an agent that is being stopped can continue it
-        // later. If the job was canceled, its undo step removes the files.
+        // later. If the job was canceled, its rollback removes the files.
         if (!task.signal.aborted) await this.#files.rm(download, { force: true });
         await this.#files.rm(unpacked, { force: true });
       }

@@ -54,7 +54,10 @@ const notWhole = (): Error =>
     'it refers to other files (a backing file, a data file or separate extents); if you trust it, make one file of it with qemu-img convert',
   );
 
-/** @param path a file that everybody may read */
+/**
+ * Returns the format of an image file and the size of the disk in it.
+ * @param path The file. It must be readable for all users, because an unprivileged qemu-img examines it.
+ */
 export async function inspectImage(path: string, signal: AbortSignal): Promise<ImageShape> {
   const files = filesFor(path);
   const { size } = await files.stat(path);

@@ -1,5 +1,6 @@
 /**
- * Converts an untrusted image of any format into a sparse raw file, with the same precautions as for a disk.
+ * Converts an untrusted image of any format into a sparse raw file. As when an image is written to a guest's
+ * disk, it is parsed without privileges, and is refused if it refers to other files.
  */
 
 import { constants } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Writes pieces to a sparse file, without filling its file system, which may also hold the Raft log. */
+/**
+ * Writes the pieces of an image to a sparse file, without filling its file system, which may also hold the
+ * Raft log.
+ */
 
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';

@@ -16,7 +16,10 @@ export interface ImagePiece {
 }
 
 export interface ImageTask {
-  /** The quota that is left for an image that is unpacked into the cache. */
+  /**
+   * The disk quota that the image's project has left, in bytes. An image that is larger when it is unpacked
+   * is refused.
+   */
   readonly max_bytes?: number;
   readonly signal: AbortSignal;
   /** @param total_bytes null if it is not known */
@@ -31,7 +34,10 @@ export interface ImageTarget {
   /** A path or a URI. */
   readonly path: string;
   readonly size_mib: number;
-  /** Registers the writing process for fencing. It is present if another host can take the volume over. */
+  /**
+   * Registers the writing process for fencing, which stops its writes if this host may no longer write to the
+   * volume. It is present if another host can take the volume over.
+   */
   readonly admit?: WriteFence['admit'];
   /** Runs when the volume is open on this host, before it is written. */
   readonly opened?: () => Promise<void>;
@@ -40,7 +46,7 @@ export interface ImageTarget {
 /** An image that has passed all checks that are possible before it is written. */
 export type OpenImage =
   | { readonly kind: 'stream'; readonly pieces: AsyncIterable<ImagePiece> }
-  /** The caller syncs the volume afterwards. */
+  /** An image file that `writeTo` converts onto a volume. The caller syncs the volume afterwards. */
   | { readonly kind: 'file'; readonly disk_bytes: number; writeTo(target: ImageTarget): Promise<void> };
 
 /** The files of catalog images on this host. A file that is present is complete and was verified. */
@@ -60,7 +66,7 @@ export interface ImageCache {
     task: ImageTask,
   ): Promise<void>;
   read(uuid: string, offset: number, length: number): Promise<Uint8Array>;
-  /** Removes the files, complete or not, of all other images. */
+  /** Removes the files, complete or not, of all images whose UUIDs `isWanted` rejects. */
   keepOnly(isWanted: (uuid: string) => boolean): Promise<void>;
 }
 

@@ -6,14 +6,20 @@
 import { containedArgv } from '../process/contained-argv.ts';
 import { default_path, requireProgram } from '../process/program-path.ts';
 
-/** Debian reserves this id and gives it to no account. It is not `nobody`, which other services use. */
+/**
+ * The user ID under which images are parsed. Debian reserves this ID and gives it to no account. It is not
+ * `nobody`, which other services use.
+ */
 export const parser_uid = 65_533;
 /**
  * The name by which a parser opens the image. The kernel checks the file's mode, but not that of its
  * directories.
  */
 export const parser_input = '/proc/self/fd/3';
-/** The C library would otherwise reserve 64 MiB of the address space for each thread. */
+/**
+ * The environment of the parsing programs. Without `MALLOC_ARENA_MAX`, the C library would reserve 64 MiB of
+ * their limited address space for each thread.
+ */
 export const parser_env = { PATH: default_path, LC_ALL: 'C', MALLOC_ARENA_MAX: '1' } as const;
 
 const limits = [`--as=${4 * 2 ** 30}`, '--fsize=4096', '--core=0'];

@@ -11,7 +11,7 @@ export interface Upload {
   readonly id: string;
   /** The name that the image will get. */
   readonly name: string;
-  /** The project that will own the image. */
+  /** The project (tenant) that will own the image. */
   readonly project_uuid?: string;
   readonly size_bytes: number;
   readonly checksum: string | null;

@@ -1,10 +1,12 @@
 /**
- * Adds the master IP to this host and removes it, through Ganeti's script interface. An operator's script can
- * replace the built-in script, and gets the same arguments and environment. When `stop` has resolved or
- * rejected, the address is off this host, unless the error says otherwise. A script that hangs is killed.
+ * Adds the master IP, the address that follows the cluster's leader, to this host and removes it, through
+ * Ganeti's script interface. An operator's script can replace the built-in script, and gets the same
+ * arguments and environment. When `stop` has resolved or rejected, the address is off this host, unless the
+ * error says otherwise. A script that hangs is killed.
  *
- * `start` does not check whether another host still answers on the address. The caller's lease rules that
- * out, and a probe would delay every takeover.
+ * `start` does not check whether another host still answers on the address. The caller rules that out by
+ * waiting until the previous leader's time-limited right to the address has ended, and a check would delay
+ * every takeover.
  */
 
 import { isIP } from 'node:net';

@@ -1,4 +1,7 @@
-/** Checks whether the interface of the master IP is up and connected to a network. */
+/**
+ * Checks whether the interface for the master IP, the address that follows the cluster's leader, is up and
+ * connected to a network.
+ */
 import { listed } from '../network/host-commands.ts';
 import { isGuestInterface } from '../network/tap.ts';
 import type { NetdevState } from './types.ts';

@@ -1,4 +1,6 @@
-/** The driver interface for the master IP address. */
+/**
+ * The driver interface for the master IP, an address that moves to whichever node is the cluster's leader.
+ */
 
 export interface MasterIpParams {
   readonly netdev: string;

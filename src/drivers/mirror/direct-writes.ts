@@ -1,6 +1,6 @@
 /**
- * Waits for the direct writes that a process has left behind. With io_uring, it can exit while they are still
- * in flight.
+ * Waits for the direct (O_DIRECT) writes to a file or block device that an ended process has left behind.
+ * With io_uring, a process can exit while its writes are still in flight.
  */
 import { readFile, realpath } from 'node:fs/promises';
 import { basename } from 'node:path';

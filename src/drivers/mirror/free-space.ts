@@ -1,4 +1,6 @@
-/** Checks whether a replica that could not be written is worth another attempt. */
+/**
+ * Checks whether a mirrored disk's replica that could not be written is worth another attempt at a resync.
+ */
 
 import { constants } from 'node:fs';
 import { because } from '../../errors/error-info.ts';

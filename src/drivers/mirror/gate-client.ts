@@ -1,6 +1,7 @@
 /**
- * Sends commands to the disk gate as JSON lines over its control socket (docs/internals/mirror.md). Every
- * command has a timeout.
+ * Sends commands to the disk gate, the process on each host that replicates the writes of mirrored disks
+ * (docs/internals/mirror.md). The commands are JSON lines on the gate's control socket. Every command has a
+ * timeout.
  */
 
 import { connect, type Socket } from 'node:net';

@@ -1,6 +1,7 @@
 /**
- * The key and the self-signed certificate with which this host's disk gate authenticates itself to other
- * gates. They are created once (docs/internals/mirror.md).
+ * The key and the self-signed certificate with which this host's disk gate, the process that replicates the
+ * writes of mirrored disks, authenticates itself to the gates of other hosts. They are created once
+ * (docs/internals/mirror.md).
  */
 import { createHash, X509Certificate } from 'node:crypto';
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';

@@ -1,5 +1,6 @@
 /**
- * Each host has one disk gate. It is started when it is first needed, as a child of the keeper, the host's
+ * Starts and connects to this host's disk gate, the process that replicates the writes of mirrored disks.
+ * Each host has one gate. It is started when it is first needed, as a child of the keeper, the host's
  * supervisor process.
  */
 
@@ -15,7 +16,10 @@ import { connectGate, type Fields, type GateClient } from './gate-client.ts';
 import { gateKey } from './gate-key.ts';
 
 export interface GateOptions {
-  /** This directory survives reboots. It holds the gate's key and the recorded fencing epochs. */
+  /**
+   * A directory that survives reboots. It holds the gate's key, and the record of the writes that this host
+   * has promised to refuse (promises.ts).
+   */
   readonly data_dir: string;
   /** The directory for the gate's sockets. */
   readonly run_dir: string;

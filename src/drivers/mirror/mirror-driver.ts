@@ -1,8 +1,9 @@
 /**
- * The driver for mirrored disks on a real host. It configures the disk gate for primary and secondary
- * replicas, one call per disk at a time. A restarted gate has lost its configuration, so the caller repeats
- * the calls for any disk that `status` no longer shows. The fencing epochs are kept on disk (promises.ts),
- * and are always recorded before the gate acts on them.
+ * The driver for mirrored disks on a real host. It configures the disk gate, the process that replicates
+ * their writes, for primary and secondary replicas, one call per disk at a time. A restarted gate has lost
+ * its configuration, so the caller repeats the calls for any disk that `status` no longer shows. A disk's
+ * epoch is a counter that rises whenever a replica stops counting as in sync. The epochs up to which this
+ * host refuses writes are kept on disk (promises.ts), and are always recorded before the gate acts on them.
  */
 
 import { rm } from 'node:fs/promises';
@@ -166,8 +167,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
             if ((await gateEntry(gate, 'primary', disk)) !== undefined)
               await gate.ask('remove', { role: 'primary', disk });
           });
-        // The gate removes only sockets that it has created itself, and the keeper holds a socket open for as
-        // long as its file exists.
+        // The gate removes only sockets that it has created itself. The keeper, the host's supervisor
+        // process, holds a socket open for as long as its file exists.
         const socket = socketPath(disk);
         for (const path of [socket, flushSocketOf(socket), unsyncedFileOf(socket)])
           if (path !== null) await rm(path, { force: true });

@@ -1,5 +1,6 @@
 /**
- * The fencing promises that this host has made for each mirrored disk. They last until its replica here is
+ * The fencing promises that this host has made for each mirrored disk. They refer to the disk's epoch, a
+ * counter that rises whenever a replica stops counting as in sync. They last until the disk's replica here is
  * deleted:
  *
  * - Up to `withdrawn_epoch`, this host no longer lets a guest write without its secondary replica.

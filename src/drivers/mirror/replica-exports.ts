@@ -1,7 +1,8 @@
 /**
  * Starts and stops the NBD exports of this host's secondary replicas. Each export is a qemu-storage-daemon
- * that the keeper runs. Every export gets a socket path that was never used before, because a new path tells
- * the gate that no request of the previous export can still reach the disk.
+ * that the keeper, the host's supervisor process, runs. The disk gate (the replication process) writes to it.
+ * Every export gets a socket path that was never used before, because a new path tells the gate that no
+ * request of the previous export can still reach the disk.
  */
 
 import { existsSync } from 'node:fs';
@@ -37,7 +38,11 @@ const poll_ms = 20;
  */
 const malloc_tunables = `glibc.malloc.mmap_threshold=${4 << 20}:glibc.malloc.trim_threshold=${8 << 20}`;
 
-/** The tags of releases up to 0.2.0 lack this mark, and their exports rely on QEMU's FUA. */
+/**
+ * A mark in the tag with which the keeper lists an export's process. It means that the export turns FUA
+ * (force unit access) writes into flushes. Exports that releases up to 0.2.0 started lack it, and rely on
+ * QEMU's own handling of FUA.
+ */
 const flushes_mark = '+flushes';
 
 const exportTag = ({ size_bytes }: MirrorSpec, socket: string): string =>
@@ -115,8 +120,9 @@ export async function exportFor(
   const running = await runningExport(keeper, spec.disk);
   const socket = exportSocket(running?.tag ?? '');
   const known = await gateEntry(gate, 'replica', spec.disk);
-  // A resync by checksums needs a new export. The export is restarted only when the epoch rises, because at
-  // that point no primary is connected whose writes the restart would stall.
+  // A resync by checksums needs a new export. The export is restarted only when the disk's epoch rises, which
+  // happens when a replica stops counting as in sync. At that point no primary is connected whose writes the
+  // restart would stall.
   const unfit = behind && known?.['compares'] === false && Number(known['epoch']) < spec.epoch;
   // An export keeps the size that its file had at its start. The tag includes the size, so a grown disk gets
   // a new export.

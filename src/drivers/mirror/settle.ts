@@ -1,6 +1,6 @@
 /**
- * Prepares a replica for a comparison. Reads must return what is really on the disk, because blocks that
- * compare as equal are not written again.
+ * Prepares a mirrored disk's replica for a comparison with the other replica. Reads must return what is
+ * really on the disk, because blocks that compare as equal are not written again.
  */
 
 import { runCommand } from '../process/run-command.ts';

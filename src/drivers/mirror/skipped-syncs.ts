@@ -1,7 +1,8 @@
 /**
- * Handles the replica exports that releases up to 0.2.0 started, which rely on QEMU's FUA. With QEMU 10 or
- * later, they acknowledge some writes without a sync (see `withoutFua`). A power cut may therefore have lost
- * such writes on a replica that counts as in sync.
+ * Handles the NBD exports of secondary replicas that releases up to 0.2.0 started, which rely on QEMU's
+ * handling of FUA (force unit access) writes. With QEMU 10 or later, they acknowledge some writes without a
+ * sync (see storage/without-fua.ts). A power cut may therefore have lost such writes on a replica that counts
+ * as in sync.
  */
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -22,7 +23,8 @@ export function createSkippedSyncs(
   inTurn: (disk: string, act: () => Promise<void>) => Promise<void>,
 ): SkippedSyncs {
   const path = join(data_dir, 'suspects.json');
-  // The gate keeps its key in `data_dir`, so a host without that directory has never exported a replica.
+  // A host without `data_dir` has never exported a replica, because the first use of a mirrored disk stores a
+  // key there.
   const is_new_host = !existsSync(data_dir);
   async function storeSuspects(disks: Suspects): Promise<void> {
     await mkdir(data_dir, { recursive: true, mode: 0o700 });

@@ -1,7 +1,8 @@
 /**
  * The driver interface for disks that are replicated to a second host. QEMU sends the writes for the
- * secondary replica to its host's disk gate, which relays them to the gate of the other host. A disk's epoch
- * is a counter in the Raft log that fences outdated primaries. A release lets the guest write without its
+ * secondary replica to its host's disk gate, a process that relays them to the gate of the other host. A
+ * disk's epoch is a counter in the cluster's configuration that rises whenever a replica stops counting as in
+ * sync. It lets a host refuse the writes of an outdated primary. A release lets the guest write without its
  * secondary replica.
  */
 
@@ -17,7 +18,9 @@ export interface MirrorSpec {
   readonly instance: string;
   /** The UUID of the disk. */
   readonly disk: string;
-  /** The epoch of the disk, which differs from that of its instance. */
+  /**
+   * The epoch of the disk. It is not the epoch of its instance, which counts changes of the instance's owner.
+   */
   readonly epoch: number;
   /** The UUID of the node that has the secondary replica, or `-` if there is none. */
   readonly replica: string;
@@ -56,11 +59,17 @@ export type MirrorStatus =
        * gate of release 0.2.0 does not report them, and cannot replicate discards either.
        */
       readonly traffic?: { readonly sent_bytes: number; readonly matched_bytes: number };
-      /** The guest's writes take the fast path. */
+      /**
+       * True if the guest's writes take the fast path, on which the secondary syncs only when the guest
+       * flushes, instead of after every write.
+       */
       readonly fast_path?: boolean;
-      /** The secondary has acknowledged writes that are not known to be on its stable storage. */
+      /** True if the secondary has acknowledged writes that are not known to be on its stable storage. */
       readonly unsynced?: boolean;
-      /** The primary replica returned an I/O error when the gate read such writes to send them again. */
+      /**
+       * True if the primary replica returned an I/O error when the gate read such unsynced writes to send
+       * them again.
+       */
       readonly read_failed?: boolean;
       /** Whether the secondary's gate has accepted the connection. */
       readonly connected: boolean;
@@ -147,13 +156,17 @@ export interface MirrorDriver {
   status(): Promise<readonly MirrorStatus[]>;
   /** Rejects while this host's replica has direct writes in flight. Simulated hosts have none. */
   awaitDirectWrites?(path: string): Promise<void>;
-  /** Handles the exports of old releases. The driver of a simulated host lacks it. */
+  /**
+   * Handles the replica exports that releases up to 0.2.0 started, which may skip syncs. The driver of a
+   * simulated host lacks it.
+   */
   readonly skipped_syncs?: SkippedSyncs;
 }
 
 /**
- * The disks whose replicas may have lost writes, by disk UUID. Each entry has the disk's `mirror.since` and
- * the time of its last comparison, as they were when the disk became suspect.
+ * The disks whose replicas may have lost writes, by disk UUID. Each entry has two values from when the disk
+ * became suspect: its `mirror.since`, which changes when the secondary replica is rebuilt or moved, and the
+ * time when its replicas were last compared.
  */
 export type Suspects = Readonly<
   Record<string, { readonly since: number; readonly compared_at: number | null }>
@@ -184,8 +197,8 @@ export interface MirrorJob {
   readonly state: 'none' | 'stopped' | 'copying' | 'in-sync';
   readonly left_bytes: number;
   /**
-   * The size of the disk as the guest sees it. A state disk has none, because only a fixed part of it is
-   * used.
+   * The size of the disk as the guest sees it. Undefined for a disk with UEFI variables or TPM state, because
+   * only a fixed part of it is used.
    */
   readonly size_bytes?: number;
   /** The epoch of the disk in which the job began to record the blocks that differ, or 0 if there is none. */
@@ -196,7 +209,7 @@ export interface MirrorJob {
    * one failed.
    */
   readonly own_failed?: true;
-  /** The guest was started with a socket for its flushes. */
+  /** True if the guest was started with a socket through which its flushes reach the gate. */
   readonly forwards_flushes?: true;
   /** The space that the primary replica takes, if it is a file. */
   readonly allocated_bytes?: number;
@@ -205,6 +218,6 @@ export interface MirrorJob {
    * `discards`, discards do too.
    */
   readonly frees?: 'zeros' | 'discards';
-  /** An error of the primary replica pauses the guest. */
+  /** True if an error of the primary replica pauses the guest. */
   readonly pauses_on_error?: true;
 }

@@ -1,7 +1,7 @@
 /**
- * Checksums of a disk's clusters, which show what has changed when no dirty bitmap does. A record is the
- * number of a cluster in four bytes, followed by its SHA-256 sum. A weaker sum would let whoever supplies a
- * guest's data hide a change.
+ * Checksums of a disk's clusters (blocks of 64 KiB), which show what has changed when there is no dirty
+ * bitmap. A record is the number of a cluster in four bytes, followed by its SHA-256 sum. A weaker sum would
+ * let an attacker who supplies a guest's data hide a change.
  */
 
 import { hash } from 'node:crypto';

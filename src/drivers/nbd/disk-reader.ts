@@ -1,6 +1,7 @@
 /**
- * Reads a disk over NBD. Every copy of a capture is read through this class, which keeps the copy at the
- * capture's instant (docs/internals/capture.md).
+ * Reads a disk over NBD. The disk may be the view of a capture, which shows a running guest's disk as it was
+ * at one instant (docs/internals/capture.md). Every such view must be read through this class, because it
+ * avoids requests for which QEMU would return newer data.
  */
 
 import { type Extent, NbdConnection, type NbdExport, type NbdLimits } from './nbd-connection.ts';

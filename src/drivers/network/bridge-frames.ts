@@ -23,7 +23,10 @@ interface ForwardingEntry {
   readonly updated?: number;
 }
 
-/** @param file The file that records, across reboots, which bridges have reached other hosts. */
+/**
+ * @param file The file that records, across reboots, which bridges have reached other hosts, and with which
+ * MTU.
+ */
 export function createBridgeFrames(file: string): BridgeFrames {
   return {
     concerns: (hypervisor) => hypervisorHas(hypervisor, 'network'),

@@ -1,4 +1,7 @@
-/** The filters and network services of this host (docs/internals/guest-networks.md). */
+/**
+ * Manages what this host provides for guests' networking: the packet filters of NICs, and each network's
+ * services, which are DHCP, DNS and the tunnels of private networks (docs/internals/guest-networks.md).
+ */
 import { join } from 'node:path';
 import { DriverError } from '../types.ts';
 import { addConnections, readConnections } from './filter/connections.ts';
@@ -22,13 +25,16 @@ import type { EnforcedNic, NetworkDriver, NicSpec } from './types.ts';
  * the call.
  */
 export interface Plans {
-  /** null if the NIC needs no filter; undefined if the configuration no longer has it. */
+  /**
+   * Returns what a NIC's filter must enforce. It is null if the NIC needs no filter, and undefined if the
+   * configuration no longer has the NIC.
+   */
   filter(attached: AttachedNic): FilterPlan | null | undefined;
-  /** null if the network has no services. */
+  /** Returns a network's settings and NICs, or null if the network needs no services. */
   network(uuid: string): NetworkPlan | null;
-  /** The networks that this host serves even without a guest in them. */
+  /** Returns the UUIDs of the networks whose port forwards this host serves, even without a guest in them. */
   forwarded(): readonly string[];
-  /** null if this host needs no rules for private networks. */
+  /** Returns the host-wide settings for private networks, or null if this host needs none. */
   host(): HostPlan | null;
 }
 
@@ -135,7 +141,7 @@ export class GuestNetworks {
 
   /**
    * The part of {@link repair} that does not need the current cluster state. It must work without that state,
-   * because outdated rules on the host could keep the node from getting a lease.
+   * because outdated firewall rules on the host could keep the node from reaching the leader.
    */
   async repairHost(): Promise<void> {
     await this.#host.repair();

@@ -1,4 +1,7 @@
-/** Resolves a name with this host's resolver, and probes whether another machine is using its address. */
+/**
+ * Resolves a name with this host's resolver, and tests by a TCP connection whether another machine is using
+ * its address.
+ */
 import { connect } from 'node:net';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';

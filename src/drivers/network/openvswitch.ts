@@ -131,7 +131,8 @@ async function removeLeftovers(): Promise<void> {
   // mistaken for a leftover.
   const present = new Set(await host_network.interfaces());
   for (const [name, ifindex] of rows) {
-    // The switch may have the device open in another network namespace, as when a lab runs on a real host.
+    // Keep a port that is in use. The switch may have the device open in another network namespace, as when a
+    // test cluster runs on a real host.
     const is_open = Number(membersOf(ifindex)[0]) > 0;
     const tap = String(name);
     if (/^sk[0-9a-f]{12}$/.test(tap) && !present.has(tap) && !is_open) await forget(tap);

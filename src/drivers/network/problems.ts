@@ -1,6 +1,6 @@
 /**
- * Collects the problems of the filters and networks of this host's guests. The node reports them, and the
- * leader raises an alert.
+ * Collects the problems of the packet filters and networks of this host's guests. The node reports them, and
+ * the leader raises an alert.
  */
 
 import type { BrokenNic } from './types.ts';
@@ -18,7 +18,7 @@ export interface NetworkEvent {
 
 export class NetworkProblems {
   readonly #failures = new Map<string, string>();
-  /** When each text expires. */
+  /** The messages about recent repairs, each with the time at which it leaves the report. */
   readonly #notices = new Map<string, number>();
   /** The NICs that cannot be restored, keyed by the name of the tap. */
   readonly #broken = new Map<string, BrokenNic>();

@@ -1,7 +1,7 @@
 /**
- * Decides how to give a host the Open vSwitch bridge that its node parameters ask for. Pure. It never takes
- * an interface that the host uses, never changes the uplink of a switch on which the host has an address, and
- * only removes ports that Skein has added.
+ * Decides how to give a host the Open vSwitch bridge that its node parameters ask for. It never takes an
+ * interface that the host uses, never changes the uplink of a switch on which the host has an address, and
+ * only removes ports that Skein has added. This module does no I/O.
  */
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import { DriverError } from '../types.ts';
@@ -19,7 +19,7 @@ export interface HostInterface {
   readonly name: string;
   /** Without IPv6 link-local addresses, which every interface has. */
   readonly addresses: readonly string[];
-  /** It leads out of the host, unlike a guest's interface or an internal port. */
+  /** True if the interface leads out of the host, unlike a guest's interface or an internal port. */
   readonly is_wired?: boolean;
   /** How else the host uses it, such as "is a port of br0". */
   readonly use?: string;

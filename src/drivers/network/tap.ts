@@ -99,7 +99,7 @@ export const deletedTap = (tap: string): Fault => ({
 
 const largest_tap_mtu = 65_521;
 
-/** The major number 10 and the minor number 200. */
+/** The device number of /dev/net/tun: the major number 10 and the minor number 200. */
 const tun_device = (10 << 8) | 200;
 
 /** @throws DriverError if this host cannot create taps */

@@ -52,9 +52,9 @@ export interface NicSpec {
 /** What a NIC is connected to. */
 export type NicLink = Pick<NicSpec, 'mode' | 'link'> &
   Partial<Pick<NicSpec, 'vlan' | 'rates'>> & {
-    /** The NIC needs a filter. */
+    /** True if the NIC needs a packet filter, as for security groups. */
     readonly filtered?: true;
-    /** Its network has DHCP. */
+    /** True if the NIC's network has DHCP. */
     readonly dhcp?: true;
   };
 
@@ -116,7 +116,7 @@ export interface NetworkDriver {
 export interface Fault {
   /** A clause about the NIC, such as "it was not on bridge br0". */
   readonly text: string;
-  /** Absent if only the administrator can remove the cause. */
+  /** Repairs the fault. Undefined if only the administrator can remove the cause. */
   readonly restore?: () => Promise<unknown>;
 }
 
@@ -127,14 +127,17 @@ export interface BrokenNic {
   readonly reason: string;
 }
 
-/** What a host enforces for a NIC. */
+/**
+ * What a host's packet filter enforces for a NIC: the names of its security groups, the number of their
+ * rules, and whether its source addresses are checked.
+ */
 export interface EnforcedNic {
   readonly instance: string;
   readonly nic: number;
   readonly groups: readonly string[];
   readonly rules: number;
   readonly source_check: boolean;
-  /** Why the present configuration is not in force; null if it is. */
+  /** A message that says why the present configuration is not in force, or null if it is. */
   readonly problem: string | null;
 }
 
@@ -168,7 +171,7 @@ export interface BridgeState {
   readonly mac?: string;
   readonly is_up: boolean;
   readonly filters_vlans: boolean;
-  /** The administrator's `kvm-vif-bridge` connects the guests. */
+  /** True if the administrator's script `kvm-vif-bridge` connects the guests, instead of Skein. */
   readonly has_script: boolean;
   /** The ports that do not lead to a guest, and whether any of them has a carrier. */
   readonly uplinks: readonly string[];

@@ -26,7 +26,10 @@ export interface MailSettings {
 export type NotifySettings = WebhookSettings | MailSettings;
 
 export interface LinkedAlert extends Alert {
-  /** The URL of its runbook, or its file if the sender has no web interface. Null if it has none. */
+  /**
+   * The URL of the alert's runbook (its troubleshooting page), or the runbook's file if the sender has no web
+   * interface. Null if the alert has none.
+   */
   readonly runbook?: string | null;
 }
 

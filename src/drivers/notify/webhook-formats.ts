@@ -1,4 +1,7 @@
-/** Writes a message in the form that each kind of receiver expects. Pure. */
+/**
+ * Formats a notification as the HTTP request that each kind of webhook receiver expects. This module does no
+ * I/O.
+ */
 import type { WebhookFormat } from '../../config/alerts/alert-schemas.ts';
 import type { LinkedAlert, Message } from './types.ts';
 
@@ -82,7 +85,8 @@ function teams(url: URL, message: Message): Post {
 }
 
 /**
- * The title goes into the query, because a header cannot carry all characters. The user's own parameters win.
+ * Formats a message for ntfy. The title goes into the query, because a header cannot carry all characters.
+ * Parameters that the user has put into the URL take precedence.
  */
 function ntfy(topic: URL, message: Message): Post {
   const style = {

@@ -1,6 +1,7 @@
 /**
- * Builds the files that the metadata service serves to a helper guest for installing an instance, in Ganeti's
- * formats. Private and secret parameters are never written to a file.
+ * Builds the files that the metadata service serves to a helper guest, a temporary guest that installs an
+ * operating system on an instance's disks. They have Ganeti's formats. Private and secret parameters are
+ * never written to a file.
  */
 import { mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

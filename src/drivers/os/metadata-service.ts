@@ -1,8 +1,8 @@
 /**
- * The metadata service for helper guests. It listens on 169.254.169.254:80 for as long as a helper is
- * installing an instance on this host. A guest is identified by its IP address, and is answered only while
- * the route to that address goes through its own tap. A guest that spoofs another's address therefore
- * receives nothing.
+ * The HTTP metadata service for helper guests, which are temporary guests that install an operating system on
+ * an instance's disks. It listens on 169.254.169.254:80 for as long as a helper is installing an instance on
+ * this host. A guest is identified by its IP address, and is answered only while the route to that address
+ * goes through its own tap. A guest that spoofs another's address therefore receives nothing.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

@@ -92,8 +92,8 @@ export function createEnvironment(
   for (const [index, disk] of guest.disks.entries()) {
     const prefix = `DISK_${index}_`;
     env[`${prefix}PATH`] = paths[index] ?? disk.path;
-    // Do not reveal the URI of a capture. A script that opened it directly could read the guest's later
-    // writes.
+    // Do not reveal the URI of a capture, which is a point-in-time view of a running guest's disk. A script
+    // that opened it directly could read the guest's later writes.
     if (isDiskUri(disk.path) && !isCaptureUri(disk.path)) env[`${prefix}URI`] = disk.path;
     env[`${prefix}ACCESS`] = disk.mode;
     env[`${prefix}UUID`] = disk.uuid;

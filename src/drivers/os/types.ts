@@ -1,4 +1,7 @@
-/** The driver interface for OS definitions. */
+/**
+ * The driver interface for OS definitions, which are directories of scripts that install an operating system
+ * on an instance's disks.
+ */
 
 import type { GuestSpec } from '../hypervisor/types.ts';
 
@@ -8,10 +11,13 @@ export interface OsDefinition {
   readonly api_versions: readonly number[];
   readonly variants: readonly string[];
   readonly parameters: readonly { readonly name: string; readonly description: string }[];
-  /** It has `create_untrusted`, which only a helper guest runs. */
+  /**
+   * True if the definition has the script `create_untrusted`. That script never runs on the host, but only in
+   * a temporary "helper" guest.
+   */
   readonly untrusted?: true;
   readonly valid: boolean;
-  /** Why it is not valid. */
+  /** A message that says why the definition is not valid, or '' if it is valid. */
   readonly reason: string;
 }
 
@@ -35,13 +41,13 @@ export interface OsRun {
   readonly ctime: number;
   readonly mtime: number;
   readonly reinstall: boolean;
-  /** The definition need not list the variant. */
+  /** If true, a variant is accepted even if the definition does not list it. */
   readonly force_variant?: boolean;
   readonly log_file: string;
   readonly timeout_ms: number;
   /**
-   * Called with the PID of the script that gets the disks. The script does not start until the promise
-   * resolves, and never starts if it rejects.
+   * Registers the script that gets the disks for fencing, by its PID. The script does not start until the
+   * promise resolves, and never starts if it rejects.
    */
   readonly admit?: ((pid: number) => Promise<void>) | undefined;
   /** Runs when the disks are open on this host, before the script. */

@@ -35,8 +35,8 @@ let parsed: { readonly bundle: string; readonly context: SecureContext } | undef
 /** Trusts the host's CAs as well as those of Node.js, on which earlier releases relied. */
 export async function hostTrust(): Promise<SecureContext> {
   const path = caVariables()['SSL_CERT_FILE'] ?? system_bundle;
-  // Load `node:fs/promises` only here. A remote command imports this file but has its own CA, so it should
-  // not spend time on loading that module.
+  // Load `node:fs/promises` only here. The command line imports this file to reach a remote cluster, but has
+  // its own CA for that, so it should not spend time on loading that module.
   const { readFile } = process.getBuiltinModule('node:fs/promises');
   const bundle = await readFile(path)
     .then((bytes) => cleanPem(decodeText(bytes, { lenient: true })))

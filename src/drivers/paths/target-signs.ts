@@ -1,6 +1,7 @@
 /**
- * Cheap fingerprints that change when something has happened to a backup target. Computing them starts no
- * program and does not touch any share.
+ * Cheap fingerprints that change when something has happened to a backup target, such as a mount of its
+ * directory or the installation of a program that it needs. Computing them starts no program and does not
+ * touch any share.
  */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Sends VXLAN packets to another host's probe device (overlay/probe-device.ts), and counts those that arrive
- * here.
+ * Tests the tunnels of private networks. It sends VXLAN test packets to a counting device on another host
+ * (overlay/probe-device.ts), and counts those that arrive here.
  */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';

@@ -31,8 +31,8 @@ export interface TunnelDriver {
    */
   send(from: string, to: string, mtu: number): Promise<void>;
   /**
-   * Why this host cannot send to the tunnel port of another, or null. The other host does not count this
-   * packet.
+   * Returns the error code with which sending to the tunnel port of another host fails, or null if no such
+   * problem was found. The other host does not count this test packet.
    */
   sendProblem(from: string, to: string): Promise<string | null>;
   /**

@@ -118,8 +118,8 @@ export function createPowerDriver({
     },
 
     async powerOff(node) {
-      // If a configured program is missing, fail instead of falling back to systemctl. A lab must never
-      // switch off the machine that it runs on.
+      // If a configured program is missing, fail instead of falling back to systemctl. A test cluster must
+      // never switch off the machine that it runs on.
       const program =
         poweroff_program === undefined
           ? await findProgram(default_poweroff_program)

@@ -39,7 +39,7 @@ export interface BmcDriver {
 }
 
 export interface PowerDriver {
-  /** Absent on a simulated host. */
+  /** Controls the BMCs (management controllers) of other hosts. Undefined on a simulated host. */
   readonly bmc?: BmcDriver;
   /**
    * Runs the operator's program that reboots this host, as `PROGRAM NODE`. The host may go down before this

@@ -1,8 +1,8 @@
 /**
  * A reserve of space and inodes in the data directory, for the writes that guests depend on when the file
  * system is full. Each failed write releases only about as much as it needs. If the whole reserve were
- * released at once, the program that filled the file system would take that too. The keeper and the agent
- * share the reserve, and its files are its only state.
+ * released at once, the program that filled the file system would take that too. The agent shares the reserve
+ * with the host's supervisor process (the keeper), and its files are its only state.
  */
 import { mkdir, readdir, rm, stat, statfs, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -37,7 +37,10 @@ async function replaceJson(path: string, value: unknown): Promise<void> {
   await syncDirectory(dirname(path));
 }
 
-/** null when there is no such file. Rejects, naming the file, when it is not JSON. */
+/**
+ * Reads a JSON file. Resolves with null if there is no such file. Rejects, naming the file, if it is not
+ * JSON.
+ */
 export async function readJson(path: string): Promise<unknown> {
   let text: string;
   try {

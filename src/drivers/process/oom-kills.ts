@@ -5,7 +5,10 @@
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { uptime } from 'node:os';
 
-/** An older record may be about an earlier process with the same ID. */
+/**
+ * The oldest record of the kernel's log that counts. An older record may be about an earlier process with the
+ * same ID.
+ */
 const max_age_s = 3600;
 const max_records = 100_000;
 const max_record_bytes = 8192;
@@ -19,7 +22,10 @@ export function isOomKill(record: string, pid: number, uptime_s: number): boolea
   return Number(victim) === pid && uptime_s - Number(time_us) / 1e6 < max_age_s;
 }
 
-/** It never waits, and returns false if the log cannot be read. */
+/**
+ * Returns whether the kernel's log shows that the OOM killer has ended this process. It never waits, and
+ * returns false if the log cannot be read.
+ */
 export function wasKilledForMemory(pid: number): boolean {
   const buffer = Buffer.alloc(max_record_bytes);
   const uptime_s = uptime();

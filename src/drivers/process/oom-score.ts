@@ -1,7 +1,7 @@
 /**
- * Removes the inherited OOM protection from child processes. The systemd unit protects the keeper and the
- * agent with a negative OOM score, which children inherit. Guests, hooks and OS scripts must not keep it, or
- * a host that is short of memory would kill its own services before any of them.
+ * Removes the inherited OOM protection from child processes. The systemd unit protects Skein's own processes
+ * (the agent and its supervisor) with a negative OOM score, which children inherit. Guests, hooks and OS
+ * scripts must not keep it, or a host that is short of memory would kill its own services before any of them.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 

@@ -5,8 +5,9 @@ import { readThread } from './threads.ts';
 export const isStoppedBySignal = (pid: number): boolean => readThread(pid, pid)?.state === 'T';
 
 /**
- * Sends SIGCONT to a stopped process, and returns whether it did. Only a process in a keeper's cgroup is
- * continued, because a keeper without cgroups uses SIGSTOP itself for fencing.
+ * Sends SIGCONT to a stopped process, and returns whether it did. Only a process in a cgroup of the keeper
+ * (the supervisor that starts guests) is continued, because a keeper without cgroups uses SIGSTOP itself for
+ * fencing.
  */
 export function continueProcess(pid: number): boolean {
   if (!isStoppedBySignal(pid)) return false;

@@ -17,7 +17,10 @@ export interface ProcessKeeper {
    */
   kill(name: string, timeout_ms: number): Promise<void>;
   list(): Promise<readonly KeptProcess[]>;
-  /** Freezes a process. With `fenced_io`, threads that wait in the kernel count as frozen. */
+  /**
+   * Freezes a process until it is released or killed. `fenced_io` says that the process's pending writes can
+   * no longer do harm, so that threads which wait in the kernel count as frozen.
+   */
   hold?(name: string, fenced_io?: boolean): Promise<void>;
   /** Registers a handler that is called when a kept process has exited or was killed. */
   onExit(
@@ -52,7 +55,10 @@ export interface KeptDomain {
 
 export interface ProcessSpec {
   readonly name: string;
-  /** An opaque text that the keeper stores and reports with the process. For a guest it is `uuid:epoch`. */
+  /**
+   * An opaque text that the keeper stores and reports with the process. For a guest it is `uuid:epoch`, where
+   * the epoch counts the changes of the instance's owner.
+   */
   readonly tag: string;
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -60,8 +66,8 @@ export interface ProcessSpec {
   /** The file for stdout and stderr. It is truncated when the process starts. */
   readonly log_file: string;
   /**
-   * If true, the process depends on the node's lease. The keeper freezes and kills it when the lease has
-   * expired.
+   * If true, the process may run only while the node has a lease, the leader's time-limited permission to run
+   * guests that can fail over. The keeper freezes and kills it when the lease has expired.
    */
   readonly protected: boolean;
   /**
@@ -69,7 +75,10 @@ export interface ProcessSpec {
    * inherits them, with arguments `--fd N=PATH`.
    */
   readonly holds_sockets?: boolean;
-  /** Ignored by old keepers, and on hosts without the cpuset controller. */
+  /**
+   * The CPUs and NUMA nodes to which the process is confined. It is ignored by old keepers, and on hosts
+   * without the cpuset controller.
+   */
   readonly cpuset?: Cpuset;
   /**
    * True if the process changes its user, and therefore survives if the keeper is killed. The keeper refuses

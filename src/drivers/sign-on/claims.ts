@@ -1,4 +1,4 @@
-/** Reads the claims of an ID token or of UserInfo. Pure. */
+/** Reads the claims of an OpenID Connect ID token or UserInfo response. This module does no I/O. */
 
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);

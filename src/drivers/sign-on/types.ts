@@ -1,6 +1,6 @@
 /**
- * The questions that the agent asks an identity provider, and the answers. Secrets in these types are in
- * plain text.
+ * The questions that the agent asks an identity provider (an LDAP directory or an OpenID Connect provider),
+ * and the answers. Secrets in these types are in plain text.
  */
 import type { Realm } from '../../config/access/realm-schemas.ts';
 
@@ -11,7 +11,10 @@ export interface Provider<Settings = Realm['settings']> {
   readonly reports_steps?: boolean;
 }
 
-/** One step of a login, as `skein realm test` shows it. It never contains a secret. */
+/**
+ * One step of a login, such as the search for the user, as the diagnostic command `skein realm test` shows
+ * it. It never contains a secret.
+ */
 export interface Step {
   readonly name: string;
   readonly detail: string;

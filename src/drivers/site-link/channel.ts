@@ -1,7 +1,7 @@
 /**
- * Messages on a connection between sites. A frame has the lengths of its two parts, then JSON, then raw
- * bytes. Each side sends an empty frame every second, so that silence means a broken link even while a call
- * takes long.
+ * Messages on a connection between sites, which are two clusters that are paired for replication. A frame has
+ * the lengths of its two parts, then JSON, then raw bytes. Each side sends an empty frame every second, so
+ * that silence means a broken link even while a call takes long.
  */
 
 import type { Duplex } from 'node:stream';
@@ -26,7 +26,10 @@ const envelope = z.object({
   id: z.int(),
   call: z.optional(z.string().max(64)),
   error: z.optional(z.string().max(1_000)),
-  /** The reason of the error and its fields. Releases up to 0.2.0 send none, and ignore them. */
+  /**
+   * The machine-readable reason of the error, with its details. Releases up to 0.2.0 send none, and ignore
+   * it.
+   */
   info: z.optional(z.unknown()),
   value: z.optional(z.unknown()),
   has_bytes: z.boolean(),
@@ -90,7 +93,7 @@ const large_messages = createQueue();
 
 /**
  * Handles a large message in a queue that all connections share. Such messages are parsed one at a time, with
- * pauses in between, so that the agent can still renew its lease.
+ * pauses in between, so that the agent can still send its heartbeats.
  */
 function takeInTurn(socket: Duplex, take: () => void): void {
   socket.pause();
@@ -102,7 +105,7 @@ function takeInTurn(socket: Duplex, take: () => void): void {
 }
 
 export interface ChannelEvents {
-  /** An error that it throws ends the connection. */
+  /** Called for each received message. An error that it throws ends the connection. */
   message(message: Message): void;
   tick(): void;
   closed?(reason: Error): void;

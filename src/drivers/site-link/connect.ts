@@ -1,4 +1,4 @@
-/** The calling side of a connection between sites. */
+/** The calling side of a connection between sites, which are two clusters that are paired for replication. */
 
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';

@@ -1,4 +1,6 @@
-/** The link between sites, over TLS. */
+/**
+ * Creates the driver for the TLS link between sites, which are two clusters that are paired for replication.
+ */
 
 import type { HostPort } from '../../text/host-port.ts';
 import { callOver, openSocket } from './connect.ts';

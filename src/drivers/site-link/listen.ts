@@ -1,4 +1,4 @@
-/** The answering side of the link between sites. */
+/** The answering side of the link between sites, which are two clusters that are paired for replication. */
 
 import { once } from 'node:events';
 import type { AddressInfo, Socket } from 'node:net';

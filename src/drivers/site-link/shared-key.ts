@@ -1,5 +1,6 @@
 /**
- * TLS 1.3 with a pre-shared key. OpenSSL always adds a Diffie-Hellman exchange, which gives forward secrecy.
+ * The TLS settings for the link between two paired clusters: TLS 1.3 with a pre-shared key. OpenSSL always
+ * adds a Diffie-Hellman exchange, which gives forward secrecy.
  */
 
 import { constants, createHmac } from 'node:crypto';
@@ -16,7 +17,10 @@ export const tls_settings: SecureContextOptions = {
   ca: [],
 };
 
-/** The identity is sent unencrypted, so it names neither cluster. */
+/**
+ * Derives the pre-shared key and its TLS identity from the shared secret. The identity is sent unencrypted,
+ * so it reveals the name of neither cluster.
+ */
 export function credentialsOf({ secret, server }: LinkKey): { psk: Buffer; identity: string } {
   const derive = (purpose: string): Buffer =>
     createHmac('sha256', secret).update(`skein site link 1 ${purpose} ${server}`).digest();

@@ -1,4 +1,7 @@
-/** The driver interface for the link between two sites: calls over connections that a shared key protects. */
+/**
+ * The driver interface for the link between two sites, which are clusters that are paired for replication. It
+ * carries calls over connections that a shared key protects.
+ */
 import { because, withInfo } from '../../errors/error-info.ts';
 
 export interface LinkKey {

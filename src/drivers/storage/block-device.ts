@@ -78,7 +78,9 @@ export async function zeroRange(
 }
 
 export interface DeviceCopyOptions extends Pick<DiskCopyOptions, 'signal' | 'progress'> {
-  /** The device is known to read as zeros, as a new thin volume does, so zeros are not written. */
+  /**
+   * True if the device is known to read as zeros, as a new thin volume does, so that zeros are not written.
+   */
   readonly zeroed?: boolean;
 }
 

@@ -11,8 +11,8 @@ import { openUri } from './uri/open-uri.ts';
 
 export interface Reader extends Pick<OpenFile, 'read'> {
   /**
-   * Yields the parts of a range that may hold data. Only the reader of a capture has this method, because no
-   * other program can query a capture's holes.
+   * Yields the parts of a range that may hold data. Only the reader of a capture (a point-in-time view of a
+   * running guest's disk) has this method, because no other program can query a capture's holes.
    */
   dataIn?(range: Extent): AsyncIterable<Extent>;
 }

@@ -1,5 +1,6 @@
 /**
- * Writes disk images through a separate process, which the keeper can kill even if the agent hangs
+ * Writes disk images through a separate process, which the keeper (the host's supervisor process) can kill
+ * even if the agent hangs. That stops the writes before another host takes the disk over
  * (docs/internals/fencing.md, "Programs that write to disks"). Each chunk is synced before the next is
  * written, so that at most one chunk is in the page cache when the process is killed.
  */
@@ -15,14 +16,18 @@ import type { WriteFence } from './types.ts';
 const script =
   'while echo && read -r at bytes path; do dd of="$path" seek="$at" bs="$bytes" count=1 status=none ' +
   'iflag=fullblock oflag=seek_bytes,nofollow conv=nocreat,notrunc,fdatasync || exit; done';
-/** The timeout for a whole copy. It is only a fallback, because the job's step ends the process sooner. */
+/**
+ * The timeout for a whole copy. It is only a fallback, because the job that writes the disk ends the process
+ * sooner.
+ */
 const timeout_ms = 24 * 86_400_000;
 
 type Write = (path: string, offset: number, bytes: Uint8Array) => Promise<void>;
 
 /**
- * Starts the writer process, calls `use` once the fence has admitted the process, and ends the process
- * afterwards. There is no backpressure, so writes that `use` does not await are queued in memory.
+ * Starts the writer process, calls `use` once the process has been registered for fencing (`fence.admit`),
+ * and ends the process afterwards. There is no backpressure, so writes that `use` does not await are queued
+ * in memory.
  */
 export async function withFencedWriter<T>(fence: WriteFence, use: (write: Write) => Promise<T>): Promise<T> {
   const input = new PassThrough();

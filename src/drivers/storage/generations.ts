@@ -1,6 +1,7 @@
 /**
- * The generation of a mirrored replica, as it is stored with the data
- * (docs/internals/replica-generations.md).
+ * Formats and parses the generation of a mirrored disk's replica. A generation is an ID and a rising number
+ * that are stored with the replica's data, so that a node notices if the replica was replaced, for example by
+ * an earlier copy (docs/internals/replica-generations.md).
  */
 
 import type { Generation } from './types.ts';

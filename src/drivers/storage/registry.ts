@@ -49,8 +49,8 @@ function logicalVolumes(template: TemplateName, host: StorageHost): StorageDrive
     () => ({
       params: host.diskParams(template),
       exclusive: host.nodeParams?.()['exclusive_storage'] === true,
-      // Only local templates get thick snapshots. Those are removed with their origin, but the snapshots of a
-      // replicated disk must survive the replacement of a replica.
+      // Only disk templates that keep a disk on one node get thick LVM snapshots. Those are removed with
+      // their origin, but the snapshots of a replicated disk must survive the replacement of a replica.
       thick_snapshots: isLocal(template),
     }),
   );

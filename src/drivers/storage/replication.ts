@@ -48,7 +48,7 @@ export interface ReplicationStatus {
   /** The peer's role. This and `peer_data` are null while there is no connection. */
   readonly peer_role: ReplicaRole | null;
   readonly peer_data: ReplicaData | null;
-  /** Writes are frozen, because the peer was lost and has not been fenced. */
+  /** True if writes are frozen, because the peer was lost and has not been fenced. */
   readonly frozen: boolean;
   readonly out_of_sync_bytes: number;
 }

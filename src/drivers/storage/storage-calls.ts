@@ -34,8 +34,8 @@ const max_waiting = 4096;
  */
 const grace_ms = 1_000;
 /**
- * The helper exits after being idle this long. It is longer than the interval at which shares are tested, so
- * that a node with a share keeps its helper.
+ * The helper exits after being idle this long. It is longer than the interval at which the node tests its
+ * network shares, so that a node with a share keeps its helper.
  */
 const helper_idle_ms = 20_000;
 /**

@@ -1,7 +1,7 @@
 /**
- * The interface of a storage driver, which implements one disk template on this host. Every call is
- * idempotent, because a job's step is repeated after a crash. testing/contract.ts checks these guarantees for
- * every driver.
+ * The interface of a storage driver, which implements one disk template (kind of storage) on this host. Every
+ * call is idempotent, because a job repeats its unfinished work after a crash. testing/contract.ts checks
+ * these guarantees for every driver.
  */
 
 import type { PoolName } from '../../config/disk-templates.ts';
@@ -50,7 +50,10 @@ export interface DiskSpec {
   readonly logical_id: readonly (string | number)[];
   /** The disk's own parameters. */
   readonly params?: Params;
-  /** The disk's name, if it has one and its template uses providers. */
+  /**
+   * The disk's name, if it has one and its template uses external storage providers, whose scripts receive
+   * it.
+   */
   readonly name?: string;
 }
 
@@ -60,7 +63,10 @@ export type DiskAccess =
   | {
       readonly kind: 'uri';
       readonly uri: string;
-      /** Set if the URI is that of a running guest's capture. Each part of it can be read only once. */
+      /**
+       * Set if the URI is that of a capture, which is a point-in-time view of a running guest's disk. Each
+       * part of it can be read only once.
+       */
       readonly capture?: DiskExport;
     };
 
@@ -77,7 +83,8 @@ export interface VolumeInfo {
   /** Names the volume in messages and in {@link StorageDriver.list}. To open it, use `activate`. */
   readonly path: string;
   /**
-   * Its growth was interrupted. {@link StorageDriver.grow} must complete it before a guest uses the volume.
+   * True if the volume's growth was interrupted. {@link StorageDriver.grow} must complete it before a guest
+   * uses the volume.
    */
   readonly unfinished?: true;
 }
@@ -93,9 +100,15 @@ export interface PoolUsage {
   readonly extent_mib?: number;
   /** Why the pool cannot be read; its sizes are 0 then. */
   readonly problem?: string;
-  /** What an administrator must attend to. A text stays the same while its condition lasts. */
+  /**
+   * Messages about conditions that an administrator must attend to. A message stays the same while its
+   * condition lasts.
+   */
   readonly warnings?: readonly string[];
-  /** For each warning about a thin pool that is filling up: the percentage that the pool has reached. */
+  /**
+   * The percentage that a thin pool has reached, keyed by the text of each warning about a thin pool that is
+   * filling up.
+   */
   readonly fill_percents?: Readonly<Record<string, number>>;
   /** With exclusive storage, the number of all physical volumes and of the empty ones. */
   readonly spindles?: { readonly total: number; readonly free: number };
@@ -106,9 +119,9 @@ export interface PoolUsage {
 }
 
 export interface DiskCopyOptions {
-  /** The source is about to be removed, so the copy may be a hard link to it. */
+  /** True if the source is about to be removed, so that the copy may be a hard link to it. */
   readonly may_share: boolean;
-  /** The copy is optional, so it fails before it fills a file system (space-reserve.ts). */
+  /** True if the copy is optional, so that it must fail before it fills a file system (space-reserve.ts). */
   readonly keeps_reserve?: boolean;
   readonly signal: AbortSignal;
   readonly progress: (done_bytes: number) => void;
@@ -166,8 +179,9 @@ export interface StorageDriver extends VolumeIo {
    */
   deactivate(disk: DiskSpec): Promise<void>;
   /**
-   * Gives `use` a driver whose writes are done by a process that the keeper can kill. Absent for local
-   * templates.
+   * Gives `use` a driver whose writes are done by a separate process. The host's supervisor process can kill
+   * that process before another host takes the disk over. Undefined for templates whose disks no other host
+   * can take over.
    */
   fenced?<T>(fence: WriteFence, use: (storage: StorageDriver) => Promise<T>): Promise<T>;
   /**
@@ -191,7 +205,10 @@ export interface StorageDriver extends VolumeIo {
   readonly clients?: VolumeClients;
   readonly snapshots?: Snapshots;
   readonly adoption?: Adoption;
-  /** For the volumes that can be replicas of a `mirror` disk. */
+  /**
+   * Reads and writes the version stamps of volumes. Present if the volumes can be replicas of a `mirror`
+   * disk.
+   */
   readonly generations?: Generations;
   /** Rejects if this host could not create the volume. It changes no volume. */
   checkNew?(disk: DiskSpec): Promise<void>;
@@ -202,7 +219,10 @@ export interface StorageDriver extends VolumeIo {
   checkUsable?(disk: DiskSpec): Promise<void>;
   /** The external storage providers on this host. */
   providers?(): Promise<readonly ProviderReport[]>;
-  /** For storage that replicates by itself. Templates that use the disk gate do not have it. */
+  /**
+   * Present for storage that replicates by itself, which is DRBD. The template `mirror`, which Skein
+   * replicates, does not have it.
+   */
   readonly replication?: Replication;
 }
 
@@ -256,7 +276,7 @@ export interface ProviderReport {
   readonly name: string;
   readonly path: string;
   readonly valid: boolean;
-  /** Why it is not valid. */
+  /** A message that says why the provider is not valid, or '' if it is valid. */
   readonly reason: string;
   readonly parameters: readonly { readonly name: string; readonly description: string }[];
   /** True if the provider guarantees that new space reads as zeros. */
@@ -308,11 +328,17 @@ export interface Snapshots {
   };
 }
 
-/** Controls a process that writes disks. */
+/**
+ * Controls a process that writes disks, so that its writes can be stopped before another host takes the disks
+ * over.
+ */
 export interface WriteFence {
-  /** The process writes nothing until this resolves. */
+  /**
+   * Registers the process, so that it is killed when this host may no longer write. The process writes
+   * nothing until this resolves.
+   */
   readonly admit: (pid: number) => Promise<void>;
-  /** Kills the process. */
+  /** Aborting this signal kills the process. */
   readonly signal: AbortSignal;
 }
 

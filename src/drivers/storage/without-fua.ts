@@ -1,12 +1,12 @@
 /**
- * Keeps FUA writes, which must be durable when they complete, away from QEMU's drivers for files and block
- * devices.
+ * Keeps FUA (force unit access) writes, which must be durable when they complete, away from QEMU's drivers
+ * for files and block devices.
  *
  * Since QEMU 10.0, those drivers implement FUA by a flush inside the write. QEMU skips a flush if it has
  * counted no write since the last one, and it counts this write only afterwards. The first write after a
- * flush is thus never synced. A quorum takes no FUA flag, so QEMU sends it a plain write and then a flush,
- * which is reliable. It is the only such driver that still passes on the permission to punch a hole for
- * zeros.
+ * flush is thus never synced. A node of the block driver `quorum` takes no FUA flag, so QEMU sends it a plain
+ * write and then a flush, which is reliable. It is the only such driver that still passes on the permission
+ * to punch a hole for zeros.
  */
 
 export type BlockOptions = Readonly<Record<string, unknown>>;

@@ -87,7 +87,10 @@ export class SyslogSender {
     this.#onError = onError;
   }
 
-  /** Never throws. */
+  /**
+   * Sends a line to the syslog server at this URL, and connects first if necessary. It never throws, and
+   * reports errors to `onError`.
+   */
   send(url: string, line: string): void {
     try {
       if (url !== this.#url || !this.#connection?.isOpen()) {

@@ -1,6 +1,6 @@
 /**
- * Creates self-signed certificates for tests. They are encoded as DER by hand, because Node can generate keys
- * but not certificates (RFC 5280, RFC 8410).
+ * Creates self-signed certificates for the tests of the disk gate, which replicates mirrored disks over TLS.
+ * They are encoded as DER by hand, because Node can generate keys but not certificates (RFC 5280, RFC 8410).
  */
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { type TlsIdentity, tlsIdentity } from '../tls-identity.ts';

@@ -1,4 +1,7 @@
-/** A client of the disk gate's control socket, for tests. */
+/**
+ * A test client for the control socket of the disk gate, the process that replicates the writes of mirrored
+ * disks.
+ */
 import { connect, type Socket } from 'node:net';
 import { waitFor } from '../../drivers/testing/wait-for.ts';
 import { encodeLine, LineReader } from '../../runtime/json-lines.ts';

@@ -1,6 +1,7 @@
 /**
- * A test setup for the disk gate with real processes: two gates, qemu-storage-daemon, and QEMU with a guest
- * that keeps writing.
+ * A test setup for the disk gate, the process that replicates the writes of mirrored disks. It uses real
+ * processes: the primary's and the secondary's gate, qemu-storage-daemon, and QEMU with a guest that keeps
+ * writing.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { linkSync } from 'node:fs';
@@ -157,7 +158,7 @@ export class Lab {
     return this.replica.ask('close-door', { disk, epoch, export_gone: false });
   }
 
-  /** Exports b.img on a new socket, and resolves when the export listens. */
+  /** Exports the secondary replica (b.img) over NBD on a new socket, and resolves when the export listens. */
   async startExport(blkdebug: Fields | null = null): Promise<{ socket: string; process: ChildProcess }> {
     this.#exports += 1;
     const socket = this.path(`export-${this.#exports}`);

@@ -1,6 +1,7 @@
 /**
- * A test setup with two gates in this process, connected by real sockets and TLS. A stand-in for QEMU talks
- * to the primary's gate, and a fake export is behind the secondary's gate.
+ * A test setup with two disk gates (which replicate the writes of mirrored disks) in this process, connected
+ * by real sockets and TLS. A stand-in for QEMU talks to the primary's gate, and a fake NBD export is behind
+ * the secondary's gate.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

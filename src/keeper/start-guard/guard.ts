@@ -1,7 +1,9 @@
 /**
- * Keeps a slow start of the agent from killing guests under an older keeper (docs/internals/fencing.md,
- * "Older keepers"). It is a small bundle that dist/agent.mjs runs before its own code, and it uses only
- * messages that every released keeper understands.
+ * The start guard keeps a slow start of the node's agent from killing guests under an older keeper
+ * (docs/internals/fencing.md, "Older keepers"). The keeper is the supervisor process, which keeps running
+ * across upgrades. It kills running HA-managed guests when the agent does not renew the host's lease in time,
+ * so the guard pauses them first. The guard is a small bundle that dist/agent.mjs runs before its own code,
+ * and it uses only messages that the keepers of all Skein versions understand.
  */
 import { once } from 'node:events';
 import { Socket } from 'node:net';
@@ -18,12 +20,15 @@ export interface StartGuard {
    * The pipe to the keeper, with all of the keeper's messages except the `welcome` that answered this guard.
    */
   readonly stream: Socket;
-  /** Call it with each deadline that the keeper is given. The first one ends the guard. */
+  /** Call it with each lease deadline that is sent to the keeper. The first call ends the guard. */
   leased(deadline_ms: number): void;
 }
 
 const keeper_fd = 3;
-/** From this revision, the keeper holds the guests itself and waits for a slow start. */
+/**
+ * Keepers of this revision and later freeze the guests themselves and wait for a slow start, so they need no
+ * guard.
+ */
 const holding_revision = 4;
 
 /**

@@ -1,8 +1,9 @@
 /**
- * The time at which an agent that is still starting must pause the guests, so that they are not killed when
- * the lease expires. It is on the host's boot-time clock. Each agent under an older keeper writes it to a
- * file for the next agent. A keeper of revision 3 passes it in the environment instead, but only during a
- * reload.
+ * The time at which a node's agent that is still starting must pause the HA-managed guests. Otherwise the
+ * keeper, the host's supervisor process, would kill them when the host's lease expires. The time is on the
+ * host's boot-time clock. Each agent under an older keeper, which does not pause guests itself, writes it to
+ * a file for the next agent. A keeper of revision 3 passes it in the environment instead, but only when it
+ * was told to restart the agent.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,7 +35,10 @@ export function notePauseTime(run_dir: string, pause_at_ms: number): void {
   }
 }
 
-/** Returns 0 if the lease may end at any moment. */
+/**
+ * Returns the time at which to pause the guests. It returns 0 if that time is unknown, because the lease may
+ * then end at any moment.
+ */
 export function readPauseTime(env: Readonly<Record<string, string | undefined>>, run_dir: string): number {
   const told = env[pause_variable];
   try {

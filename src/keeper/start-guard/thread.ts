@@ -1,7 +1,9 @@
 /**
- * The thread of the start guard. Until the agent has its first lease, it sends the keeper heartbeats, for at
- * most `agent_start_timeout_ms`, and pauses the protected guests at `pause_at_ms`. It only writes to the
- * keeper; the agent ignores the answers, and later thaws the guests.
+ * The thread of the start guard, which protects guests while the node's agent starts under an older keeper
+ * (the host's supervisor process). The keeper kills running HA-managed guests when the host's lease expires.
+ * Until the agent has its first lease, this thread sends the keeper heartbeats, for at most
+ * `agent_start_timeout_ms`, and pauses those guests at `pause_at_ms`. It only writes to the keeper; the agent
+ * ignores the answers, and later thaws the guests.
  */
 import { writeSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -66,8 +68,9 @@ const patience = setTimeout(() => clearInterval(beats), agent_start_timeout_ms);
 const wait_ms = order.pause_at_ms - bootTimeMs();
 const due = wait_ms > 0 ? setTimeout(pauseAll, wait_ms) : undefined;
 if (due === undefined) await pauseAll();
-// A pause that has begun is completed, because the agent would not notice a guest that is stopped but not
-// held.
+// The main thread's message says that the agent has a lease. Only the timers are canceled. A pause that has
+// begun is completed, because the agent would not notice a guest that is stopped but that the keeper has not
+// frozen.
 parentPort?.once('message', () => {
   for (const timer of [beats, patience, due]) clearTimeout(timer);
 });

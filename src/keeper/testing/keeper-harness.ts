@@ -1,6 +1,7 @@
 /**
- * A test harness with a real keeper process, whose agent is only a relay to the test's process. The test acts
- * as the agent through the real client, and can still kill the process that the keeper considers its agent.
+ * A test harness with a real keeper, the process that supervises a node's agent and guests. Its agent is only
+ * a relay to the test's process. The test acts as the agent through the real client, and can still kill the
+ * process that the keeper considers its agent.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

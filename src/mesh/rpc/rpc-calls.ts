@@ -1,7 +1,7 @@
 /**
- * The caller's half of the rpc layer on one connection: calls in flight, their timeouts, notes and
- * cancellation. Every call settles exactly once. It never says `unreachable` for a call that may have left
- * this host.
+ * The caller's half of the RPC layer on one connection: calls in flight, their timeouts, their progress
+ * messages (notes) and cancellation. Every call settles exactly once. It never says `unreachable` for a call
+ * that may have left this host.
  */
 
 import { withInfo } from '../../errors/error-info.ts';

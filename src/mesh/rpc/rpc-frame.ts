@@ -21,7 +21,9 @@ export type RpcFrame =
       readonly code: string;
       readonly message: string;
       readonly data: unknown;
-      /** The reason and its fields. Releases up to 0.2.0 send none, and ignore them. */
+      /**
+       * The error's machine-readable reason and its fields. Releases up to 0.2.0 send none, and ignore them.
+       */
       readonly info?: unknown;
     }
   | { readonly kind: 'note'; readonly id: number; readonly note: unknown }
@@ -44,7 +46,10 @@ export class RpcFrameError extends Error {
   override readonly name = 'RpcFrameError';
 }
 
-/** The generation of a cluster that was never recovered. */
+/**
+ * The generation of a cluster that has never been recovered by force. Each `cluster recover` starts a new
+ * one.
+ */
 export const first_generation: ClusterGeneration = { generation: 1, recovered_s: 0, recovered_by: '' };
 
 const tag = {
@@ -162,7 +167,7 @@ function hostElements({ claim, connected_to }: HostGreeting): readonly unknown[]
   return [claim.machine.id, claim.machine.boot_id, claim.name, claim.rightful_boot, connected_to];
 }
 
-/** Release 0.2.0 says nothing about its host. */
+/** Reads the description of the sending host from a hello. Release 0.2.0 sends none. */
 function hostIn(at: readonly unknown[]): { readonly host?: HostGreeting } {
   if (at.length < 11) return {};
   const machine = { id: text(at, 6).slice(0, 64), boot_id: text(at, 7).slice(0, 128) };

@@ -27,8 +27,8 @@ export class RpcServe {
   #ended = false;
 
   /**
-   * `answer` must not lose frames while the connection is open. `note` may drop a frame, and then returns
-   * false.
+   * `answer` must not lose frames while the connection is open. `note` sends a handler's progress message; it
+   * may drop the frame, and then returns false.
    */
   constructor(
     env: MeshEnv,

@@ -12,13 +12,13 @@ import { RpcServe } from './rpc-serve.ts';
 export interface RpcSessionParts {
   readonly env: MeshEnv;
   /**
-   * The member number of the other end, and its name in errors. `member` is a function because a joining host
-   * learns its own number late.
+   * The Raft member number of the other end, and its name in errors. `member` is a function because a joining
+   * host learns its own number late.
    */
   readonly member: () => number;
   readonly peer: string;
   readonly handlers: ReadonlyMap<string, RpcHandler>;
-  /** Sends a request or a note. Returns false if the queue is full. */
+  /** Sends a request, or a progress message (note) of a running call. Returns false if the queue is full. */
   readonly send: (frame: Uint8Array) => boolean;
   /** Sends an answer. It disconnects the peer rather than drop the answer. */
   readonly answer: (frame: Uint8Array) => void;
@@ -128,7 +128,8 @@ export class RpcSession {
 }
 
 /**
- * A session whose other end is itself: calls to the own member behave like all others, without the network.
+ * Returns a session whose other end is itself, so that a node's calls to itself behave like all others,
+ * without the network.
  */
 export function loopbackSession(
   env: MeshEnv,

@@ -1,4 +1,7 @@
-/** The interface that a running cluster member offers to the APIs. member.ts creates it. */
+/**
+ * The interface that a running cluster member (this node's agent, while it belongs to a cluster) offers to
+ * the APIs. member.ts creates it.
+ */
 
 import type { Change, StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
@@ -39,7 +42,10 @@ export interface Member {
   readonly replica: ReplicaApi;
   readonly leader: LeaderClient;
   readonly sites: Pick<SiteClient, 'ask'>;
-  /** Absent in simulations. */
+  /**
+   * Inspects the standbys on a node, which are stopped copies of another cluster's instances. Absent in
+   * simulations.
+   */
   readonly inspectStandbys?: InspectNode | undefined;
   readonly state: StateView;
   /** Writes the state to its image on disk, as a compaction of the Raft log does. */

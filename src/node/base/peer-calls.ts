@@ -1,5 +1,6 @@
 /**
- * Every call between agents, with its parameters, its result and the notes that it sends before the result.
+ * Every call between agents, with its parameters, its result and the progress messages (`note`) that it sends
+ * before the result. A member is a node as Raft knows it, identified by a number.
  *
  * The peer may run an older release, so names and payloads never change, and a field that was added later is
  * optional. These types describe what a member sends. They validate nothing: a handler that needs a check
@@ -62,27 +63,30 @@ export interface PeerMethods {
     result: { index: number; live: [string, LiveNode][] | null; lags?: [number, number][]; held?: string };
   };
   'lead.propose': { params: { command: Command }; result: { index: number; value: unknown } };
-  /** Returns the job IDs. The request ID makes it safe to repeat. */
+  /** Submits jobs and returns their IDs. The request ID makes it safe to repeat. */
   'lead.submit': {
     params: Pick<Extract<Command, { type: 'job-submit' }>, 'request_id' | 'jobs'>;
     result: readonly number[];
   };
   'lead.renew': { params: { renewal: SentRenewal }; result: LeaseGrant };
-  /** Returns the nodes that are now declared down, or null if mass-failure protection was not active. */
+  /**
+   * Lifts the protection that holds back failovers when many nodes fail at once. Returns the nodes that are
+   * now declared down, or null if the protection was not active.
+   */
   'lead.lift-brake': { params: None; result: readonly string[] | null };
-  /** Records that the caller is about to switch off. Feature level 5. */
+  /** Records that the caller is about to switch off. It needs feature level 5. */
   'lead.leave': { params: { uuid: string; boot: number }; result: { index: number } };
-  /** Records a manual fence confirmation. */
+  /** Records an administrator's confirmation that a node is powered off (a manual fence confirmation). */
   'lead.vouch': { params: { uuid: string; boot: number; by: string; text: string }; result: null };
-  /** `doing` is missing if the leader runs an older release. */
+  /** Returns why a job is waiting. `doing` is missing if the leader runs an older release. */
   'lead.why': {
     params: { job: number };
     result: { why: string | null; doing?: string | null; wait?: JobWait };
   };
-  /** Sends notes until the caller cancels or the leader changes. */
+  /** Sends a job's progress messages until the caller cancels or the leader changes. */
   /**
-   * With `until_end` it returns when the job has ended, with the index of that moment. Older leaders ignore
-   * the flag.
+   * With `until_end`, it returns when the job has ended, with the Raft index of that moment. Older leaders
+   * ignore the flag.
    */
   'lead.progress': {
     params: { job: number; until_end?: true };
@@ -98,7 +102,7 @@ export interface PeerMethods {
    * `leader`.
    */
   'relay.renew': { params: { renewal: SentRenewal }; result: LeaseGrant & { leader?: number } };
-  /** `peers` is null unless the answering member's state is newer than `index`. */
+  /** Returns the list of peers. `peers` is null unless the answering member's state is newer than `index`. */
   'member.peers': { params: { index: number }; result: { index: number; peers: MeshPeer[] | null } };
   /**
    * Reports that `member` has applied the Raft log up to `index`. `life` identifies one run of its agent.
@@ -117,8 +121,8 @@ export interface PeerMethods {
   'recover.ask': { params: None; result: RecoverAnswer };
 
   /**
-   * `is_on_interface` is false if an operator's script does not use the master netdev. Releases up to 0.2.0
-   * lack this method.
+   * Asks whether the node could serve the master IP. `is_on_interface` is false if an operator's script does
+   * not use the master netdev. Releases up to 0.2.0 lack this method.
    */
   'master-ip.can-serve': {
     params: { members: readonly number[]; is_on_interface: boolean };
@@ -131,7 +135,7 @@ export interface PeerMethods {
   'shutdown.begin': { params: { timeout_s: number }; result: null };
 
   // Job steps, and what one node needs from another during a step.
-  /** The result is that of the verb in `NodeVerbs`. */
+  /** Runs one step of a job on the node. The result is that of the step's type (its verb) in `NodeVerbs`. */
   'node.call': { params: StepCall; note: Progress; result: unknown };
   /**
    * Agents at feature level 3 or higher first apply the Raft log up to `index`, and then report the same
@@ -217,11 +221,11 @@ export interface PeerMethods {
    * directory.
    */
   'probe.target-marker': { params: { target: string; name: string }; result: boolean | null };
-  /** Returns the node's last survey of its bridges. With `fresh`, the node surveys them again. */
+  /** Returns the node's last check of its network bridges. With `fresh`, the node checks them again. */
   'probe.bridges': { params: { fresh?: boolean }; result: Bridges };
   /**
-   * Broadcasts a frame on these bridges, and tests the mesh to these members. Returns the bridges that have
-   * sent one.
+   * Broadcasts a frame on these bridges, and tests the agent's connections to these members. Returns the
+   * bridges that have sent a frame.
    */
   'probe.send-frames': {
     params: { bridges: readonly string[]; members: readonly number[] };
@@ -242,9 +246,9 @@ export interface PeerMethods {
   };
   'standby.inspect': { params: InspectionRequest; result: readonly Inspection[] };
   'instance.dry-start': { params: OfInstance; result: DryStart };
-  /** An older release returns null. */
+  /** Checks a guest's console. An older release returns null. */
   'console.check': { params: OfInstance; result: ConsoleCheck | null };
-  /** Returns null if the guest is not running on that node. */
+  /** Returns which consoles the guest has, or null if the guest is not running on that node. */
   'console.survey': { params: OfInstance; result: ConsoleSurvey | null };
   /** Returns the guest's console log in base64. */
   'console.log': { params: OfInstance; result: string };
@@ -392,7 +396,10 @@ export interface SyncAsk {
 }
 
 export interface FollowAsk extends SyncAsk {
-  /** The fingerprint of the primary node's disk gate. */
+  /**
+   * The fingerprint of the primary node's disk gate, the process that replicates the writes to mirrored
+   * disks.
+   */
   readonly fingerprint: string;
   /** True if the secondary replica has failed writes before. */
   readonly failed?: true;
@@ -420,7 +427,7 @@ export interface DryStart {
 }
 
 export interface ConsoleSurvey {
-  /** Why the guest lacks that console, and what to set. Null if it has it. */
+  /** Why the guest has no serial or no VNC console, and what to set. Null if it has that console. */
   readonly no_serial: string | null;
   readonly no_vnc: string | null;
   readonly spice: SpiceEndpoint | null;

@@ -1,6 +1,6 @@
 /**
- * Starts and stops the agent. It starts the cluster member if this host is in a cluster, and serves the APIs
- * in either case.
+ * Starts and stops the agent, which is Skein's daemon on each host. It starts the cluster member (the Raft
+ * replica and all that depends on it) if this host is in a cluster, and serves the APIs in either case.
  */
 
 import { mkdir } from 'node:fs/promises';
@@ -49,7 +49,7 @@ export interface AgentDeps {
   readonly supervisor: Supervisor;
   /** The crash injection for tests. Null in production. */
   readonly crash: CrashPoint | null;
-  /** Ends the process. The keeper then starts a new agent. */
+  /** Ends the process. The keeper (the host's supervisor process) then starts a new agent. */
   exit(code: number): void;
 }
 
@@ -66,7 +66,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   const record: Recorder = async (event) => services?.record(event);
   const watchChanges: ChangeWatcher = async (method, params) => services?.watchChanges(method, params);
   /**
-   * The content of `member.json` if this host has stood down, because its cluster was recovered without it.
+   * The content of `member.json` if this host has stopped taking part, because its cluster was recovered
+   * without it.
    */
   let stood: MemberFile | null = null;
   let restarting = false;

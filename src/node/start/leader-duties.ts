@@ -51,7 +51,9 @@ export interface LeaderDuties {
   live(): ReadonlyMap<string, LiveNode>;
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
   /**
-   * Records an operator's confirmation that a node is powered off in the given boot.
+   * Records an operator's confirmation that a node is powered off. It applies to the given boot number, which
+   * rises with each reboot.
+   *
    * @throws CommandRefused if the node has sent a heartbeat recently.
    */
   vouch(uuid: string, vouch: { boot: number; by: string; text: string }): Promise<void>;
@@ -91,7 +93,7 @@ export interface LeaderDutiesDeps {
   /** See {@link ColdStartDeps.is_cold}. */
   readonly is_cold: boolean;
   readonly placement: PlacementEngine;
-  /** When this agent's mesh began to listen, on the agent's own clock. */
+  /** When this agent began to accept connections from other agents, on its own clock. */
   readonly mesh_since_ms: number;
   /** Notifies a member that it was removed from the Raft group, while it can still be reached. */
   memberRemoved(member: number): Promise<void>;
@@ -149,7 +151,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   const since_ms = env.now_ms();
 
   /**
-   * Deferred to a microtask, because by then the granter has stored the node's report and `engine` is
+   * Deferred to a microtask, because by then the lease granter has stored the node's report and `engine` is
    * initialized.
    */
   const nodesChanged = () => queueMicrotask(() => engine.nodesChanged());
@@ -255,8 +257,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     isOverloaded,
     async removeMember(member) {
       await voters.removeMember(member);
-      // Notify the member before the node's removal is recorded. Afterwards the mesh no longer reaches it,
-      // and a later leader has no reason to try.
+      // Notify the member before the node's removal is recorded. Afterwards it can no longer be called, and a
+      // later leader has no reason to try.
       await deps.memberRemoved(member);
     },
   };

@@ -30,8 +30,8 @@ const exit_usage = 2;
 const close_timeout_ms = 8_000;
 
 /**
- * Returns the command that starts the disk gate. Its bundle is next to the agent's bundle, and its source is
- * in src/gate.
+ * Returns the command that starts the disk gate, the process that replicates mirrored disks. Its bundle is
+ * next to the agent's bundle, and its source is in src/gate.
  */
 function gateArgv(): readonly string[] {
   const program = import.meta.url.endsWith('.ts') ? '../../gate/main.ts' : './gate.cjs';
@@ -112,7 +112,7 @@ async function main(): Promise<void> {
 process.stderr.on('error', () => undefined);
 main().catch((error: Error) => {
   // An existing damaged Raft log is set aside, so this error means that a newly created log reads back wrong.
-  // Exit with the fatal status, so that the keeper does not restart the agent forever.
+  // Exit with the fatal status, so that the keeper restarts the agent only after its longest delay.
   if (error instanceof LogCorruptError) {
     const what = {
       time: new Date().toISOString(),

@@ -47,12 +47,14 @@ const power_program_timeout_ms = 60_000;
 const health_program_timeout_ms = 30_000;
 
 export interface HostDrivers extends Drivers {
-  /** Only simulations define this. They delay some verbs, and replace those that copy data. */
+  /** Only simulations define this. They delay some job steps, and replace those that copy data. */
   readonly adaptActions?: (real: Actions) => Actions;
   /**
-   * Connects the drivers to a member's state, which determines where disks may be stored and, together with
-   * the lease, which guests may start.
-   * @param mayStart Returns why the guest `uuid:epoch` may not start on this host now, or null if it may.
+   * Connects the drivers to the cluster's state, which determines where disks may be stored and, together
+   * with the lease, which guests may start.
+   *
+   * @param mayStart Returns why a guest may not start on this host now, or null if it may. Its argument is
+   * `uuid:epoch`, where the epoch is the instance's ownership counter.
    */
   follow(
     state: StateView,

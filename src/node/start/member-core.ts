@@ -1,6 +1,6 @@
 /**
- * The first half of a member's start: it opens the stores and the connections to the other members, and
- * starts Raft.
+ * The first half of the start of a member (the part of the agent that runs while its host is in a cluster).
+ * It opens the stores and the mesh, which connects it to the other members, and starts Raft.
  */
 
 import { levelHas } from '../../config/levels.ts';
@@ -60,8 +60,8 @@ export interface MemberDeps {
   /** Restarts the agent. The guests keep running. */
   restart(reason: string): void;
   /**
-   * Is called each time that a peer of a later cluster generation makes contact. If undefined, the contact is
-   * only logged.
+   * Is called each time that a peer makes contact which shows that the cluster was recovered without this
+   * host. If undefined, the contact is only logged.
    */
   superseded?(theirs: ClusterGeneration): void;
 }

@@ -1,6 +1,6 @@
 /**
- * The second half of a member's start: it starts the work on this host, the leader's duties, and the handlers
- * of peer calls.
+ * The second half of the start of a member (the part of the agent that runs while its host is in a cluster).
+ * It starts the work on this host, the leader's duties, and the handlers of peer calls.
  */
 
 import type { Member } from '../base/member-types.ts';

@@ -1,6 +1,6 @@
 /**
- * Starts the services that a member offers to users and to monitoring. None of them can end the agent by
- * failing.
+ * Starts the services that an agent in a cluster offers to users and to monitoring. None of them can end the
+ * agent by failing.
  */
 
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Stops the parts of a member in the right order. */
+/**
+ * Stops the parts of a cluster member in the right order. The member is what the agent runs while its host is
+ * in a cluster.
+ */
 
 import type { MemberParts } from './member-parts.ts';
 

@@ -1,4 +1,4 @@
-/** Notifies the parts of a member of the changes that an applied Raft entry has made. */
+/** Notifies the agent's subsystems of the changes that an applied Raft entry has made. */
 
 import type { Change } from '../../config/api.ts';
 import type { Member } from '../base/member-types.ts';

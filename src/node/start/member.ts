@@ -1,6 +1,7 @@
 /**
- * Starts a member of a cluster. This file and the other `member-*` files only wire the parts together, and
- * fix the order in which they start, wake and stop. The rules of each part are in its own file.
+ * Starts a member: the part of the agent that runs while its host is in a cluster. This file and the other
+ * `member-*` files only wire the parts together, and fix the order in which they start, wake and stop. The
+ * rules of each part are in its own file.
  */
 
 import { opcodes } from '../../ops/opcodes/registry.ts';
@@ -132,7 +133,7 @@ function runMember(parts: MemberParts, archive: JobArchive | null): Member {
 export async function startMember(deps: MemberDeps): Promise<Member> {
   const opened = await openMember(deps);
   const { env, host, file, machine, state, mesh } = opened;
-  // The mesh must know the peers before Raft sends its first messages.
+  // The mesh (the network between agents) must know the peers before Raft sends its first messages.
   const directory = createPeerDirectory({
     env,
     mesh,

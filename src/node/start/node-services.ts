@@ -1,6 +1,6 @@
 /**
- * Wires together what every member runs, whether or not it is the leader: its lease, job steps, mirrored
- * disks, and the guard that fences guests if the lease is late.
+ * Wires together what every node runs, whether or not it is the leader: its lease (the permission to run
+ * HA-managed guests), job steps, mirrored disks, and the guard that fences guests if the lease is late.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -95,7 +95,7 @@ export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'up
   readonly storageProblems: NodeReporter['storageProblems'];
   readonly enforcedNics: NetworkLoop['enforced'];
   warmUp(): void;
-  /** Call when entries were applied. */
+  /** Call it when Raft entries were applied. */
   wake(): void;
   /** Starts no more work, and ends the programs of running steps. */
   retire(reason: string): Promise<void>;
@@ -340,7 +340,10 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   };
 }
 
-/** Whether this node, in this boot, owns the guest `UUID:EPOCH` or is the target of its migration. */
+/**
+ * Whether the guest `UUID:EPOCH` was assigned to this node since its last reboot, as the owner or as the
+ * target of its migration. The epoch is the instance's ownership counter.
+ */
 function isAssignedHere(
   { state, node_uuid, boot }: Pick<ActionWorld, 'state' | 'node_uuid' | 'boot'>,
   tag: string,

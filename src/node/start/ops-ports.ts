@@ -25,12 +25,12 @@ import { answerJob } from '../services/query/for-jobs.ts';
 import { surveyOs } from '../services/query/os-survey.ts';
 
 /**
- * The timeout for asking a node about its firewall filters. The job holds its locks meanwhile, so this is
- * well below the failover timeout.
+ * The timeout for asking a node about its guests' firewall rules. The job holds its locks meanwhile, so this
+ * is well below the failover timeout.
  */
 const filters_timeout_ms = 3_000;
 
-/** Proposes, waits until applied here, and turns a refusal into an error. */
+/** Proposes a command, waits until it is applied on this node, and turns a refusal into an error. */
 export async function proposeCommand(
   replica: Pick<ReplicaApi, 'propose'>,
   command: Command,
@@ -51,7 +51,7 @@ const default_attempt_minutes = 2;
  * then continues, or runs again under the same key.
  */
 const retry_codes = new Set(['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed']);
-/** How often a waiting call checks whether there is evidence that its node is lost. */
+/** How often a waiting call checks whether there is evidence (proof) that its node is lost. */
 const evidence_every_ms = 1_000;
 
 export interface OpsPortsDeps {
@@ -98,7 +98,11 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     }).stop;
   }
 
-  /** Repeats a call that got no answer, until the node is lost. @throws NodeCallError */
+  /**
+   * Repeats a call that got no answer, until the node is lost.
+   *
+   * @throws NodeCallError
+   */
   async function untilAnswered<T>(
     node_uuid: string,
     verb: VerbName | 'ping',
@@ -188,8 +192,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       if (configuration.voters.includes(member) || configuration.learners.includes(member)) {
         await replica.changeMembers([{ type: 'remove', id: member }]);
       }
-      // Notify the member before the node's removal is recorded. Afterwards the mesh no longer reaches it,
-      // and a later leader has no reason to try.
+      // Notify the member before the node's removal is recorded. Afterwards it can no longer be called, and a
+      // later leader has no reason to try.
       await deps.memberRemoved(member);
     },
     voters() {

@@ -1,7 +1,7 @@
 /**
- * Validates the agent's options. bin/skeind runs this before it starts the keeper, which would otherwise
- * restart an agent with invalid options forever. It exits with status 2 if the options are invalid. With
- * `--version`, it prints the version.
+ * Validates the agent's options. bin/skeind runs this before it starts the keeper (the supervisor process),
+ * which would otherwise restart an agent with invalid options forever. It exits with status 2 if the options
+ * are invalid. With `--version`, it prints the version.
  */
 import { parseAgentOptions, UsageError } from '../base/agent-options.ts';
 import { version } from '../base/host/version.ts';

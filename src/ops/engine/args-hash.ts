@@ -1,6 +1,8 @@
 /**
- * Hashes the request of a job step. The engine uses the hash to detect a replay that makes a different
- * request under the same step number. Equal requests have equal hashes, whatever the order of their keys.
+ * Hashes the request of a job step, which is one recorded action of a job. A new leader resumes a job by
+ * replaying its code against the recorded steps. The engine uses the hash to detect a replay that makes a
+ * different request under the same step number. Equal requests have equal hashes, whatever the order of their
+ * keys.
  */
 import { createHash } from 'node:crypto';
 
@@ -17,7 +19,7 @@ export function canonicalJson(value: unknown): string {
   return JSON.stringify(value ?? null);
 }
 
-/** Returns a hash of the verb, the node and the arguments, as 32 hex digits. */
+/** Returns a hash of the verb (the name of the action), the node and the arguments, as 32 hex digits. */
 export function argsHash(verb: string, node: string, args: unknown): string {
   return createHash('sha256')
     .update(canonicalJson([verb, node, args]))

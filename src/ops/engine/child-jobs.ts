@@ -19,7 +19,7 @@ export interface ChildEnd {
   readonly job: number;
   /** Null if the job succeeded. Otherwise a description of the outcome for the user. */
   readonly problem: string | null;
-  /** The reason of its error, or `other` if it has none. */
+  /** The machine-readable reason of the job's error, or `other` if it has none. */
   readonly info: ErrorInfo;
 }
 
@@ -35,7 +35,8 @@ const max_inherited_reasons = 20;
  * submission is so old that they are no longer known.
  * @param name Must be unique within the op.
  * @param at_a_time Limits concurrency: each job depends on the job that is this many places before it.
- * @param project The UUID of the project that confines the jobs, as if a member had submitted them.
+ * @param project The UUID of a project (a tenant). The jobs are then restricted as if one of its users had
+ * submitted them.
  */
 export async function submitChildren(
   ctx: RunContext,
@@ -120,7 +121,10 @@ export async function awaitChild(
   return { job, problem: end, info: receivedInfo(null, end ?? '') };
 }
 
-/** The step records only the problem, as in released versions, unless the child job has stored a reason. */
+/**
+ * Returns the outcome of a child job, which the parent records. It is only the problem text, as in earlier
+ * releases, unless the child job has stored a machine-readable reason for its error.
+ */
 function endOf(ctx: RunContext, job: number): Omit<ChildEnd, 'job'> | string | null {
   const problem = problemOf(ctx, job);
   const failed = ctx.state

@@ -11,7 +11,10 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
   const handlers = new Set<(progress: JobProgress) => void>();
   let term = 0;
   let scheduler: Scheduler | null = null;
-  /** The previous session. It is kept until the outcome of all its proposals is known. */
+  /**
+   * The previous session, which is the engine's handle for proposing Raft log entries. It is kept until the
+   * outcome of all its proposals is known.
+   */
   let unsettled: Session | null = null;
   let wake_pending = false;
   let settling: Task | null = null;
@@ -87,8 +90,8 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
     const ending = scheduler;
     scheduler = null;
     if (!ending) return;
-    // The session's proposals may still commit. The leases that it has barred therefore stay barred until a
-    // later term has committed an entry of its own.
+    // The session's proposals may still commit. If it has blocked the renewal of a node's lease, the block
+    // therefore stays until a later term has committed an entry of its own.
     unsettled = ending.session;
     ending.session.halt(true, 'stopped');
   }

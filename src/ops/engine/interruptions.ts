@@ -1,7 +1,7 @@
 /**
- * Takes running jobs out of the way of urgent repairs (docs/reference/repair.md). An interruption is an
- * ordinary cancellation, so the job is rolled back with all of its fencing, or finishes if it is past its
- * point of no return.
+ * Takes running jobs out of the way of urgent repairs, which are automatic jobs that start a guest again
+ * (docs/reference/repair.md). An interruption is an ordinary cancellation, so the job is rolled back with all
+ * of its fencing, or finishes if it is past its point of no return.
  */
 
 import type { StateView } from '../../config/api.ts';

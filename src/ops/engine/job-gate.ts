@@ -83,8 +83,9 @@ export function jobLocks(
 }
 
 /**
- * Returns the op's recorded plan once it is final. An op may plan again and choose another node until it
- * makes its first change. Returns null before that change, or if the op does not begin with a plan.
+ * Returns the op's recorded plan, such as its choice of nodes, once that plan is final. An op may plan again
+ * and choose another node until it makes its first change. Returns null before that change, or if the op does
+ * not begin with a plan.
  */
 function finalPlan(state: StateView, job: number, op: number): unknown {
   let plan: unknown = null;

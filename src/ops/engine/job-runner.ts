@@ -1,7 +1,7 @@
 /**
  * Runs one job to its end, starting from the progress that is recorded in the replicated state. It serves
- * both new jobs and jobs that an earlier leader began. The ops run in order. An op is rolled back if it fails
- * or is canceled before its point of no return.
+ * both new jobs and jobs that an earlier leader began. The ops (opcodes) run in order, and record their
+ * actions as steps. An op is rolled back if it fails or is canceled before its point of no return.
  *
  * A job whose op records no steps costs two Raft log entries: one starts the job and the op, and one ends
  * both.
@@ -128,8 +128,9 @@ export function runJob(
         `${input.OP_ID} cannot resume: it was started by version ${version} of the operation, and this node has version ${opcode.version}`,
       );
     }
-    // Check the project again, because the objects may have moved to another project while the job waited. An
-    // opcode that has recorded a step has already passed this check.
+    // A job of a project (a tenant) may only touch that project's objects. Check this again, because the
+    // objects may have moved to another project while the job waited. An opcode that has recorded a step has
+    // already passed this check.
     const project = run.upcoming() === null ? projectOfJob(run.context) : undefined;
     if (project) confine(opcode, { state: ports.state, project, op: input });
     if (run.upcoming() === null) guardStandby(ports.state, input);

@@ -18,12 +18,15 @@ import { refusable, type StepBegin, type StepJournal } from './step-journal.ts';
 import { stepWait, tellWait } from './waiting.ts';
 
 /**
- * How often a call is retried when the node refuses it because it has no lease yet or is in another term. The
- * delay starts at 250 ms and doubles, which makes 16 s in total.
+ * How often a call is retried when the node refuses it because the node has no lease from the leader yet, or
+ * is in another Raft term. The delay starts at 250 ms and doubles, which makes 16 s in total.
  */
 const refused_retries = 6;
 
-/** What a failed step records. It has a reason and fields from feature level 6. */
+/**
+ * Returns what the job records for a failed call to a node: the message and, from feature level 6 on, the
+ * machine-readable reason with its fields.
+ */
 function failedResult(state: StateView, error: unknown): { readonly error: string } {
   return { error: messageOf(error), ...(storesReasons(state) && infoOf(error)) };
 }
@@ -89,8 +92,9 @@ export async function runNodeStep<V extends VerbName>(
     if (error instanceof EngineStopped) throw error;
     const lost = error instanceof NodeCallError && error.code === 'node-lost';
     const failed = failedResult(ports.state, error);
-    // Bar the node's lease in the same event loop turn in which the evidence of its loss arrived. If the node
-    // got a lease before this entry is applied, it would continue the step.
+    // Block the renewal of the node's lease in the same event loop turn in which the proof of its loss
+    // arrived. If the node got a lease before this Raft log entry is applied, it would continue the step that
+    // the entry declares lost.
     const release = lost ? session.barLease(asked.node) : undefined;
     await journal.end(asked, false, lost ? 'node-lost' : 'failed', failed, []).finally(release);
     if (error instanceof NodeCallError && error.code === 'canceled') journal.checkCanceled();
@@ -147,7 +151,7 @@ function failureText(step: Step): string {
     : String(result);
 }
 
-/** A node as people call it. */
+/** Returns how messages refer to a node: by its name, or by its UUID if it has left the cluster. */
 export function nodeName(state: StateView, uuid: string): string {
   const name = state.get('nodes', uuid)?.name;
   return name ? `node ${name}` : `a node that is no longer a member (${uuid})`;

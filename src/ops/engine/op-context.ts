@@ -1,9 +1,11 @@
 /**
- * The context of one running op. It turns the requests of an opcode into recorded steps.
+ * The context of one running op (an opcode of a job). It turns the opcode's requests, such as calls to nodes
+ * and configuration changes, into steps that are recorded in the Raft log. A new leader resumes the op by a
+ * replay: it runs the opcode again, and the recorded steps return their recorded results.
  *
  * Guarantees:
  * - A step that the Raft log records as finished is never executed again.
- * - An open step is called again with the same key.
+ * - A step that has begun but not finished is called again with the same key.
  * - The op fails if a replay requests a different step than the recorded one.
  *
  * Steps are numbered in the order in which they are requested. An opcode may therefore run several steps at
@@ -48,7 +50,10 @@ export interface RunContext extends OpContext {
   readonly promised: Session['promised'];
   /** Sets the result that a dry run returns instead of null. It must be plain data. */
   answerIfDry(result: unknown): void;
-  /** Gives an opcode that succeeds a reason beside its result, for problems that it has found. */
+  /**
+   * Attaches a machine-readable description of problems to the result of an opcode that succeeds although it
+   * has found them.
+   */
   reportProblems(info: ErrorInfo): void;
   /** Waits without recording a step. Throws if cancellation was requested. */
   pause(delay_ms: number): Promise<void>;
@@ -73,8 +78,8 @@ export interface RunContext extends OpContext {
    */
   probe(node_uuid: string): Promise<boolean>;
   /**
-   * Waits a few seconds for a node to apply the current network filters, and returns the reasons why it has
-   * not. No step is recorded.
+   * Waits a few seconds for a node to apply the current packet filters of its guests' NICs. Returns messages
+   * that say why it has not applied them. No step is recorded.
    */
   filterProblems(node_uuid: string): Promise<readonly string[]>;
   /** This leader's own clock, for time limits; not recorded. */
@@ -219,7 +224,10 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
   };
 }
 
-/** The ports as an opcode gets them: every wait ends with the session. */
+/**
+ * Wraps the engine's interfaces to the cluster for use by an opcode, so that every wait ends when this
+ * leader's job engine stops.
+ */
 function sessionPorts(session: Session): OpContext['ports'] {
   const { ports } = session;
   return {

@@ -53,7 +53,10 @@ export class ReplayMismatch extends Error {
 export interface Failure {
   readonly status: 'error' | 'canceled';
   readonly result: ErrorResult | string;
-  /** Undefined for a cancellation, and where the feature level does not store reasons. */
+  /**
+   * The machine-readable reason. Undefined for a cancellation, and if the cluster's feature level is too low
+   * to store it.
+   */
   readonly error?: ErrorInfo;
 }
 
@@ -69,17 +72,27 @@ export function failureOf(error: unknown): Failure {
   return { status: 'error', result: ['OpExecError', [message, 'internal_error']], error: infoOf(error) };
 }
 
-/** Every shortage but a quota is about the cluster's capacity, whose description members must not see. */
+/**
+ * Returns the reason for an error about insufficient resources. Unless a quota was exceeded, it is always
+ * `no-capacity`, so that details of the cluster's capacity can be hidden from the users of a project (a
+ * tenant).
+ */
 function shortageInfo(error: OpError): ErrorInfo {
   if (hasReason(error, 'quota-exceeded')) return infoOf(error);
   return because('no-capacity', fieldsOf(error, 'no-capacity'));
 }
 
-/** Whether jobs, their steps and the nodes' journals of steps may store the reasons of errors. */
+/**
+ * Returns whether the cluster's feature level (the version of its state) allows storing the machine-readable
+ * reasons of errors in jobs, in their steps and in the nodes' journals of steps.
+ */
 export const storesReasons = (state: Pick<StateView, 'get'>): boolean =>
   levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the reason of a failed job');
 
-/** Returns the end of an opcode as the cluster's feature level can store it. */
+/**
+ * Returns the outcome of an opcode for storing. The error's reason is removed if the cluster's feature level
+ * cannot store it.
+ */
 export function storedEnding<E extends Pick<Failure, 'error'>>(
   state: StateView,
   ending: E,

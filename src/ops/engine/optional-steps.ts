@@ -1,4 +1,8 @@
-/** Steps that leave no record when they are not needed, so that a release without them can resume the job. */
+/**
+ * Helpers for optional steps. A step is an action of a job that is recorded, so that a new leader can resume
+ * the job by replaying it. An optional step leaves no record when it is not needed. A leader with an earlier
+ * release, which lacks the step, can then still resume the job.
+ */
 
 import type { Command } from '../../config/commands.ts';
 import type { RunContext } from './op-context.ts';

@@ -62,15 +62,17 @@ export function byPriority(a: JobFilter, b: JobFilter): number {
 }
 
 /**
- * A project gets a quarter of the job slots. Rate limits in the reasons of its jobs are ignored, because it
+ * Returns the limits on concurrent jobs that apply to a job, apart from those of job filters. A project (a
+ * tenant) gets a quarter of the job slots. Rate limits in the reasons of its jobs are ignored, because it
  * could otherwise use up the limits of other users.
  */
 function ownLimits(state: StateView, { project, reason }: Job): readonly Limit[] {
   if (project !== undefined) {
     const slots = state.get('cluster', cluster_key)?.max_running_jobs ?? 1;
     const share = { bucket: project, most: Math.ceil(slots / 4), what: 'its project' };
-    // All projects together are also limited. Four projects could otherwise leave no slot for a transfer
-    // between sites or for a promotion.
+    // If the cluster is paired with another site for disaster recovery, all projects together are also
+    // limited. Four projects could otherwise leave no slot for a job that replicates instances or takes them
+    // over from that site.
     const together = { bucket: all_projects, most: Math.max(1, slots - share.most), what: all_projects };
     return state.count('sites') > 0 ? [share, together] : [share];
   }

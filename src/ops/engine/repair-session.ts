@@ -1,10 +1,11 @@
 /**
- * The session in which failovers and restarts run. The loss of a host causes many such jobs, and they all
- * take the same steps. This session therefore batches their commands into shared Raft log entries. Each
- * repair remains a separate job.
+ * The session (the job engine's handle for proposing Raft log entries) in which automatic repairs, that is
+ * failovers and restarts, run. The loss of a host causes many such jobs, and they all take the same steps.
+ * This session therefore batches their commands into shared Raft log entries. Each repair remains a separate
+ * job.
  *
- * A command that waits for its batch is as safe as a command that is slow to commit: a lease that was barred
- * for it stays barred until the command is applied or refused.
+ * A command that waits for its batch is as safe as a command that is slow to commit: if the renewal of a
+ * node's lease was blocked for it, the block stays until the command is applied or refused.
  */
 import type { Command } from '../../config/commands.ts';
 import { cluster_key } from '../../config/keys.ts';

@@ -10,7 +10,7 @@ import { createRepairSession } from './repair-session.ts';
 import { messageOf, type Session } from './session.ts';
 import { isRepair, isUrgentRepair } from './urgent-repairs.ts';
 
-/** What the parts of one session's scheduler share. */
+/** The objects that the parts of the job scheduler share. They are created again for each leader term. */
 export interface SchedulerParts {
   readonly session: Session;
   readonly opcodes: ReadonlyMap<string, Opcode<unknown>>;
@@ -79,7 +79,8 @@ export function createRunningJobs(
       onFreed();
     };
     runner.ended.then(over, (error: unknown) => {
-      // A runner should only reject because the session has ended. The next session then resumes the job.
+      // A runner should only reject because this session of the job engine has ended, for example with the
+      // leader's term. The next session then resumes the job.
       if (error instanceof EngineStopped) return;
       ports.log('error', `job ${job.id}: ${JSON.stringify(failureOf(error).result)}`);
       session.halt(true, `job ${job.id} broke an invariant: ${messageOf(error)}`);

@@ -1,4 +1,7 @@
-/** Decides which jobs run during one session. It is rebuilt from the state for each session. */
+/**
+ * Decides which jobs run during one session of the job engine, which lasts at most one leader term. The
+ * scheduler is rebuilt from the replicated state for each session.
+ */
 import type { StateView } from '../../config/api.ts';
 import { levelHasCommand } from '../../config/commands.ts';
 import { cluster_key, meta_key } from '../../config/keys.ts';
@@ -15,14 +18,14 @@ import { createWaitingJobs, type Waiting } from './waiting-jobs.ts';
 /** Ganeti's default. It applies if the cluster has no `max_running_jobs`. */
 const default_max_running = 20;
 /**
- * Repairs have their own slots outside of `max_running_jobs`. Jobs that wait for a lost node must not delay
- * the failover of that node's guests.
+ * The default number of job slots for automatic repairs, which do not count against `max_running_jobs`. Jobs
+ * that wait for a lost node must not delay the failover of that node's guests.
  */
 export const repair_slots = 8;
 
 /**
- * The pause after a costly round of filter matching. It lets writes to the Raft log proceed, which need
- * several short turns of the event loop.
+ * The pause after a costly round of matching job filters against waiting jobs. It lets writes to the Raft log
+ * proceed, which need several short turns of the event loop.
  */
 const filter_pause_ms = 50;
 
@@ -128,7 +131,8 @@ export function createScheduler(
       const job = waiting.jobs.get(id);
       if (!job) return null;
       if (job.place === 'gate') return job.why;
-      // Give no details to a project, because the locks and the blocking jobs may belong to another project.
+      // Give no details if the job belongs to a project (a tenant), because the locks and the blocking jobs
+      // may belong to another project.
       if (job.job.project !== undefined) return 'waits for other jobs to end';
       const blockers = locks.blockers(id);
       if (blockers.length === 0)

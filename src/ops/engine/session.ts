@@ -72,8 +72,9 @@ export interface Session {
   /** Wakes all `until` waits. Call it when the state or the leader's knowledge of the nodes has changed. */
   changed(): void;
   /**
-   * Prevents the node from getting a lease. The bar is lifted once the returned function has been called and
-   * no proposal of unknown outcome can still commit.
+   * Bars (blocks) the node from getting a lease, which is its permission to run highly available guests. The
+   * bar is lifted once the returned function has been called and no proposal of unknown outcome can still
+   * commit.
    */
   barLease(node_uuid: string): () => void;
   progress(progress: JobProgress): void;

@@ -7,7 +7,10 @@ import type { Session } from './session.ts';
 export type StepBegin = Omit<Step, 'status' | 'result'>;
 
 export interface StepJournal {
-  /** Everything recorded so far, by step number. */
+  /**
+   * The steps (recorded actions) of this opcode so far, by step number. A new leader resumes the opcode by
+   * replaying it against these records.
+   */
   readonly records: ReadonlyMap<number, Step>;
   readonly past_no_return: boolean;
   /** Aborted when cancellation is requested, even past the point of no return. */

@@ -1,6 +1,7 @@
 /**
- * Sends one undo call to a node. The call is retried until it succeeds, the node is lost, or it has failed
- * too often, because every job must end. The caller chooses the step and records the outcome.
+ * Sends one undo call to a node, which reverts a step (one recorded action) of a failed or canceled job. The
+ * call is retried until it succeeds, the node is lost, or it has failed too often, because every job must
+ * end. The caller chooses the step and records the outcome.
  */
 
 import { backoffDelay } from '../../runtime/backoff.ts';
@@ -19,7 +20,10 @@ export type UndoOutcome =
   | { readonly status: 'done'; readonly result: unknown }
   | { readonly status: 'failed' | 'node-lost'; readonly why: string };
 
-/** The step of `key` must be recorded at `index`. Rejects only with {@link EngineStopped}. */
+/**
+ * Calls the node to undo the step that `key` identifies. That step must already be recorded at the Raft log
+ * index `index`. Rejects only with {@link EngineStopped}.
+ */
 export async function callUndo(
   session: Session,
   node: string,

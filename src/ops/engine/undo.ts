@@ -140,14 +140,15 @@ async function undoCall(session: Session, step: Step): Promise<string | null> {
   if (outcome.status === 'failed') return `${verb} failed on ${where}: ${outcome.why}`;
   const text = `${where} is lost; ${verb} did not run there`;
   if (!canUndoElsewhere(step)) {
-    // Bar the node's lease in the same event loop turn in which the evidence of its loss arrived. If the node
-    // got a lease before this entry is applied, it could accept a delayed call and start a guest.
+    // Block the renewal of the node's lease in the same event loop turn in which the proof of its loss
+    // arrived. If the node got a lease before this Raft log entry is applied, it could accept a delayed call
+    // and start a guest.
     const release = session.barLease(step.node);
     await giveUp(session, step, text).finally(release);
     return null;
   }
-  // The lost node's lease is not barred while another node does the removal. A removal needs no lease, and a
-  // delayed call on the lost node finds nothing to remove.
+  // Another node removes what the step has created. The lost node's lease is not blocked meanwhile: a removal
+  // needs no lease, and a delayed call on the lost node finds nothing to remove.
   const problem = await removeElsewhere(session, step);
   if (problem !== null) return `${text} or on another node: ${problem}`;
   await proposeAll(session, [undoneCommand(session, step, null, [])]);

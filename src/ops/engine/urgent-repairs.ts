@@ -22,8 +22,9 @@ export const isUrgentRepair = (job: Job): boolean =>
   isRepair(job) && starts_guest.has(job.ops[0]!.input.OP_ID);
 
 /**
- * The epoch is in the request ID and not in a parameter, because leaders of earlier releases refuse unknown
- * parameters.
+ * Returns the request ID of a repair job. It contains the instance's epoch (a counter of its ownership
+ * changes), so that an outdated repair can be recognized. The epoch is not a parameter, because leaders of
+ * earlier releases refuse unknown parameters.
  */
 export const repairRequestId = ({ uuid, owner }: Instance, attempt: string): string =>
   `repair:${uuid}:${owner.epoch}:${attempt}`;

@@ -37,7 +37,7 @@ export function keepAddresses(ctx: RunContext, nics: readonly Nic[]): void {
 /**
  * Returns all NICs of an instance. If a pre hook may need their addresses, each request for a pool address is
  * replaced with a free address. A request in a full network is left unchanged, so that the state machine
- * refuses it. Call this only inside `learn`.
+ * refuses it. Call this only inside `ctx.learn`, which records the result for a leader that resumes the job.
  */
 export function withEarlyAddresses(ctx: RunContext, instance: string, nics: readonly Nic[]): readonly Nic[] {
   const { state } = ctx;

@@ -61,7 +61,8 @@ export function gatedContext(inner: RunContext, before: () => Promise<void> | nu
         : first(inner.step)(...args)) as OpContext['step'],
     commit: first(inner.commit),
     commitNow: first(inner.commitNow),
-    // Hooks must not come between a probe and the step that it guards.
+    // A probe checks that a node answers right before the next step is sent to it, so the hooks must run
+    // before the probe and not in between.
     probe: first(inner.probe),
     sleep: first(inner.sleep),
     learn: behind(inner.learn) as OpContext['learn'],

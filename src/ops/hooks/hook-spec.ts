@@ -23,7 +23,7 @@ export interface Foretold {
 export interface Scene {
   readonly state: StateView;
   readonly input: OpInput;
-  /** The UUID of the leader. */
+  /** The UUID of the node that is the cluster's leader. */
   readonly leader: string;
   readonly foretold: Foretold;
   /**

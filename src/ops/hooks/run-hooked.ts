@@ -47,8 +47,8 @@ export function runHooked(
   input: OpInput,
   opcode: (context: RunContext) => Promise<unknown>,
 ): Promise<unknown> {
-  // An earlier leader may have recorded hook steps for scripts that have since been removed. These steps must
-  // still be replayed.
+  // A new leader resumes a job by replaying its recorded steps. An earlier leader may have recorded steps for
+  // hook scripts that have since been removed, and these steps must still be replayed.
   const are_recorded = [...run.records.values()].some(({ name }) => name === recorded_as);
   if (spec === undefined || !(are_recorded || hasHooks(run.context.state, spec.hook))) return opcode(context);
   return withHooks(spec, run, context, input, opcode);

@@ -14,8 +14,8 @@ function isHeld(ctx: RunContext): boolean {
 }
 
 /**
- * Waits while the job is on hold. No step is recorded, so a new leader that replays this call waits if the
- * job is on hold at that time.
+ * Waits while the job is on hold. The wait is not recorded, so a new leader that resumes the job waits here
+ * if the job is on hold at that time.
  */
 export async function whileHeld(ctx: RunContext): Promise<void> {
   await ctx.until(
@@ -38,8 +38,9 @@ export async function holdJob(ctx: RunContext, name: string, reason: string): Pr
 }
 
 /**
- * The reason is hashed with the step, and it may quote an error that an earlier release worded differently. A
- * replay therefore uses the recorded one.
+ * Returns the reason that an earlier leader recorded for this hold, if any. A new leader that resumes the job
+ * must request exactly the recorded step, but the reason may quote an error that an earlier release worded
+ * differently.
  */
 function recordedReason({ state, job, op }: RunContext, name: string): string | undefined {
   const step = state.list('steps').find((each) => each.job === job && each.op === op && each.name === name);

@@ -33,8 +33,8 @@ const cycle_timeout_ms = 60_000;
 const max_named = 5;
 
 /**
- * Checks that all nodes can be rebooted with the chosen method. Call it inside `learn`, before any node is
- * drained.
+ * Checks that all nodes can be rebooted with the chosen method. Call it before any node is drained, and
+ * inside `ctx.learn`, so that a leader that resumes the job does not repeat it.
  * @throws OpError if a node lacks the necessary program.
  */
 export async function needRebootPrograms(
@@ -62,8 +62,8 @@ export async function needRebootPrograms(
 }
 
 /**
- * Splits the nodes into batches that reboot together. The first batch has all learners, and then each voter
- * gets a batch of its own.
+ * Splits the nodes into batches that reboot together. The first batch has all nodes that do not vote in Raft,
+ * and then each voter gets a batch of its own.
  */
 export function rebootBatches(
   nodes: readonly { readonly uuid: string; readonly member: number }[],

@@ -1,6 +1,6 @@
 /**
- * Pure functions that filter the settings of a clone or restored copy that a project member creates. The copy
- * does not inherit what an administrator has allowed for the original.
+ * Pure functions that filter the settings of a cloned or restored instance that a member of a project (a user
+ * of a tenant) creates. The copy does not inherit what an administrator has allowed for the original.
  */
 
 import type { StateView } from '../../config/api.ts';

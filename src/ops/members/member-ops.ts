@@ -1,6 +1,7 @@
 /**
- * The opcodes and parameters that a role in a project allows. Everything else is refused. The same check runs
- * when a job is submitted, and again under its locks before each opcode. Pure.
+ * The opcodes and parameters that each role allows to the members of a project (the users of a tenant).
+ * Everything else is refused. The same check runs when a job is submitted, and again under its locks before
+ * each opcode. The functions here have no side effects.
  */
 
 import { os_image_param } from '../../config/instances/os-parameters.ts';
@@ -125,7 +126,8 @@ const table: Readonly<Record<string, MemberOp>> = {
     }),
     creates: () => true,
   },
-  // Terraform plans with a dry run. A real run would submit jobs that no project confines.
+  // Only a dry run is allowed, which Terraform uses for planning. A real run would submit child jobs that are
+  // not restricted to the project.
   OP_INSTANCE_MULTI_ALLOC: {
     role: 'operator',
     params: { dry_run: among(true), instances: each(newInstance) },

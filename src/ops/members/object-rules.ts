@@ -43,8 +43,9 @@ export function needOwn(scope: Scope, ref: unknown = scope.op['instance_name']):
 export const ownInstance: Rule = (ref, scope) => needOwn(scope, ref ?? null).uuid;
 
 /**
- * A name that is not one of the project's instances is taken to be that of a removed instance. The job then
- * finds only the backups that belong to the project.
+ * The rule for a parameter that names the instance of a backup. A name that is not one of the project's
+ * instances is taken to be that of a removed instance. The job then finds only the backups that belong to the
+ * project.
  */
 export const backedUpInstance: Rule = (ref, scope) => {
   const own = findOwn(scope, ref);
@@ -86,7 +87,8 @@ export const newInstanceName: Rule = (typed, scope, what) => {
   const { state, project } = scope;
   if (typeof typed !== 'string' || typed.length > 255) throw malformed(what, 'the name of an instance');
   const name = normalizeName(typed);
-  // The copy that verifies a backup of NAME is called verify.NAME, and that of a rehearsal rehearsal.NAME.
+  // These prefixes are reserved for temporary copies of an instance NAME: verify.NAME tests one of its
+  // backups, and rehearsal.NAME tests its recovery at a second site.
   if (uuid_pattern.test(name) || /^(verify|rehearsal)\./.test(name))
     throw reserved(`the name ${shorten(name)}`);
   const holders = [

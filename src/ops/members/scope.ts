@@ -1,4 +1,7 @@
-/** Types and pure helpers for the rules that restrict the opcode parameters of project members. */
+/**
+ * Types and pure helpers for the rules that restrict the opcode parameters of project members, who are the
+ * users of a tenant.
+ */
 
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
@@ -76,8 +79,9 @@ export const projectByUuid = (state: StateView, uuid: string | undefined): Proje
   uuid === undefined ? undefined : state.list('projects').find((project) => project.uuid === uuid);
 
 /**
- * The project that confines a member's job; undefined for any other job.
- * @throws OpError if it was removed
+ * Returns the project on whose behalf a job runs and to which it is restricted, or undefined if the job has
+ * none.
+ * @throws OpError if the project was removed.
  */
 export function projectOfJob({
   state,

@@ -35,7 +35,7 @@ export const timeout: Rule = (seconds, _scope, what) => {
   return seconds;
 };
 
-/** Whether placement, repair or ballooning acts on this tag of an instance. */
+/** Returns whether this instance tag controls placement, automatic repair or memory ballooning. */
 export function isPolicyTag(state: StateView, tag: string): boolean {
   const prefixes = clusterOf(state).tags.flatMap(
     (each) => /^htools:(?:iextags|desiredlocation):(.+)/.exec(each)?.[1] ?? [],
@@ -139,8 +139,8 @@ const isExempt = ({ nicparams }: Nic): boolean =>
 export const nicChanges: Rule = (value, scope, what) => {
   const changes = nic_changes.read(value);
   if (changes === undefined) throw malformed(what, nic_changes.expected);
-  // Changing the network would carry the exemption from source checks to a network for which no administrator
-  // has granted it.
+  // Source checks stop a NIC from sending with foreign MAC and IP addresses. Changing the network would carry
+  // an exemption from them to a network for which no administrator has granted it.
   if (
     changes.some((change) => change.verb === 'modify' && 'network' in change.fields) &&
     needOwn(scope).nics.some(isExempt)

@@ -1,6 +1,7 @@
 /**
- * Pure checks that keep project members from removing, changing or locking an instance that a promotion or a
- * switch between sites relies on.
+ * Pure checks that keep project members (the users of a tenant) from removing, changing or locking an
+ * instance that disaster recovery relies on. Instances are replicated to a second cluster (site), which takes
+ * them over in a planned switch or, without the first site's help, in a promotion.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -9,13 +10,13 @@ import { OpError } from '../types.ts';
 import type { Scope } from './scope.ts';
 
 /**
- * The opcodes that members may run on a standby. They may remove a snapshot, because it would keep a later
- * recovery point from removing a disk.
+ * The opcodes that members may run on a standby, which is the stopped copy of another site's instance. They
+ * may remove a snapshot, because it would keep a later update from that site from removing a disk.
  */
 const on_standby: readonly string[] = ['OP_SNAPSHOT_REMOVE'];
 /**
- * The opcodes that members may run on a diverged instance. They allow saving the data that exists only on its
- * disks.
+ * The opcodes that members may run on a diverged instance, which is an original whose standby the other site
+ * has promoted. They allow saving the data that exists only on its disks.
  */
 const on_diverged: readonly string[] = [
   ...on_standby,

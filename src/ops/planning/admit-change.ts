@@ -14,7 +14,10 @@ import { mainLocalTemplate } from './pool-space.ts';
 
 type Changeable = 'cluster' | 'groups' | 'nodes' | 'instances';
 
-/** The state with another version of one object. The change must not affect an index. */
+/**
+ * Returns a view of the state in which one object is replaced by a changed version. The change must not
+ * affect a field by which the table is indexed.
+ */
 export function stateWithChanged<T extends Changeable>(
   state: StateView,
   table: T,
@@ -35,8 +38,8 @@ export function stateWithChanged<T extends Changeable>(
 }
 
 /**
- * Returns whether the parameters set `auto_balloon`. That needs admission, because without automatic
- * ballooning every guest needs its `maxmem`.
+ * Returns whether the node parameters set `auto_balloon`. Such a change needs the N+1 check, because without
+ * automatic ballooning every guest needs its `maxmem`.
  */
 export const namesBallooning = (ndparams: Params | null): boolean => ndparams?.['auto_balloon'] !== undefined;
 

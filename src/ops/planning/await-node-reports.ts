@@ -6,7 +6,10 @@ import type { Node } from '../../config/model.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';
 
-/** Several times the interval between two lease renewals. */
+/**
+ * How long to wait for the reports. Nodes send them with each lease renewal (heartbeat), and this allows for
+ * several renewals.
+ */
 const timeout_ms = 5_000;
 
 /**

@@ -14,7 +14,10 @@ import { exclusiveOn } from './exclusive.ts';
 
 type State = Pick<StateView, 'get'>;
 
-/** A choice that a job of an earlier release recorded may lack the OS and the hypervisor parameters. */
+/**
+ * The fields of an instance that determine its memory. The OS and the hypervisor parameters are optional,
+ * because a placement decision that a job of an earlier release has recorded may lack them.
+ */
 export type SizedInstance = Pick<Instance, 'hypervisor' | 'beparams' | 'tags'> &
   Partial<Pick<Instance, 'os' | 'hvparams'>>;
 

@@ -21,8 +21,8 @@ export function claimsOf(
 }
 
 /**
- * Returns the `claims` field for an instance's placement row, or an empty object if the instance needs no
- * claim to start.
+ * Returns the `claims` field of the record that describes an instance to placement. It lists the host devices
+ * and ports that the instance needs in order to start. Returns an empty object if there are none.
  */
 export function claimsField(
   cluster: Cluster,

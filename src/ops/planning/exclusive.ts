@@ -3,7 +3,10 @@ import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
 import { exclusiveCpus, hasExclusiveMemory } from '../../placement/rules/rule-tags.ts';
 
-/** These are fields of the guest's specification. */
+/**
+ * Whether the guest gets dedicated CPUs (`numa` if they may span NUMA nodes) and dedicated memory. These
+ * fields are part of the specification with which the guest is started.
+ */
 export interface Exclusive {
   readonly exclusive?: 'cpu' | 'numa';
   readonly exclusive_memory?: true;

@@ -1,6 +1,6 @@
 /**
- * The parameter `skein_moves`: the moves of a plan that a user has seen, which a job makes instead of
- * choosing its own.
+ * Defines the opcode parameter `skein_moves`. It lists the instance moves of a plan that a user has seen,
+ * which a job then makes instead of choosing its own.
  */
 import { listOf, name, nullable, type Param } from '../params.ts';
 

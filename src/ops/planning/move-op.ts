@@ -31,7 +31,10 @@ export function moveOp(instance: Named, to: Named, how: HowItMoves, may_restart:
   return { OP_ID: 'OP_INSTANCE_FAILOVER', ...named, ...(may_restart ? {} : { allow_restart: false }) };
 }
 
-/** The op that copies the local disks of an instance while it is stopped, or moves a reservation. */
+/**
+ * Returns the opcode that copies the local disks of an instance while it is stopped, or that moves an
+ * instance which is only reserved (forthcoming).
+ */
 export const copyOp = (instance: Named, to: Named): OpInput => ({
   OP_ID: 'OP_INSTANCE_MOVE',
   instance_name: instance.name,

@@ -1,5 +1,6 @@
 /**
- * The error for a request that the cluster has no capacity for. Members of projects see only its shortages.
+ * The error for a request that the cluster has no capacity for. The users of a project (a tenant) see only
+ * which kinds of resources are short, and not the details about nodes.
  */
 import { because } from '../../errors/error-info.ts';
 import { explainRefusals, type NodeRefusal, type RefusedFor } from '../../placement/placement-ask.ts';

@@ -18,8 +18,8 @@ export function memoryPath(
 }
 
 /**
- * The memory of bound guests is added to what is free, because placement subtracts it again while they stay
- * there.
+ * Describes the NUMA nodes of a host for placement. The memory of guests that are bound to a NUMA node is
+ * added to its free memory, because placement subtracts it again while they stay there.
  */
 export function numaRows({ numa = [], guests }: Pick<LiveNode, 'numa' | 'guests'>): readonly PlacementNuma[] {
   return numa.map(({ id, cpus, total_mib, free_mib, free_huge_mib }) => {

@@ -1,6 +1,7 @@
 /**
- * Turns what the probes of nodes have found into obstacles for single guests, which placement takes into
- * account. Pure.
+ * Pure functions that turn the results of the nodes' background health checks into obstacles: reasons why a
+ * particular guest could not start on a node or would have no network there. Placement takes them into
+ * account.
  */
 import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
@@ -63,7 +64,10 @@ export function obstacleFinder(state: StateView, unmet: readonly Unmet[]): Obsta
   };
 }
 
-/** The seconds since the node's start checks last ran; null if it has no current result. */
+/**
+ * Returns the seconds since the node last checked in the background which guests could start on it, or null
+ * if it has no current result.
+ */
 export function startChecksAge(report: LiveNode | undefined): number | null {
   const checked_s = report?.probes?.checked[start_checks];
   if (report?.probes === undefined || checked_s === null) return null;

@@ -126,8 +126,8 @@ export async function pickNode(
     );
   }
   const [first] = answer.nodes ?? [];
-  // Check the memory that is kept for standbys again, because another job may have chosen the same node
-  // meanwhile.
+  // Check again that the guest leaves enough memory for the standbys (stopped disaster recovery copies of
+  // another cluster's instances), because another job may have chosen the same node meanwhile.
   if (first && wanted.starts)
     await keepStandbyMemory(
       ctx,
@@ -223,8 +223,8 @@ export async function admitStart(ctx: RunContext, instance: Instance, is_new_loa
 }
 
 /**
- * Checks a forthcoming instance that is about to be created and started. N+1 has not counted it so far.
- * Returns and throws like {@link admitGrowth}, but also throws if the node lacks the memory.
+ * Checks a reserved (forthcoming) instance that is about to be created and started. N+1 has not counted it so
+ * far. Returns and throws like {@link admitGrowth}, but also throws if the node lacks the memory.
  */
 export async function admitReserved(
   ctx: RunContext,
@@ -303,8 +303,8 @@ function againstPolicy(
 }
 
 /**
- * Returns the placement row of an existing instance as if it were running, with the memory that the
- * ballooning policy counts for it on its node.
+ * Returns the record that describes an existing instance to placement, as if it were running. It has the
+ * memory that the ballooning policy counts for it on its node.
  */
 export function runningRow(
   { state, ports }: RunContext,
@@ -361,7 +361,8 @@ export function warningOf(ctx: RunContext, { nodes, unsafe }: PlacementAnswer): 
   const { loss } = admissionOf(clusterOf(ctx.state));
   if (nodes === null) throw admissionRefusal(loss, unsafe);
   const warning = `the cluster can no longer survive the failure of ${describeLoss(loss)}`;
-  // The details describe nodes and the guests of other projects.
+  // A job of a project (a tenant) gets no details, because they describe nodes and the guests of other
+  // projects.
   return projectOfJob(ctx) ? warning : `${warning}: ${unsafe}`;
 }
 
@@ -597,7 +598,10 @@ export async function pickTarget(
   return { node, warning: [forced, warning].filter((text) => text !== '').join('; ') };
 }
 
-/** The list is empty if the node can take an instance. */
+/**
+ * Returns the reasons why the node cannot take an instance, each worded to follow its name. The list is empty
+ * if it can.
+ */
 export function whyUnusable(node: Node): readonly string[] {
   return [
     node.offline && 'is marked offline',

@@ -1,7 +1,8 @@
 /**
  * Limits a placement request to the instances of the node groups that it names. Each group is evaluated
- * separately, and only three things cross its border: a mirror with a replica in each group, a move, and the
- * label-based rules between instances. If any of these may apply, the whole cluster is considered.
+ * separately, and only three things cross its border: a mirrored disk with a replica in each group, a move,
+ * and the placement rules that keep instances with a label (a kind of tag) together or apart. If any of these
+ * may apply, the whole cluster is considered.
  */
 import type { StateView } from '../../config/api.ts';
 import { type Kept, keep } from '../../config/memoize.ts';

@@ -31,7 +31,10 @@ export type Requirement = {
   | { readonly type: 'program'; readonly program: string }
   | { readonly type: 'link'; readonly hypervisor: string; readonly nic: Link }
   | { readonly type: 'uplink'; readonly bridge: string }
-  /** A requirement that another probe reports, instead of the start checks. */
+  /**
+   * A requirement that another background check of the host reports, and not the check of whether guests
+   * could start.
+   */
   | { readonly type: 'probed' }
   | { readonly type: 'storage'; readonly template: string }
   | { readonly type: 'disk'; readonly template: string; readonly disk: string }

@@ -1,6 +1,6 @@
 /**
- * Keeps the guests of project members from taking the memory that the standbys on a node need for a
- * promotion.
+ * Keeps the guests of projects (tenants) from taking the memory that the standbys on a node need. A standby
+ * is the stopped copy of another cluster's instance, which must be able to start here after a disaster.
  */
 
 import { jobKey } from '../../config/keys.ts';
@@ -44,7 +44,10 @@ async function takesStandbyMemory(ctx: RunContext, row: WantedInstance, node: st
   return refused.length > 0;
 }
 
-/** @throws OpError if a member's guest would take memory that the standbys on the node need. */
+/**
+ * @throws OpError if this is a project's job, and its guest would take memory that the standbys on the node
+ * need.
+ */
 export async function keepStandbyMemory(ctx: RunContext, row: WantedInstance, node: string): Promise<void> {
   if (applies(ctx) && (await takesStandbyMemory(ctx, row, node)))
     throw noCapacity(

@@ -1,4 +1,7 @@
-/** Scenarios for jobs on backup targets. resume.test.ts interrupts each of them at every step. */
+/**
+ * Test scenarios for jobs on backups and their storage locations (targets). resume.test.ts interrupts each of
+ * them at every step.
+ */
 import assert from 'node:assert/strict';
 import { backupStatusKey } from '../../config/backups/backups.ts';
 import { fake_backup_id } from './fake-backups.ts';

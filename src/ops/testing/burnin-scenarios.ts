@@ -1,4 +1,7 @@
-/** Scenarios for the jobs of a burn-in. resume.test.ts interrupts each of them at every step. */
+/**
+ * Test scenarios for the jobs of a burn-in, which tests a cluster with temporary guests. resume.test.ts
+ * interrupts each of them at every step.
+ */
 import assert from 'node:assert/strict';
 import { burninName } from '../../config/burnin/names.ts';
 import { type FakeWorld, node_uuid } from './fake-world.ts';

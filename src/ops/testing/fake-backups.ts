@@ -1,4 +1,7 @@
-/** What fake nodes answer to the verbs on backup targets. Every instance has one backup. */
+/**
+ * The answers of fake nodes in tests to the remote calls (verbs) that access backup storage. Every instance
+ * has one backup.
+ */
 
 import type { backup_verbs } from '../verbs/backup-verbs.ts';
 import type { NodeVerbs } from '../verbs/node-verbs.ts';

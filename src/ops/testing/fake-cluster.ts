@@ -1,4 +1,4 @@
-/** The configuration with which a fake world begins. */
+/** Creates the initial configuration of the fake cluster that the tests of the job engine use. */
 
 import { loose_ipolicy } from '../../config/cluster/ipolicy.ts';
 import type { Command } from '../../config/commands.ts';

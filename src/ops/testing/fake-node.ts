@@ -1,4 +1,7 @@
-/** The state of a fake node, which its verbs change and its reports describe. */
+/**
+ * The state of a fake node in tests. The remote calls (verbs) that jobs make change it, and the node's
+ * reports describe it.
+ */
 
 import type { State } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
@@ -24,14 +27,20 @@ export interface FakeNode {
   files_mib?: number;
   /** If set, the reason why the node refuses incoming post-copy migrations. */
   no_postcopy?: string;
-  /** Maps the name of each running guest to its epoch. */
+  /**
+   * Maps the name of each running guest to the epoch (the instance's ownership counter) under which it was
+   * started.
+   */
   readonly guests: Map<string, number>;
   readonly disks: Set<string>;
   /** The UUIDs of the disks and NICs that are plugged into guests. */
   readonly plugged: Set<string>;
-  /** The feature level in its durable state. */
+  /** The cluster's feature level at the time when `node.flush` last made the node save its state. */
   flushed?: number;
-  /** The guests that send their flushes to the disk gate. */
+  /**
+   * The names of the guests that send their disk flushes through the host's replication process, as
+   * `node.flush` reports them.
+   */
   forwarding?: readonly string[];
   /** The UUIDs of the disks into which data has been copied. */
   readonly copied: Set<string>;

@@ -1,4 +1,7 @@
-/** The snapshot verbs of the fake nodes. A node has a snapshot's volumes among its `disks`. */
+/**
+ * Implements the remote calls (verbs) on snapshots for the fake nodes of tests. A node has a snapshot's
+ * volumes among its `disks`.
+ */
 
 import type { State } from '../../config/api.ts';
 import { isOnSharedStorage } from '../../config/snapshots/snapshots.ts';

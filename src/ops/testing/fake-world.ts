@@ -1,8 +1,8 @@
 /**
  * A fake cluster for tests of the job engine and the opcodes. Proposals are applied to a real state machine
- * at increasing indices. Verbs act on fake nodes that remember their guests and disks. Calls are idempotent
- * and recorded, and a test can inject a fault into any proposal or call. Time only passes when the test
- * advances it.
+ * at increasing indices. Remote calls (verbs) act on fake nodes that remember their guests and disks. Calls
+ * are idempotent and recorded, and a test can inject a fault into any proposal or call. Time only passes when
+ * the test advances it.
  */
 
 import type { Command } from '../../config/commands.ts';
@@ -51,7 +51,7 @@ export interface FakeWorld extends FakeHosts {
   readonly proposals: readonly Command[];
   readonly barred: ReadonlyMap<string, number>;
   readonly removed_members: readonly number[];
-  /** Creates the ports for one job engine. */
+  /** Creates the interfaces through which one job engine reaches this fake cluster. */
   ports(hooks?: Hooks): OpsPorts;
   submit(...jobs: readonly (readonly OpInput[])[]): readonly number[];
   submitWith(
@@ -79,7 +79,10 @@ interface InstanceOptions {
 }
 
 export interface Hooks {
-  /** Overrides the default fake of the other site, which always answers and has enough capacity. */
+  /**
+   * Overrides the default fake of the paired cluster (the other site), which always answers and has enough
+   * capacity.
+   */
   readonly sites?: Partial<OpsPorts['sites']>;
   readonly proposal?: (command: Command, count: number) => ProposalFate;
   /** Before a verb acts; may throw a {@link NodeCallError}, or wait. */
@@ -106,7 +109,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
   const calls: CallSeen[] = [];
   const proposals: Command[] = [];
   /**
-   * Barred leases exist only in one leader's memory. This map belongs to the ports that were created last.
+   * The nodes whose lease renewals are blocked, each with the number of blocks. A block exists only in one
+   * leader's memory, so this map belongs to the job engine that was created last.
    */
   let barred = new Map<string, number>();
   const removed_members: number[] = [];

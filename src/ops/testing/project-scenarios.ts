@@ -1,6 +1,6 @@
 /**
- * Scenarios for jobs on projects and at the limit of a quota. resume.test.ts interrupts each of them at every
- * step.
+ * Test scenarios for jobs on projects (tenants) and at the limit of their quota. resume.test.ts interrupts
+ * each of them at every step.
  */
 import assert from 'node:assert/strict';
 import { projectUsage } from '../../config/projects/usage.ts';

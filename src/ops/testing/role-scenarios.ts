@@ -1,6 +1,6 @@
 /**
- * Scenarios for jobs on replication rules and on the roles of sites. resume.test.ts interrupts each of them
- * at every step.
+ * Test scenarios for the jobs that replicate instances to a paired cluster (site), and that change which site
+ * is their primary. resume.test.ts interrupts each of them at every step.
  */
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../config/model.ts';
@@ -26,7 +26,10 @@ export function addPrimaries(w: FakeWorld, names: readonly string[] = ['web']): 
   w.apply({ type: 'replicas-enroll', time: 1, instances: names.map((name) => w.addInstance(name)) });
 }
 
-/** Applies a report from the other site. By default, the report says that the site has promoted `web`. */
+/**
+ * Applies a report from the other site. By default, the report says that the other site has taken over `web`
+ * and is now its primary.
+ */
 export function hearFrom(w: FakeWorld, site: string, given: Partial<ReplicaReport> = {}): void {
   const usual = reportOf(
     newReplica({ instance: 'inst-web', site, folder: 'web', role: 'primary', epoch: 2 }),
@@ -34,7 +37,7 @@ export function hearFrom(w: FakeWorld, site: string, given: Partial<ReplicaRepor
   w.apply({ type: 'site-observe', time: 1, site, reports: [{ ...usual, ...given }], missing: [] });
 }
 
-/** The other site takes over each handover that is announced. */
+/** Makes the fake other site take over each instance as soon as its handover to that site is announced. */
 export function takeHandovers(w: FakeWorld): void {
   w.onApplied(() => {
     const found = w.state.list('site_replicas').find(({ handover, switch_job }) => handover && !switch_job);

@@ -1,4 +1,8 @@
-/** Scenarios for jobs on standby instances. resume.test.ts interrupts each of them at every step. */
+/**
+ * Test scenarios for jobs on standbys. A standby is the stopped copy of an instance of a paired cluster
+ * (site), and is written from the backups that the other site sends (recovery points). resume.test.ts
+ * interrupts each scenario at every step.
+ */
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../config/model.ts';
 import { default_site_settings } from '../../config/sites/apply-site.ts';
@@ -31,7 +35,10 @@ function begin(w: FakeWorld, n: number): void {
   w.apply({ type: 'replica-begin', ...sender, id: pointNumber(n), name: 'web' });
 }
 
-/** Completes a transfer, and cancels the job that this submits, so that the test can submit its own. */
+/**
+ * Simulates the arrival of recovery point number `n`, and cancels the job that this submits, so that the test
+ * can submit its own.
+ */
 export function deliver(
   w: FakeWorld,
   n: number,

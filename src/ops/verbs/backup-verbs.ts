@@ -1,4 +1,7 @@
-/** The verbs on backup targets. They are implemented in src/node/local/backups. */
+/**
+ * The remote calls (verbs) with which jobs have a node access a backup target, which is a directory or an S3
+ * bucket. They are implemented in src/node/local/backups.
+ */
 
 import type { Retention } from '../../config/backups/backup-schedule.ts';
 import type { BackupTarget } from '../../config/backups/backups.ts';
@@ -17,7 +20,10 @@ export interface SeriesRef {
    * undefined, the backups of any instance under this name may be.
    */
   readonly owner?: string;
-  /** In a member's job: the UUID of the project. No other backups are listed or found. */
+  /**
+   * The UUID of the project (tenant) if the job runs on its behalf. Only that project's backups are then
+   * listed or found.
+   */
   readonly project?: string;
   /** True if the retention rules, and not a person, chose the backups to delete. */
   readonly pruning?: true;
@@ -43,7 +49,10 @@ type Recorded = { not_recorded: string | null };
 export interface StoredBackup {
   readonly id: string;
   readonly settings: InstanceBackup;
-  /** The guest's settings. Only recovery points have them. */
+  /**
+   * The guest's effective settings. Only backups that another cluster has sent for disaster recovery have
+   * them.
+   */
   readonly guest?: GuestSettings;
   /** True if this cluster created the backup, and can therefore read its private OS parameters. */
   readonly same_cluster: boolean;

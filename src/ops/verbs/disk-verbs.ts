@@ -1,4 +1,7 @@
-/** The verbs on disks and volume groups. They are implemented in src/node/local/disks. */
+/**
+ * The remote calls (verbs) with which jobs have a node work on disks and volume groups. They are implemented
+ * in src/node/local/disks.
+ */
 
 import type { LogicalId } from '../../config/value-types.ts';
 import type { LvmReport } from '../../drivers/storage/lvm/types.ts';
@@ -44,7 +47,7 @@ export const disk_verbs = {
    * its old ones.
    */
   'disk.settle': verb<{ instance: string; volumes: readonly string[] }, true>({ lease: false }),
-  /** Fails unless the volume could be adopted. */
+  /** Returns the size of an existing volume. Fails unless an instance could adopt that volume as its disk. */
   'disk.inspect': verb<{ template: string; volume: LogicalId }, { size_mib: number }>({
     lease: false,
     read_only: true,

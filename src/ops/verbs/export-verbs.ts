@@ -1,5 +1,6 @@
 /**
- * The verbs on exports, and on transfers between clusters. They are implemented in src/node/local/exports.
+ * The remote calls (verbs) with which jobs have a node work on exports, and on transfers between clusters.
+ * They are implemented in src/node/local/exports.
  */
 
 import type { DiskRole } from '../../config/disks/state-disks.ts';
@@ -98,8 +99,8 @@ export const export_verbs = {
       by_script: boolean;
       compress: boolean;
       /**
-       * If not null, the guest was started paused under this epoch. It is resumed as soon as the export's
-       * point in time has been captured.
+       * If not null, the guest was started paused, under this value of the instance's ownership counter
+       * (epoch). It is resumed as soon as the export's point in time has been captured.
        */
       paused_epoch: number | null;
     },

@@ -1,4 +1,8 @@
-/** The verbs that install, start, change and stop guests. They are implemented in src/node/local/guests. */
+/**
+ * The remote calls (verbs) with which jobs have a node install, start, change and stop guests. They are
+ * implemented in src/node/local/guests. An `epoch` argument is the expected value of the instance's ownership
+ * counter, which rises when the instance is assigned to a node.
+ */
 
 import type { Params } from '../../config/model.ts';
 import type { Helper, PlugChange, Resized } from '../../drivers/hypervisor/types.ts';
@@ -133,7 +137,10 @@ export const guest_verbs = {
       hypervisor: string;
       timeout_ms: number;
       cleanup?: boolean;
-      /** Keeps the dirty bitmaps for the `replica.send` of the same job. */
+      /**
+       * If set, QEMU's bitmaps of changed blocks are kept, so that the same job can then replicate only the
+       * changes with `replica.send`.
+       */
       stop_token?: string;
       /**
        * The guest is to restart on its secondary node `to`, so its process may stay `stuck` in the kernel.

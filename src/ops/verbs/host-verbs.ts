@@ -1,4 +1,7 @@
-/** The verbs that check or administer a host itself. Most are implemented in src/node/local/admin. */
+/**
+ * The remote calls (verbs) with which jobs check or administer a host itself. Most are implemented in
+ * src/node/local/admin.
+ */
 
 import type { KnownLevels } from '../../config/levels.ts';
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
@@ -58,7 +61,7 @@ export interface AddressProblem {
   readonly text: string;
   /** The command that solves it. */
   readonly fix: string;
-  /** Releases up to 0.2.0 do not send it. */
+  /** The machine-readable reason. Releases up to 0.2.0 do not send it. */
   readonly reason?: Reason;
 }
 
@@ -94,7 +97,10 @@ export interface NodeVerifyReport {
   readonly missing_detached?: readonly { disk: string; path: string }[];
   /** The resources that the configuration needs and the host lacks. Undefined if the host did not check. */
   readonly lacks?: Readonly<Record<'links' | 'os' | 'oob_programs', readonly string[]>> & {
-    /** Filters and network services that fail, or were just repaired. */
+    /**
+     * Messages about the packet filters and the services for guests, such as DHCP and DNS, that fail or were
+     * just repaired.
+     */
     readonly guest_networks?: readonly string[];
     readonly broken_nics?: readonly BrokenNic[];
   };
@@ -102,8 +108,8 @@ export interface NodeVerifyReport {
   readonly state_hash_at: { index: number; hash: string };
   readonly version: string;
   /**
-   * True if the node's keeper was started before an upgrade. Undefined if it is current, or if the agent
-   * cannot tell.
+   * True if the node's keeper (the process that supervises its guests) was started before an upgrade.
+   * Undefined if it is current, or if the agent cannot tell.
    */
   readonly outdated_keeper?: boolean;
   /** The hosts that this node refuses because they are copies of other nodes. Undefined if there are none. */
@@ -140,8 +146,9 @@ export const host_verbs = {
       new_disks?: readonly PlacedDisk[];
     },
     /**
-     * `os_problem`: why the OS definition cannot be installed there. Absent: it can; `os_untrusted`: by a
-     * helper guest only. From feature level 6, `reasons` has the reason of each problem.
+     * `problems` has a message for each check that failed, and from feature level 6 `reasons` has their
+     * machine-readable reasons. `os_problem` says why the OS definition cannot be installed there, and is
+     * undefined if it can. `os_untrusted` means that its scripts may run only in a temporary guest.
      */
     {
       problems: string[];
@@ -190,8 +197,8 @@ export const host_verbs = {
   'node.check-certificate': verb<{ sealed: string }, { problem: string }>({ lease: false, read_only: true }),
   /**
    * Prepares the node for a downgrade. It saves the applied state, so that the next start reads no earlier
-   * entry of the Raft log. It returns the guests that forward their flushes or pause at disk errors. Older
-   * releases return `true`.
+   * entry of the Raft log. It returns the names of the guests whose mirrored disks use features that an older
+   * release lacks: they forward their flushes, or pause at disk errors. Older releases return `true`.
    */
   'node.flush': verb<
     Record<string, never>,
@@ -216,9 +223,15 @@ export const host_verbs = {
    * host is not reset.
    */
   'node.fence-test': verb<{ boot: number }>({ lease: false }),
-  /** Says where this host stores the backups of a burn-in. With `remove`, it deletes that directory. */
+  /**
+   * Says where this host stores the backups of a burn-in (a test of the cluster). With `remove`, it deletes
+   * that directory.
+   */
   'burnin.directory': verb<{ run: string; remove: boolean }, { location: string }>({ lease: false }),
-  /** Leaves the mesh after the delay, unless another guest or the quorum depends on this node by then. */
+  /**
+   * For a burn-in, disconnects this node from all others after the delay, unless a guest outside the test or
+   * the quorum depends on it by then.
+   */
   'burnin.disconnect': verb<{ run: string; delay_ms: number; duration_ms: number }>({ lease: false }),
   /**
    * Runs this host's scripts for an operation, one after the other. `problem` is '' for one that succeeded.

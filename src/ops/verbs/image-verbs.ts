@@ -1,4 +1,7 @@
-/** The verbs on images. They are implemented in src/node/local/images. */
+/**
+ * The remote calls (verbs) with which jobs have a node work on disk images and ISOs. They are implemented in
+ * src/node/local/images.
+ */
 
 import type { ImageFacts } from '../../drivers/image/types.ts';
 import type { PlacedDisk } from './disk-verbs.ts';
@@ -8,8 +11,8 @@ export const image_verbs = {
   /** Empties the first CD-ROM drive of its guest, if that runs here. */
   'instance.eject': verb<{ instance: string; name: string; hypervisor: string }>({ lease: false }),
   /**
-   * Reads a path or URL into this node's cache, as the image with this uuid. With `upload_of`, only an upload
-   * of that project is read.
+   * Reads a path or URL into this node's cache, as the image with this UUID. With `upload_of`, only a file
+   * that this project (tenant) has uploaded is read.
    */
   'image.fetch': verb<
     { image: string; source: string; checksum: string | null; upload_of?: string },

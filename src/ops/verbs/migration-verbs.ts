@@ -1,4 +1,8 @@
-/** The verbs of a live migration. They are implemented in src/node/local/guests. */
+/**
+ * The remote calls (verbs) with which a job drives a live migration on the two nodes. They are implemented in
+ * src/node/local/guests. An `epoch` argument is a value of the instance's ownership counter, which rises when
+ * the instance changes its node.
+ */
 
 import type { GuestPlatform, GuestSpec, MigrationLimits } from '../../drivers/hypervisor/types.ts';
 import type { PlacedDisk } from './disk-verbs.ts';

@@ -1,4 +1,7 @@
-/** The table of all verbs. src/node/start/actions.ts names the implementation of each. */
+/**
+ * The table of all verbs, which are the remote calls that jobs make to nodes. src/node/start/actions.ts names
+ * the implementation of each.
+ */
 
 import { backup_verbs } from './backup-verbs.ts';
 import { disk_verbs } from './disk-verbs.ts';

@@ -1,14 +1,15 @@
 /**
- * The verbs that move the data of instances between sites. They are implemented in
- * src/node/local/sites/transfer and points.
+ * The remote calls (verbs) with which jobs replicate instances between paired clusters (sites). One site
+ * sends a backup, called a recovery point, and the other writes it to its stopped copy of the instance, the
+ * standby. The calls are implemented in src/node/local/sites/transfer and src/node/local/sites/points.
  */
 
 import type { InstanceBackup } from './export-verbs.ts';
 import { verb } from './verb.ts';
 
 /**
- * Identifies a recovery point. The instance's record in `site_replicas` gives the site, the target and the
- * folder.
+ * Identifies a recovery point. The instance's record in `site_replicas` gives the site, and the backup
+ * storage (target) and folder that hold the point.
  */
 export interface PointRef {
   /** The UUID of the instance. */
@@ -17,7 +18,7 @@ export interface PointRef {
 }
 
 export interface DiskPart {
-  /** Its index among the instance's disks, which include the state disks. */
+  /** The disk's index among the instance's disks, including those for UEFI or TPM state. */
   readonly disk: number;
   readonly offset_mib: number;
   readonly length_mib: number;
@@ -40,7 +41,7 @@ export interface AcceptedPoint {
   readonly size_bytes: number;
   /** The settings as the other site has sent them. They must not be trusted. */
   readonly settings: InstanceBackup;
-  /** `replica.compact` should follow the load. */
+  /** Whether `replica.compact` should run after the point has been written to the disks. */
   readonly compact: boolean;
   /** Set if the sender waits for the outcome. The value is the state that its guest was in. */
   readonly awaited?: 'running' | 'stopped';
@@ -52,8 +53,8 @@ const without_disks = { lease: false, abortable: true, attempt_minutes: 60 } as 
 export const replica_verbs = {
   /**
    * Sends a new recovery point to the other site. `wait` in the result says why that site was still not ready
-   * after `wait_s`. With `urgent`, that site postpones its compaction, because a switch may follow. With
-   * `patient`, the transfer survives short outages.
+   * after `wait_s`. With `urgent`, that site postpones the compaction of its points, because a planned move
+   * of the instance may follow. With `patient`, the transfer survives short outages.
    */
   'replica.send': verb<
     { instance: string; wait_s: number; urgent: boolean; patient: boolean; stop_token?: string },

@@ -1,4 +1,7 @@
-/** The verbs on snapshots and clones. They are implemented in src/node/local/snapshots. */
+/**
+ * The remote calls (verbs) with which jobs have a node work on snapshots and clones. They are implemented in
+ * src/node/local/snapshots.
+ */
 
 import type { Snapshot } from '../../config/model.ts';
 import type { SnapshotVolume } from '../../config/snapshots/snapshot-schemas.ts';

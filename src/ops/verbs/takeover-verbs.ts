@@ -1,6 +1,6 @@
 /**
- * The verbs that take an instance over from Ganeti, or give it back. They are implemented in
- * src/node/local/disks.
+ * The remote calls (verbs) with which jobs have a node take an instance over from Ganeti, or give it back.
+ * They are implemented in src/node/local/disks.
  */
 
 import type { Command } from '../../config/commands.ts';

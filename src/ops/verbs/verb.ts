@@ -1,4 +1,4 @@
-/** The declaration of a verb, which is something that a node does for a step of a job. */
+/** The declaration of a verb, which is a remote call that a job makes to a node as one of its steps. */
 
 export interface VerbTraits {
   /**

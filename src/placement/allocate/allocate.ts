@@ -1,10 +1,11 @@
 /**
  * Chooses the node, or pair of nodes, for a new instance. A candidate must have enough free capacity, satisfy
  * the instance policy of its group, and keep the cluster N+1 redundant. The candidate that gives the lowest
- * cluster score wins.
+ * cluster score, which measures imbalance, wins. The "table" is the working model of the nodes' resources and
+ * of where the instances are.
  *
- * As in Ganeti's htools, all candidates are tried, the rejected ones are counted by reason, and the last
- * candidate wins a tie.
+ * As in Ganeti's placement tools (htools), all candidates are tried, the rejected ones are counted by reason,
+ * and the last candidate wins a tie.
  */
 
 import type { PlacementFailure, PlacementInstance } from '../model/cluster.ts';
@@ -60,7 +61,7 @@ export const failure_order: readonly PlacementFailure[] = [
 export type FailureCounts = ReadonlyMap<PlacementFailure, number>;
 
 export interface AllocationOptions {
-  /** Whether to ignore the soft limits of the primary node. */
+  /** Whether to ignore the soft limits of the primary node, such as its ratio of virtual CPUs. */
   readonly force: boolean;
   /** Whether the cluster must remain N+1 redundant, so that it survives the failure of any one node. */
   readonly capacity_checks: boolean;
@@ -234,8 +235,8 @@ function allocateSingle(
     scores,
     (index) => exactScoreOn(fitting[index]!),
     (index) => !options.capacity_checks || staysRedundant(outlook(), added, fitting[index]!),
-    // Compute the exact score of every tied node, because the htools' rounding differs even between identical
-    // nodes.
+    // Compute the exact score of every tied node. The choice must match that of the htools, whose rounding
+    // differs even between identical nodes.
     false,
   );
   count(failures, 'n1', best.dropped);

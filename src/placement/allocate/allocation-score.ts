@@ -1,6 +1,7 @@
 /**
  * Computes the score that a set of nodes would have with one more instance, for every candidate node or pair
- * of nodes, without placing the instance.
+ * of nodes, without placing the instance. The score is a weighted sum of metrics, as in Ganeti's htools, and
+ * a lower one means better balance.
  *
  * The effects on the primary and on the secondary are independent, except for the memory that the secondary
  * reserves for the primary. So the changes to each node are computed once for each role, and scoring a pair
@@ -59,8 +60,8 @@ export interface AllocationBase {
   /** The weighted sum of the metrics of offline nodes, which no allocation changes. */
   readonly fixed: number;
   /**
-   * The number of primary instances with each exclusion tag in each location, at index
-   * `location × tags + tag`.
+   * The number of primary instances with each exclusion tag in each location (a failure domain, such as a
+   * rack), at index `location × tags + tag`. Instances that share an exclusion tag should be kept apart.
    */
   readonly pairs: Int32Array;
 }
@@ -131,7 +132,10 @@ interface Change {
   readonly square: Float64Array;
   /** The weighted change to the metrics that are sums over all nodes. */
   total: number;
-  /** The node's `n1_cnt` metric after the instance is added. */
+  /**
+   * The node's `n1_cnt` metric after the instance is added: the number of its instances if it fails N+1, and
+   * otherwise 0.
+   */
   readonly failing: number;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Runs a test request of Ganeti's IAllocator protocol on the current cluster. The result is either the input
- * message for an allocator, or the answer that hail would give.
+ * message for an allocator, or the answer that Ganeti's default allocator, hail, would give.
  */
 
 import { toGanetiTemplate } from '../../config/disk-templates.ts';

@@ -1,8 +1,8 @@
 /**
  * Answers IAllocator requests with the same choices and messages as Ganeti's allocator hail.
  *
- * The table that is returned with the answer has the instances on their new nodes. The cluster that was
- * passed in is not changed.
+ * The answer comes with a table, which is the working model of the cluster, and has the instances on their
+ * new nodes. The cluster that was passed in is not changed.
  */
 
 import { fixed } from '../formats/decimal.ts';
@@ -51,7 +51,7 @@ import { byLostAllocations, isDedicated } from './dedicated.ts';
 import { type Evacuation, evacuate, evacuateOne, inTurn, namesOf, onlineNodes } from './evacuate.ts';
 
 export interface AllocatorOptions {
-  /** Whether to ignore soft limits. */
+  /** Whether to ignore soft limits, such as a node's ratio of virtual CPUs. */
   readonly ignore_soft_errors?: boolean;
   /**
    * Unless this is false, the cluster must remain N+1 redundant, so that it survives the failure of any one
@@ -182,7 +182,10 @@ function allocationOptions({ options }: Run): AllocationOptions {
 interface Found {
   readonly solution: Pick<Solution, 'primary' | 'secondary'> | null;
   readonly info: string;
-  /** True only if the request named a group and the nodes of that group could be tried. */
+  /**
+   * True only if the request named a group and the nodes of that group could be tried. If no nodes were found
+   * then, a request for several instances continues with the next one.
+   */
   readonly could_be_tried: boolean;
 }
 

@@ -1,9 +1,10 @@
 /**
- * Chooses new nodes for instances that must leave their nodes, and the steps that move them.
+ * Chooses new nodes for instances that must leave their nodes, and the steps that move them. The moves are
+ * applied to the table, which is the working model of the cluster.
  *
  * Instances are placed in order, and each placement takes the earlier ones into account. The node that gives
- * the target group the lowest score wins, and the last node wins a tie. An instance that cannot move stays
- * where it is, and is reported with the reason. The others still move.
+ * the target group the lowest score (the best balance) wins, and the last node wins a tie. An instance that
+ * cannot move stays where it is, and is reported with the reason. The others still move.
  *
  * For a mirrored instance, `primary-only` swaps the roles of its nodes, and `secondary-only` creates the
  * secondary replica on another node. `all` creates a replica on the new primary, swaps the roles, and then
@@ -214,8 +215,8 @@ export function evacuateOne(
 }
 
 /**
- * Returns the htools' name for the failure. If a placement rule caused it, the rule's own message is
- * appended.
+ * Returns the name that Ganeti's placement tools use for the failure. If a placement rule caused it, the
+ * rule's own message is appended.
  */
 function failureText(
   { rules }: Table,

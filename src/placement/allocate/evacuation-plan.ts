@@ -54,8 +54,8 @@ export interface EvacuationRequest {
    */
   readonly only?: readonly string[];
   /**
-   * UUIDs of instances that go to their secondary node even if that is drained, degraded or has only just
-   * returned.
+   * The UUIDs of mirrored instances that fail over to their secondary node even if that node is drained,
+   * degraded or has only just returned after a failure.
    */
   readonly last_resorts?: readonly string[];
   /**

@@ -1,7 +1,8 @@
 /**
  * Simulates emptying nodes. Each instance goes to the first node on which it fits, and the moves are undone
- * if one instance fits nowhere. The capacity limits come from `table`, and Skein's placement rules from
- * `rules`. Soft limits are ignored, because the nodes are emptied only temporarily.
+ * if one instance fits nowhere. `table` is the model of the nodes' capacity, and `rules` are Skein's
+ * placement rules. Soft limits, such as the ratio of virtual CPUs, are ignored, because the nodes are emptied
+ * only temporarily.
  */
 
 import {
@@ -30,7 +31,7 @@ export interface Trial {
   readonly broken_before: Breaches;
   /**
    * The primary and secondary instances of each node, with the most recently added first. Forthcoming
-   * instances are not included.
+   * instances, which are only reservations, are not included.
    */
   readonly primaries: readonly number[][];
   readonly secondaries: readonly number[][];

@@ -15,7 +15,9 @@ import { type EvacuationPlan, evacuationPlan } from './evacuation-plan.ts';
 export interface FailoverAsk {
   /** The UUID of the node that fails. */
   readonly node: string;
-  /** The UUIDs of the instances that repair would move, in its order. */
+  /**
+   * The UUIDs of the instances that automatic repair would fail over, in the order in which it would do so.
+   */
   readonly only: readonly string[];
   /**
    * The UUIDs of those instances in `only` that may go to a secondary node that placement normally avoids.
@@ -35,7 +37,7 @@ export interface FailoverPlan extends EvacuationPlan {
   readonly shortfalls?: readonly Shortfall[];
 }
 
-/** A report simulates no further nodes once it has placed this many guests. */
+/** Once this many guests have been placed, the remaining nodes get only the N+1 capacity check. */
 const max_placed = 300;
 
 function withoutNode({ cluster, refusals }: PlacementView, uuid: string): PlacementView {

@@ -1,7 +1,7 @@
 /**
- * Balances a group by simulated annealing. Moves are drawn at random. A move that lowers the score is always
- * made. A move that raises it is made with a probability that falls as the search cools. This escapes the
- * local minima in which the greedy search ends.
+ * Balances a node group by simulated annealing. The score measures imbalance. Moves are drawn at random. A
+ * move that lowers the score is always made. A move that raises it is made with a probability that falls as
+ * the search cools. This escapes the local minima in which the greedy search ends.
  *
  * Every move passes the same checks as in the greedy search, so a valid placement stays valid. The caller
  * supplies the clock and the random numbers. The result is the best placement that was seen, which may be the
@@ -29,8 +29,8 @@ export interface AnnealingOptions {
   /** The indexes of the instances that may move. */
   readonly instances: readonly number[];
   /**
-   * `home` is the placement before any balancing. `least_gain` is the score that each copy of an instance to
-   * a new node must gain to be worthwhile.
+   * `home` is the placement before any balancing. Copying an instance to a new node is worthwhile only if it
+   * lowers the score by `least_gain`.
    */
   readonly home: Placement;
   readonly least_gain: number;

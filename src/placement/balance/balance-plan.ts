@@ -1,6 +1,6 @@
 /**
- * Plans the moves that would balance a live cluster, and weighs the gain of each against its cost. The input
- * is not changed.
+ * Plans the moves that would balance a live cluster, and weighs the gain of each against its cost. The gain
+ * is the decrease of the score, which measures imbalance. The input is not changed.
  *
  * Each move is the best one that greedy balancing (balance.ts) finds. If it gains less than it costs, it is
  * skipped, and the search continues with the other instances.
@@ -139,7 +139,7 @@ function balanceGroup(
 }
 
 interface Tried {
-  /** The table after the step. */
+  /** A copy of the cluster model in which the step has been made. */
   readonly trial: Table;
   readonly step: Step;
 }

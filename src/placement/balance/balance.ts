@@ -1,7 +1,7 @@
 /**
- * Balances a group of nodes greedily: it repeats the best single move for as long as that gains enough. The
- * result is stable. If balancing is restarted partway through its own plan, it produces the rest of that
- * plan.
+ * Balances a group of nodes greedily: it repeats the best single move for as long as that lowers the score,
+ * which measures imbalance, by enough. The result is stable. If balancing is restarted partway through its
+ * own plan, it produces the rest of that plan.
  */
 import { hasDisks } from '../../config/disk-templates.ts';
 import { type DiskTemplate, mirrorKind } from '../model/cluster.ts';
@@ -53,8 +53,8 @@ export interface Step {
 }
 
 /**
- * Whether balancing may move an instance with this template. Like `hbal`, it leaves those without disks
- * alone.
+ * Whether balancing may move an instance with this template. As in Ganeti's balancer `hbal`, instances
+ * without disks are not moved.
  */
 const isMovable = (template: DiskTemplate): boolean => mirrorKind[template] !== 'none' && hasDisks(template);
 

@@ -1,6 +1,7 @@
 /**
  * Scores every possible move of one instance without applying it. This is part of the search for the best
- * balancing move (`move-search.ts`).
+ * balancing move (`move-search.ts`). A lower score means better balance. A "column" holds one load metric of
+ * all nodes, with the sum and the sum of squares from which its standard deviation follows.
  *
  * The instance is taken off its nodes while its moves are evaluated, so that each limit is checked against
  * the state that the steps of the move would find (see `moves.ts`). The score of a move is then the score of
@@ -220,8 +221,8 @@ function removeMirrored(search: MoveSearch, instance: number, demand: Demand, ru
 }
 
 /**
- * Returns the part of the score that all moves to the secondary node share, or null if the instance cannot
- * run there.
+ * Scores a plain failover to the secondary node. Returns the part of the score that all moves to that node
+ * share, or null if the instance cannot run there.
  */
 function tryFailover(
   search: MoveSearch,
@@ -268,8 +269,8 @@ function tryFailover(
 }
 
 /**
- * The four kinds of move that put a copy on a third node. They share one loop, because they share costly
- * terms.
+ * Scores the four kinds of move that put a replica on a third node. They share one loop, because they share
+ * costly terms.
  */
 function tryThirdNodes(
   search: MoveSearch,
@@ -476,9 +477,9 @@ const vanishing = 1e-6;
 /** The possible error in the square root of such a variance, relative to the square root of those terms. */
 const lost_digits = 1e-7;
 /**
- * A slack so large that the move is always rescored exactly. It is used when an instance with an unknown
- * number of spindles goes to a node with exclusive storage. As in the htools, that node then counts as having
- * -1 free spindles, which the sums cannot predict.
+ * An error margin (`slack`) so large that the move is always rescored exactly. It is used when an instance
+ * with an unknown number of spindles (physical disks) goes to a node with exclusive storage. As in Ganeti's
+ * htools, that node then counts as having -1 free spindles, which the sums cannot predict.
  */
 const unforeseeable = 1e12;
 
@@ -533,8 +534,8 @@ function roleGain(search: MoveSearch, node: number, demand: Demand): number {
 }
 
 /**
- * Returns how many conflicts between exclusion tags within a location arise if the unplaced instance gets
- * this online node as its primary.
+ * Returns how many conflicts arise if the unplaced instance gets this online node as its primary. A conflict
+ * is a further instance with the same exclusion tag in one location, such as a rack.
  */
 function pairsAdded(search: MoveSearch, node: number, demand: Demand): number {
   const { pairs, table } = search;

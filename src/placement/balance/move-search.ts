@@ -3,8 +3,9 @@
  * first move wins a tie, ordered by instance, then node, then kind. Balancing spends most of its time here.
  *
  * A move changes at most three nodes, so each metric after the move follows from the sums over all nodes and
- * the changes on those three (`instance-trial.ts`). No move is applied to compute that, and no memory is
- * allocated. Capacity limits are checked only for moves that would be as good as the best one so far.
+ * the changes on those three (`instance-trial.ts`). The values of one metric on all nodes form a "column". No
+ * move is applied to compute that, and no memory is allocated. Capacity limits are checked only for moves
+ * that would be as good as the best one so far.
  *
  * These sums give a score to about 1e-12, but Ganeti's htools compare scores to the last bit. So all moves
  * within `near` of the best are scored again from scratch, adding in the same order as the htools, and the

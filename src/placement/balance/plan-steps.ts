@@ -24,7 +24,7 @@ import { kindAllowed, moveTo } from './move-kinds.ts';
 import type { MoveRules } from './search-state.ts';
 
 /**
- * Makes the moves in the table, and returns them as steps.
+ * Makes the moves in `table`, the working model of the cluster, and returns them as steps.
  * @param order The instances to move, in the order in which to try them. Other instances do not move.
  */
 export function planSteps(

@@ -1,7 +1,8 @@
 /**
- * Balances a group within a time budget. It computes the greedy plan, searches for a better placement
- * starting from that plan's result, and then plans the moves to that placement. It returns the better plan,
- * so the result is never worse than the greedy one.
+ * Balances a group within a time budget. It computes the greedy plan, which always takes the best single
+ * move. It then searches for a better placement starting from that plan's result, and plans the moves to that
+ * placement. It returns the plan with the lower score, so the result is never worse than the greedy one. A
+ * "table" is a working model of the cluster.
  *
  * The caller supplies the clock, and the random numbers depend only on the seed. The same clock readings
  * therefore give the same plan.

@@ -2,11 +2,12 @@
  * Computes a lower bound for the score after any move of an instance, without evaluating its moves. The
  * search for the best move (`move-search.ts`) uses the bound to skip most instances.
  *
- * The score is a sum of square roots of variances. The square root is concave, so it lies above its chord:
- * the straight line between the lowest and the highest variance that one move can give. On that line, the
- * effects on the source node and on the target node simply add up. So the smallest effect on any target is
- * computed once for all instances with the same demand. For each instance, only the effect on its source node
- * remains to be added.
+ * The score is a sum of square roots of variances, one for each load metric (a "column"). The square root is
+ * concave, so it lies above its chord: the straight line between the lowest and the highest variance that one
+ * move can give. On that line, the effects on the source node and on the target node simply add up. So the
+ * smallest effect on any target is computed once for all instances with the same demand. For each instance,
+ * only the effect on its source node remains to be added. A `Taker` describes the demand of such a class of
+ * instances, or of a bucket of similar classes.
  *
  * The effect of a node is capped at that of a node with the mean load. This keeps the chords short, and a
  * lower bound that is too low is still valid.
@@ -242,8 +243,8 @@ function drawReserved(search: MoveSearch): void {
 }
 
 /**
- * Computes the least that any target node adds to the score for this taker. The result is cached for the
- * current round.
+ * Computes the least that any target node adds to the score for the instances of this class or bucket. The
+ * result is cached until the bounds are refreshed.
  */
 function boundTargets(search: MoveSearch, taker: Taker): void {
   const { bounds, online, roles, copies, reserved } = search;
@@ -349,8 +350,8 @@ export function leastScoreOf(search: MoveSearch, instance: number, closely: bool
   const taker = (closely ? bounds.class_of : bounds.bucket_of)[instance]!;
   boundTargets(search, taker);
   const demand = table.demands[instance]!;
-  // There is no bound here, because the sums cannot predict the effect of an unknown number of spindles on
-  // exclusive storage.
+  // There is no bound here, because the sums cannot predict the effect of an instance with an unknown number
+  // of spindles (physical disks) on a node with exclusive storage.
   if (demand.spindles < 0 && copies.spindles !== null) return Number.NEGATIVE_INFINITY;
   const first = table.primary[instance]!;
   const second = table.secondary[instance]!;

@@ -18,7 +18,7 @@ export interface Candidates {
   readonly least: number[];
 }
 
-/** Could a move with this score be the best one? */
+/** Whether a move with this score could be the best one. `slack` is the possible error of the score. */
 export function isCandidate(candidates: Candidates, score: number, slack: number): boolean {
   return score - slack <= candidates.bound + candidates.margin;
 }

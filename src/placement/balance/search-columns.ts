@@ -1,12 +1,12 @@
 /**
  * Stores the load of the nodes in the form that the search for balancing moves needs. There is one column for
- * each metric that is a standard deviation. It also records how much one unit of an instance's demand changes
- * the value on each node.
+ * each metric of the score that is a standard deviation. It also records how much one unit of an instance's
+ * demand changes the value on each node.
  *
- * Metrics that are always equal share a column. For example, without forthcoming instances most `…_forth`
- * metrics equal their plain versions, and if all loads are 1, the CPU, memory and network load metrics are
- * equal. Values are scaled by weight / √nodes and stored relative to their mean, so that a column adds
- * √(squares - sums² / nodes) to the score.
+ * Metrics that are always equal share a column. For example, the `…_forth` metrics also count forthcoming
+ * (reserved) instances, so without those most of them equal their plain versions. If all loads are 1, the
+ * CPU, memory and network load metrics are equal. Values are scaled by weight / √nodes and stored relative to
+ * their mean, so that a column adds √(squares - sums² / nodes) to the score.
  */
 import { metrics, nodeValue } from '../model/score.ts';
 import type { Demand, Table } from '../model/table.ts';
@@ -211,8 +211,8 @@ function alike(
     ) &&
     instances.every((instance) => {
       const demand = table.demands[instance]!;
-      // Never share the column if a forthcoming instance has an unknown number of spindles. See
-      // `unforeseeable` in instance-trial.ts.
+      // Never share the column if a forthcoming instance has an unknown number of spindles, because its
+      // effect on the two metrics cannot be predicted. See `unforeseeable` in instance-trial.ts.
       if (demand.forthcoming && demand.spindles < 0 && spindleMetric(one)) return false;
       return (
         one.amount(demand) === other.amount(demand) && spindlesOf(one, demand) === spindlesOf(other, demand)

@@ -1,6 +1,7 @@
 /**
- * Types for the working data of the search for the best balancing move. They are shared by move-search.ts,
- * instance-trial.ts and search-bounds.ts.
+ * Types for the working data of the search for the best balancing move, which is the one that gives the
+ * lowest score. They are shared by move-search.ts, instance-trial.ts and search-bounds.ts. A "column" holds
+ * one load metric of all nodes, whose standard deviation is a part of the score.
  */
 import type { Table } from '../model/table.ts';
 import type { Candidates } from './search-candidates.ts';
@@ -16,7 +17,7 @@ export interface MoveRules {
    * are allowed only if the primary is offline or drained. Plain failovers are not restricted.
    */
   readonly restricted_migration: boolean;
-  /** Whether to ignore soft limits. */
+  /** Whether to ignore soft limits, such as a node's ratio of virtual CPUs. */
   readonly ignore_soft_errors: boolean;
 }
 
@@ -34,7 +35,10 @@ export interface MoveSearch {
   readonly copies: Columns;
   readonly reserved: Reserved;
   readonly base: Base;
-  /** {@link countPairs} of the online nodes. */
+  /**
+   * How many instances with each exclusion tag run in each location, such as a rack, counted over the online
+   * nodes ({@link countPairs}).
+   */
   readonly pairs: Int32Array;
   readonly candidates: Candidates;
   readonly bounds: Bounds;
@@ -62,7 +66,7 @@ export interface Base {
 
 /** Reusable buffers, mainly for the columns' sums without the instance whose moves are being scored. */
 export interface Scratch {
-  /** The lower bound from {@link leastScoreOf}, for each instance. */
+  /** For each instance, a lower bound of the score after any of its moves ({@link leastScoreOf}). */
   readonly least: Float64Array;
   /** The totals of the `roles` columns without the instance's primary. */
   readonly primary_sums: Float64Array;
@@ -130,7 +134,9 @@ export interface Chords {
   /** The sum of the chords' bases over all columns. */
   base: number;
   readonly slope: Float64Array;
-  /** For each column, the most that one node's change to the sum of squares is counted as. */
+  /**
+   * For each column, the upper limit at which one node's change to the sum of squares is capped in the bound.
+   */
   readonly cap: Float64Array;
   /** For each column, the largest demand of any instance. */
   readonly most: Float64Array;

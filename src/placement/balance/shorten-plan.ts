@@ -15,7 +15,10 @@ type Stop = Pick<Step, 'instance' | 'primary' | 'secondary'>;
 /** The maximum number of moves to try. After that, the rest of the plan is left as it is. */
 const max_attempts = 1_000_000;
 
-/** @param origin The table in which the plan starts. It is not changed. */
+/**
+ * Returns the plan without its detours.
+ * @param origin The model of the cluster in which the plan starts. It is not changed.
+ */
 export function shortenPlan(
   origin: Table,
   nodes: readonly number[],

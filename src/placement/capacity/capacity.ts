@@ -157,10 +157,10 @@ const short_run = 10;
 const least_long_run = 20;
 
 /**
- * Places instances until no more fit. The N+1 check runs only after each run of instances: if the cluster is
- * redundant after a run, it was redundant throughout. The first runs are long, as estimated from the free
- * memory. After a failed check they are short. After a second failed check, each further instance is checked
- * individually.
+ * Places instances until no more fit. To save time, the N+1 redundancy check runs only after each batch (a
+ * "run") of instances: if the cluster is redundant after a run, it was redundant throughout. The first runs
+ * are long, as estimated from the free memory. After a failed check they are short. After a second failed
+ * check, each further instance is checked individually.
  *
  * The run lengths are the same as in hspace. They can affect the result, because additional instances change
  * how the instances of a failed node would be packed. As in hspace, instances with a secondary skip the
@@ -204,7 +204,10 @@ function passesN1Check({ table, residents, nodes }: Placing, { redundancy }: Cap
   return isRedundant(openRedundancy(table, residents, nodes, redundancy));
 }
 
-/** The instances placed so far, each with the table's undo mark from before it was placed. */
+/**
+ * The instances placed so far. For each, `marks` has the position in the cluster model's undo log from before
+ * it was placed.
+ */
 interface Trail {
   readonly placing: Placing;
   readonly wanted: Wanted;
@@ -300,7 +303,8 @@ function fillFrom(
     limit = limit === null ? null : limit - placed.length;
     levels.push({ size, failures, by_frequency, limit });
     size = full ? null : shrink(size, by_frequency[0]!);
-    // If the limit is reached, the current level is not shrunk further, but earlier levels may be.
+    // If the limit on the number of instances is reached, the current size is not shrunk further, but the
+    // larger sizes that were tried before it may be.
     for (let depth = levels.length - (full ? 2 : 1); size === null && depth >= 0; depth--) {
       const level = levels[depth]!;
       size = largeStep(placing, level, options, tried);

@@ -26,8 +26,8 @@ export interface CapacityRequest {
   /** If null, the standard size of the instance policy is used. */
   readonly standard?: InstanceSize | null;
   /**
-   * The size at which the tiered allocation starts. If null, it starts from the maximum of each min-max pair
-   * of the instance policy.
+   * The size at which the tiered allocation, which places ever smaller instances, starts. If null, it starts
+   * from the maximum of each min-max pair of the instance policy.
    */
   readonly tiered?: InstanceSize | null;
   readonly limit?: number | null;
@@ -38,7 +38,7 @@ export interface CapacityRequest {
   readonly capacity_checks?: boolean;
 }
 
-/** The result of filling the cluster with instances, and the table afterwards. */
+/** The result of filling the cluster with instances. `table` is the model of the cluster afterwards. */
 export interface CapacityResult extends CapacityRun {
   readonly table: Table;
   /** The requested size, or the first one if there were several. */

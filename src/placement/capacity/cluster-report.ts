@@ -56,7 +56,10 @@ export interface LossReport {
     readonly short_disk_mib: number;
     readonly text: string;
   }[];
-  /** Why the cluster would lose its quorum; absent if it would keep it. The agent adds this. */
+  /**
+   * Why the cluster would lose its quorum; absent if it would keep it. Placement does not set this; the
+   * caller adds it.
+   */
   readonly quorum_lost?: string;
 }
 

@@ -23,7 +23,10 @@ export interface ClusterStats {
   readonly total_disk: number;
   readonly total_cpus: number;
   readonly total_spindles: number;
-  /** The number of virtual CPUs that the vCPU ratios of the instance policies allow. */
+  /**
+   * The number of virtual CPUs that the nodes may have in all, according to the vCPU ratios of the instance
+   * policies.
+   */
   readonly total_vcpus: number;
   /** The memory that is neither allocated to an instance nor counted in `missing_memory`. */
   readonly free_memory: number;

@@ -7,8 +7,8 @@ export class InputError extends Error {
   readonly where: string;
   readonly expected: string;
   /**
-   * @param problem Describes the error and quotes the value found. It uses the htools' wording if they have a
-   * message for this case.
+   * @param problem Describes the error and quotes the value found. It uses the wording of Ganeti's placement
+   * tools (htools) if they have a message for this case.
    */
   constructor(where: string, problem: string, expected: string) {
     super(`${where}: ${problem}: expected ${expected}`);

@@ -96,7 +96,7 @@ function objects(value: unknown, what: string): readonly Fields[] {
   });
 }
 
-/** uuids of the networks that each group is connected to, by the group's name. */
+/** Returns the UUIDs of the networks that each node group is connected to, by the group's name. */
 function networksOf(answer: unknown): ReadonlyMap<string, string[]> {
   const of = new Map<string, string[]>();
   for (const fields of objects(answer, 'network')) {

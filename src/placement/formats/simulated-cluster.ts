@@ -9,7 +9,7 @@ import { InputError, quoted } from './input-error.ts';
 import { alloc_policies } from './names.ts';
 import { parseSize } from './size-units.ts';
 
-/** One group for each of `specs`. Throws {@link InputError}. */
+/** Returns a cluster with one node group for each of `specs`. Throws {@link InputError}. */
 export function simulateCluster(specs: readonly string[]): PlacementCluster {
   const groups = specs.map((spec, at) => parseGroup(spec, at + 1));
   return {

@@ -31,8 +31,8 @@ export function formatTextCluster(cluster: PlacementCluster): string {
 }
 
 /**
- * Replaces the characters that would break a line's fields. The format has no quoting, and groups from older
- * versions may have any name.
+ * Replaces the characters of a name that would break a line's fields. The format has no quoting, and node
+ * groups from older versions may have any name.
  */
 function field(name: string): string {
   return oneLine(name).replaceAll('|', '?');

@@ -7,7 +7,7 @@ import { filledLines } from '../../text/decode.ts';
 import type { PlacementCluster, Utilisation } from '../model/cluster.ts';
 import { InputError, quoted } from './input-error.ts';
 
-/** Throws {@link InputError}. */
+/** Returns the utilisation by instance name. Throws {@link InputError}. */
 export function parseUtilisation(text: string): ReadonlyMap<string, Utilisation> {
   const found = new Map<string, Utilisation>();
   for (const { number, line } of filledLines(text)) {

@@ -1,9 +1,10 @@
 /**
- * Colours small undirected graphs, so that no edge joins two vertices of the same colour.
+ * Colours small undirected graphs, so that no edge joins two vertices of the same colour. For a rolling
+ * reboot, the nodes of one colour can reboot together.
  *
- * It has the three greedy algorithms that Ganeti's hroller tries. They break ties as hroller does, so that
- * the same input gives the same groups. A fourth algorithm of Skein's own improves an existing colouring: it
- * often needs fewer colours, and never more. All are deterministic, and none changes its input.
+ * It has the three greedy algorithms that Ganeti's reboot planner, hroller, tries. They break ties as hroller
+ * does, so that the same input gives the same groups. A fourth algorithm of Skein's own improves an existing
+ * colouring: it often needs fewer colours, and never more. All are deterministic, and none changes its input.
  */
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Simulates a cluster during a maintenance: where each instance currently is, how that affects the balance,
- * and where an instance should best go next. The model works on its own copy of the table, but changes the
- * placement rules that it is given in place.
+ * and where an instance should best go next. The model works on its own copy of the table (the nodes'
+ * resources and instances), but changes the placement rules that it is given in place.
  */
 
 import { failureName } from '../model/cluster.ts';
@@ -37,7 +37,7 @@ import { type PlacementRules, penalty, placed, removed } from '../rules/rules.ts
 
 /** The predicted effect of a maintenance step on the rest of the cluster. */
 export interface PredictedLoad {
-  /** hbal's cluster score, where lower is better. Null if no node is online. */
+  /** The cluster's imbalance, as Ganeti's hbal scores it. Lower is better. Null if no node is online. */
   readonly score: number | null;
   /** The number of nodes that could not take over the instances of some other node. */
   readonly n1_failures: number;

@@ -113,8 +113,9 @@ export interface MaintenancePlan {
 }
 
 /**
- * @param groups The groups in the order in which they reboot. After each group, all instances return to their
- * original nodes.
+ * Returns the steps for all reboot groups.
+ * @param groups The sets of nodes that reboot together, in order. After each group, all instances return to
+ * their original nodes.
  */
 export function maintenancePlan(
   table: Table,
@@ -363,7 +364,7 @@ function endPhase(draft: GroupDraft): void {
 
 /**
  * Returns the instances that `where` puts on the given nodes, in the order of the nodes. Forthcoming
- * instances are left out.
+ * instances, which are only reservations, are left out.
  */
 function instancesOn(table: Table, where: Int32Array, nodes: readonly number[]): readonly number[] {
   return nodes.flatMap((node) =>

@@ -98,9 +98,10 @@ function clearGreedily(
 }
 
 /**
- * Splits each colour class into groups whose instances fit on other nodes, as hroller does. It splits first
- * for the instances without a secondary, and then for the secondary replicas. If several kinds of failure
- * occur, it reports the one that hroller would find first.
+ * Splits each colour class (a set of nodes that do not conflict with each other) into groups whose instances
+ * fit on other nodes, as Ganeti's hroller does. It splits first for the instances without a secondary, and
+ * then for the secondary replicas. If several kinds of failure occur, it reports the one that hroller would
+ * find first.
  */
 export function splitByRoom(clearing: Clearing, classes: readonly (readonly number[])[]): FoundGroups {
   const { trial, options } = clearing;

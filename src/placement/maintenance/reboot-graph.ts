@@ -29,8 +29,8 @@ export function rebootGraph(table: Table, selected: readonly number[], online: b
   const add = (a: number, b: number): void => {
     if (is_selected[a] === 1 && is_selected[b] === 1) edges.push(a - first, b - first);
   };
-  // Add an edge for the two nodes of every mirrored instance, even if it repeats. The colouring order depends
-  // on a node's degree, which counts repeated edges, as in hroller.
+  // Add an edge for the two nodes of every mirrored instance, even if it repeats. The graph is coloured later
+  // in the order of the nodes' degrees, and Ganeti's hroller counts repeated edges in a degree.
   const seen = new Uint8Array(table.node_count * table.node_count);
   for (let i = 0; i < table.primary.length; i++) {
     const [primary, secondary] = [table.primary[i]!, table.secondary[i]!];
@@ -56,7 +56,7 @@ export function rebootGraph(table: Table, selected: readonly number[], online: b
 
 /**
  * Returns, for each node, the primary nodes of the instances whose secondary it is, with the last instance
- * first. Forthcoming instances are left out.
+ * first. Forthcoming instances, which are only reservations, are left out.
  */
 function primariesBySecondary(table: Table): readonly (readonly number[])[] {
   const primaries: number[][] = Array.from({ length: table.node_count }, () => []);

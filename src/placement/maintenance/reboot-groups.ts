@@ -49,8 +49,8 @@ export interface NamedColouring {
 }
 
 /**
- * The groups or the failure. The conflict graph and hroller's colourings are included for display. The graph
- * is null if no node is selected.
+ * The groups or the failure. For display, the result also has the graph of conflicting nodes, and the
+ * colourings of it that hroller would try. The graph is null if no node is selected.
  */
 export type RebootResult =
   /** The groups are ordered with the largest first, except that the master's group comes last. */
@@ -120,7 +120,7 @@ function fewestGroups(
   const least = colourCount(fewer);
   if (fewer !== theirs) best = fewest(best, splitByRoom(clearing, classesOf(fewer)));
   if (options.non_redundant !== 'move' && !options.full_evacuation) return best;
-  // Groups that were split for lack of capacity may be able to take nodes of other colours, so try to repack
+  // Groups that were split for lack of capacity may be able to take nodes from other groups, so try to repack
   // them.
   const joined = adjacency(graph, first);
   let order = 'groups' in best ? best.groups.map(({ nodes }) => nodes) : classesOf(fewer);

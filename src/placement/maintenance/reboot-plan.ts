@@ -28,8 +28,8 @@ const assumed: Omit<MaintenanceOptions, 'rules' | 'offline'> = {
   live_migration: new Set(templatesWhere((template) => !isLocal(template))),
   local_disks: 'stop',
   full_evacuation: false,
-  // This is the default of the hypervisor parameter migration_bandwidth. It is the only rate needed, because
-  // no disks are copied.
+  // This is the built-in default of the hypervisor parameter migration_bandwidth. It is the only rate needed,
+  // because no disks are copied.
   bandwidth_mib_s: 32,
   reboot_s: 300,
   check_s: 30,

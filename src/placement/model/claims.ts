@@ -14,8 +14,8 @@ export const hasClaims = ({ claims, mem_path, status }: PlacementInstance): bool
   status === 'running' && (claims !== undefined || mem_path !== undefined);
 
 /**
- * Returns why a node cannot provide these resources alongside the guests that the table has on it, or null if
- * it can. The text is worded to follow the node's name.
+ * Returns why a node cannot provide these resources alongside the guests that the cluster model (`table`) has
+ * on it, or null if it can. The text is worded to follow the node's name.
  */
 export function whyNoClaim(table: Table, index: number, node: number): string | null {
   const { instances, nodes } = table.cluster;

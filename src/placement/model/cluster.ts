@@ -90,8 +90,8 @@ export interface PlacementNode {
   readonly total_cpus: number;
   readonly node_cpus: number;
   /**
-   * The CPU topology that the node reports. If a field is undefined, the node's tags supply it, or else it is
-   * 1. Skein only.
+   * The CPU topology that the node reports. If a field is undefined, the node's tags supply it, or else it
+   * counts as one. Skein only.
    */
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;
@@ -112,7 +112,8 @@ export interface PlacementNode {
   readonly master: boolean;
   readonly exclusive_storage: boolean;
   /**
-   * The total and the free number of spindles. With exclusive storage, they are the measure of disk capacity.
+   * The total and the free number of spindles (physical disks). With exclusive storage, each is given to only
+   * one instance, and they are the measure of disk capacity.
    */
   readonly spindles: number;
   readonly free_spindles: number;
@@ -142,7 +143,7 @@ export interface PlacementNuma {
   readonly memory_mib: number;
   /** Like `memory_mib`, for huge pages. */
   readonly huge_mib: number;
-  /** The uuids of the guests that run on its exclusive cores. */
+  /** The UUIDs of the guests that have cores of this NUMA node for their exclusive use. */
   readonly guests: readonly string[];
 }
 
@@ -286,7 +287,10 @@ export const mirrorKind: { readonly [template in DiskTemplate]: MirrorKind } = {
   mirror: 'internal',
 };
 
-/** The templates that the htools assume where a request names none. */
+/**
+ * The disk templates that the htools assume for an instance with one node and with two nodes, if a request
+ * names none.
+ */
 export const assumed_template = { one_node: 'plain', two_nodes: 'drbd' } as const;
 
 /**

@@ -1,13 +1,13 @@
 /**
- * Converts the current state of a placement table back to a cluster description, so that it can be saved or
- * displayed.
+ * Converts the current state of a table, which is the model that the placement algorithms change, back to a
+ * cluster description that can be saved or displayed.
  */
 import type { PlacementCluster } from './cluster.ts';
 import { FREE_DISK, FREE_SPINDLES, STRIDE, type Table } from './table.ts';
 
 /**
- * Returns the given nodes and instances in their current state. As in the htools, free memory stays as it was
- * reported, because the memory that an instance frees is known only after it has really left.
+ * Returns the given nodes and instances in their current state. As in Ganeti's placement tools, free memory
+ * stays as it was reported, because the memory that an instance frees is known only after it has really left.
  * @param nodes The node indexes, in ascending order.
  */
 export function currentCluster(

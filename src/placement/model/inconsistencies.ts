@@ -10,7 +10,10 @@ import { demandOf } from './table.ts';
 const missing_memory_mib = 512;
 const missing_disk_mib = 1024;
 
-/** Returns one message for each inconsistent node, in reverse order of the nodes, as the htools do. */
+/**
+ * Returns one message for each inconsistent node, in reverse order of the nodes, as Ganeti's placement tools
+ * do.
+ */
 export function inconsistencies(cluster: PlacementCluster): readonly string[] {
   const memory = new Float64Array(cluster.nodes.length);
   const disk = new Float64Array(cluster.nodes.length);

@@ -1,6 +1,7 @@
 /**
- * Defines the kinds of move by which an instance changes its nodes, and applies them to a {@link Table}. Each
- * step of a move is checked against the state after the previous steps, as it would be in the real cluster.
+ * Defines the kinds of move by which an instance changes its nodes, and applies them to a {@link Table}, the
+ * working model of the cluster. Each step of a move is checked against the state after the previous steps, as
+ * it would be in the real cluster.
  *
  * The comment on each kind starts with its notation in Ganeti's hbal, in which T is the target node.
  */

@@ -37,7 +37,8 @@ export interface Metric {
   readonly weight: number;
   /**
    * How the nodes' values are combined. `cv` is their population standard deviation, and `sum` is their sum.
-   * `pairs` counts the instances that repeat an exclusion tag within a location.
+   * `pairs` counts the instances that repeat an exclusion tag, which asks to keep them apart, within a
+   * location such as a rack.
    */
   readonly kind: 'cv' | 'sum' | 'pairs';
   /** The nodes over which the metric is computed. */
@@ -163,7 +164,7 @@ export function deviation(table: Table, metric: number, nodes: readonly number[]
 
 /**
  * Counts the primary instances with each exclusion tag in each location, at index `location × tags + tag`.
- * Forthcoming instances are not counted. The result is empty if there are no such tags.
+ * Forthcoming instances (reservations) are not counted. The result is empty if there are no such tags.
  */
 export function countPairs(table: Table, nodes: readonly number[]): Int32Array {
   const { location_count, exclusion_names } = table.tags;
@@ -248,7 +249,10 @@ export interface RunningScore {
   readonly rules: Table['rules'];
 }
 
-/** @param nodes The node indexes, in ascending order. */
+/**
+ * Starts a running score from the current state of these nodes.
+ * @param nodes The node indexes, in ascending order.
+ */
 export function openScore(table: Table, nodes: readonly number[]): RunningScore {
   const online = nodes.filter((node) => table.offline[node] === 0);
   const centre = Float64Array.from(metrics, ({ kind }, metric) =>

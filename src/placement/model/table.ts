@@ -39,7 +39,10 @@ export const INSTANCE_MEMORY = 0;
 export const FREE_DISK = 1;
 export const USED_CPUS = 2;
 export const FREE_SPINDLES = 3;
-/** Spindles that instances use, where storage is not exclusive. */
+/**
+ * The sum of the instances' `spindle_use`, which is their I/O demand in physical disks. It is counted only on
+ * nodes without exclusive storage.
+ */
 export const INSTANCE_SPINDLES = 4;
 export const PRIMARIES = 5;
 export const SECONDARIES = 6;
@@ -52,11 +55,15 @@ export const MEMORY_LOAD = 10;
 export const DISK_LOAD = 11;
 export const NET_LOAD = 12;
 /**
- * Summed over the node's primary instances: the locations that an instance's two nodes share, plus its
- * desired locations that this node lacks.
+ * The penalty for locations, which are failure domains such as racks. It is summed over the node's primary
+ * instances: the locations that an instance's two nodes share, plus its desired locations that this node
+ * lacks.
  */
 export const LOCATION_SCORE = 13;
-/** The number of times that an exclusion tag is repeated among the node's primary instances. */
+/**
+ * The number of times that an exclusion tag is repeated among the node's primary instances. Instances with
+ * the same exclusion tag should not share a node.
+ */
 export const TAG_CONFLICTS = 14;
 export const FORTH_FREE_MEMORY = 15;
 export const FORTH_FREE_DISK = 16;
@@ -571,7 +578,10 @@ export function addPrimary(table: Table, node: number, demand: Demand, common: n
   if (demand.uses_cpus) state[at + FORTH_USED_CPUS]! += demand.vcpus;
 }
 
-/** @param common The same value with which the primary was added. */
+/**
+ * Removes a primary instance from a node.
+ * @param common The same value with which the primary was added.
+ */
 export function removePrimary(table: Table, node: number, demand: Demand, common: number): void {
   note(table, REMOVED_PRIMARY, node, demand, -1);
   const { state } = table;
@@ -590,7 +600,10 @@ export function removePrimary(table: Table, node: number, demand: Demand, common
   if (demand.uses_cpus) state[at + FORTH_USED_CPUS]! -= demand.vcpus;
 }
 
-/** @param primary The instance's current or future primary node. */
+/**
+ * Adds an instance's secondary replica to a node, without checking any limits.
+ * @param primary The instance's current or future primary node.
+ */
 export function addSecondary(table: Table, node: number, demand: Demand, primary: number): void {
   note(table, ADDED_SECONDARY, node, demand, primary);
   const { state } = table;
@@ -609,7 +622,10 @@ export function addSecondary(table: Table, node: number, demand: Demand, primary
   addSpindles(table, node, demand, FORTH_FREE_SPINDLES, FORTH_INSTANCE_SPINDLES);
 }
 
-/** @param primary The same node with which the secondary was added. */
+/**
+ * Removes an instance's secondary replica from a node.
+ * @param primary The primary node that was given when the secondary was added.
+ */
 export function removeSecondary(table: Table, node: number, demand: Demand, primary: number): void {
   note(table, REMOVED_SECONDARY, node, demand, primary);
   const { state } = table;

@@ -37,6 +37,7 @@ const migration_prefix = 'htools:migration:';
 const allow_prefix = 'htools:allowmigration:';
 
 /**
+ * Reads the placement tags of the cluster, its nodes and its instances.
  * @param exclusion Additional prefixes of exclusion tags, each including its colon.
  * @param waiting The instances that are on no node yet.
  */

@@ -136,7 +136,8 @@ function isInTheirWay({ rules: own }: Table, index: number, gone: readonly numbe
     const carries = (concern & 1) === 1;
     const others = carries ? pairs.members : pairs.carriers;
     const domainOf = (node: number): number => model.domains.of[pairs.level[rule]! + node]!;
-    // An instance that carries the rule is also one of its members, so do not count the instance itself.
+    // The count includes this instance if it has the rule's tag, because it is then also one of the instances
+    // that the rule is about. Start at -1 to leave it out.
     let there = carries ? -1 : 0;
     for (const [nth, node] of gone.entries()) {
       const domain = domainOf(node);

@@ -52,7 +52,10 @@ export function everyLoss(redundancy: Redundancy): readonly LostTogether[] {
   return all.map(({ nodes, domain }) => lostTogether(table.cluster, nodes, domain));
 }
 
-/** @param domain The failure domain that the nodes share, or null if there is none. */
+/**
+ * Returns the nodes with a description of them for messages.
+ * @param domain The failure domain that the nodes share, or null if there is none.
+ */
 export function lostTogether(
   { nodes: all }: PlacementCluster,
   nodes: readonly number[],

@@ -2,7 +2,9 @@
 import type { PlacementFailure } from '../model/cluster.ts';
 import { FAILS_N1, INSTANCE_SPINDLES, STRIDE, type Table, USED_CPUS } from '../model/table.ts';
 
-/** Online nodes that could not take over the instances of some other node. */
+/**
+ * Returns the online nodes that fail N+1: they lack the memory to take over the instances of some other node.
+ */
 export function nodesFailingN1(table: Table, nodes: readonly number[]): readonly number[] {
   return nodes.filter((node) => table.offline[node] === 0 && table.state[node * STRIDE + FAILS_N1] === 1);
 }

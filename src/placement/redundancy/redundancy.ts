@@ -1,10 +1,11 @@
 /**
  * Checks whether every instance could be restarted at once if any one node failed. This is Ganeti's global
- * N+1 check (`FailN1`).
+ * N+1 check (`FailN1`). It works on the table, a model of the cluster in which changes can be undone.
  *
  * Mirrored instances start on their secondary. Instances on shared storage start one after another, each
- * where it gives the group the lowest score. All others are re-created on another node, the largest first.
- * Only hard limits apply. The failure of each node is checked separately against the current cluster.
+ * where it gives the group the lowest score (the best balance). All others are re-created on another node,
+ * the largest first. Only hard limits apply. The failure of each node is checked separately against the
+ * current cluster.
  *
  * {@link survives} simulates this. {@link staysRedundant} runs the simulation only if simple sums are
  * inconclusive: if there are at least as many free slots of the largest size as instances to restart, every
@@ -50,7 +51,10 @@ import {
 export interface RedundancyOptions {
   /** If true, the failure of nodes that are already offline is not checked. */
   readonly skip_offline?: boolean;
-  /** If true, offline or drained nodes do not take over instances. The htools let them. */
+  /**
+   * If true, offline or drained nodes do not take over instances. Ganeti's placement tools (the htools) allow
+   * that.
+   */
   readonly only_online?: boolean;
   /**
    * If true, a re-created instance is placed by the score of its own group, so that other groups have no
@@ -124,8 +128,8 @@ export function survives(redundancy: Redundancy, node: number): boolean {
 export function bears(redundancy: Redundancy, gone: readonly number[]): boolean {
   const [node = -1] = gone;
   return (
-    // `certainlySurvives` is skipped if there are placement rules, because the sums of `certainlyFits` take
-    // them into account.
+    // With placement rules, the quick check `certainlySurvives` is skipped, because only the sums of
+    // `certainlyFits` take the rules into account.
     (gone.length === 1 && redundancy.table.rules === null && certainlySurvives(redundancy, node)) ||
     certainlyFits(redundancy, gone) ||
     playLoss(redundancy, gone, () => false)
@@ -205,8 +209,8 @@ export function liftHomeless({ table }: Redundancy, here: readonly Resident[]): 
 }
 
 /**
- * Returns the targets that the instance's rules allow and that have no obstacle for it. If there is none, the
- * problem is not a lack of capacity.
+ * Returns the targets that the instance's rules allow, and on which no health check has found an obstacle to
+ * running it. If there is none, the problem is not a lack of capacity.
  */
 export function allowedTargets(
   { rules, cluster }: Table,

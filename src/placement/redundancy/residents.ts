@@ -1,7 +1,7 @@
 /**
  * Tracks the primary instances ("residents") of each node, and how each is recovered if that node fails.
- * Callers keep it in step with a {@link Table}. Forthcoming instances are not included, because they have no
- * guest to restart.
+ * Callers keep it in step with a {@link Table}, the working model of the cluster. Forthcoming instances are
+ * not included, because they are only reservations and have no guest to restart.
  */
 import { type DiskTemplate, mirrorKind, type PlacementInstance, startsAnywhere } from '../model/cluster.ts';
 import { instanceBreach, policyAt } from '../model/policy.ts';

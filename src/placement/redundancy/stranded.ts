@@ -19,7 +19,9 @@ export interface Stranded {
   /** One message for each affected instance. */
   readonly reasons: readonly string[];
   /**
-   * Undefined if the guests lack capacity. `paths` means that the leader could not reach their target node.
+   * Undefined if the guests lack capacity. `obstacles` means that health checks show that they would not work
+   * on the other nodes, and `rules` that placement rules forbid those nodes. `paths` means that the leader
+   * could not reach their target node.
    */
   readonly cause?: 'obstacles' | 'rules' | 'paths';
 }

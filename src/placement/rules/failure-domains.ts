@@ -165,7 +165,10 @@ function ownDomains(node: LocatedNode, errors: RuleError[]): readonly Step[] {
   return steps;
 }
 
-/** The key is unambiguous. Neither part can contain a colon, because the tag was split at colons. */
+/**
+ * Returns the key `level:domain`. It is unambiguous: neither part can contain a colon, because the tag was
+ * split at colons.
+ */
 function toKey({ level, domain }: DomainName): string {
   return `${level}:${domain}`;
 }

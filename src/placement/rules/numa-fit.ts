@@ -25,7 +25,10 @@ interface Space extends Pick<PlacementNuma, 'guests'> {
 
 const poolOf = ({ huge_pages }: NumaGuest) => (huge_pages ? 'huge_mib' : 'memory_mib');
 
-/** @param hugetlbfs the mount points of a node's huge pages */
+/**
+ * Whether a guest's memory directory `mem_path` is on huge pages.
+ * @param hugetlbfs The mount points of a node's huge pages.
+ */
 export function usesHugePages(mem_path = '', hugetlbfs: readonly string[] = []): boolean {
   return hugetlbfs.some((mount) => `${mem_path}/`.startsWith(`${mount}/`));
 }

@@ -41,7 +41,10 @@ interface Grants {
   readonly memory_mib: Float64Array;
   readonly shared_cpus: Float64Array;
   readonly shared_memory_mib: Float64Array;
-  /** Each list is replaced and never changed, so copies can share it. */
+  /**
+   * For each node, its guests that need dedicated cores on a NUMA node. Each list is replaced and never
+   * changed, so copies of the sums can share it.
+   */
   readonly numa_guests: (readonly NumaGuest[])[];
   readonly misfit: (NumaGuest | null)[];
 }
@@ -110,6 +113,7 @@ export interface OverCapacity {
 const enough: OverCapacity = { numa: false, cpus: false, memory: false };
 
 /**
+ * Returns the resources that the node would not have enough of with this instance.
  * @param instance The instance's index, or -1 for a hypothetical instance of `size` that has no rules of its
  * own.
  */

@@ -27,7 +27,10 @@ export function ruleConflicts(model: RuleModel): readonly RuleError[] {
   ];
 }
 
-/** The hard affinity rules that force their members into one domain of a given level. */
+/**
+ * The hard affinity rules that force their instances into one failure domain of a given level, such as one
+ * node or one rack.
+ */
 interface Together {
   readonly rules: readonly PairRule[];
   /** A number for each instance. Instances that must be together have the same number. */
@@ -178,7 +181,8 @@ function components(model: RuleModel, rules: readonly PairRule[]): Int32Array {
     }
     return at;
   };
-  // An instance with the tag must be with every member of the rule, so all members must be with each other.
+  // An instance with the rule's tag must be with every instance that has the rule's label (`members`), so all
+  // of those must be with each other.
   for (const { members } of rules) for (const member of members) parent[root(member)] = root(members[0]!);
   return parent.map((_, at) => root(at));
 }

@@ -1,7 +1,8 @@
 /**
- * Applies Skein's placement rules to the candidate nodes of a new instance. An instance of the table is
- * checked against its own tags too. A hypothetical instance, which is only a size, is checked only against
- * the rules of the cluster and the groups, and against each node's capacity.
+ * Applies Skein's placement rules to the candidate nodes of a new instance, and calls this check a "gate". An
+ * instance that has an index in the cluster model (`table`) is checked against its own tags too. A
+ * hypothetical instance, which is only a size, is checked only against the rules of the cluster and the
+ * groups, and against each node's capacity.
  */
 import type { PlacementFailure, PlacementInstance } from '../model/cluster.ts';
 import type { Table } from '../model/table.ts';

@@ -12,8 +12,8 @@ export interface PairTable {
   /** For each rule, the offset in `FailureDomains.of` at which the nodes' domains for its level begin. */
   readonly level: Int32Array;
   /**
-   * For each rule, the offset of its per-domain counters in `carriers` and `members`. The first counter is
-   * for nodes whose domain is unknown.
+   * For each rule, the offset of its per-domain counters in `carriers` (instances with the rule's tag) and
+   * `members` (instances with its label). The first counter is for nodes whose domain is unknown.
    */
   readonly first: Int32Array;
   readonly carriers: Int32Array;

@@ -186,8 +186,8 @@ export function readRuleTag(tag: string, on: TaggedObject): ReadTag | null {
 }
 
 /**
- * Returns whether the instance has a tag with a label, so that an affinity or anti-affinity rule can apply to
- * it.
+ * Returns whether the instance has a tag with a label. Affinity and anti-affinity rules apply between the
+ * instances that share a label.
  */
 export function hasLabel({ tags }: { readonly tags: readonly string[] }): boolean {
   return tags.some((tag) => {

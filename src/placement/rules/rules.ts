@@ -15,7 +15,8 @@ import { type RuleModel, ruleModel, type SpreadRule } from './rule-model.ts';
 import { type NodeTable, nodeTable, type PairTable, pairTable } from './rule-tables.ts';
 
 /**
- * What a broken rule adds to the score. A `should` rule weighs as much as one of Ganeti's location conflicts.
+ * What a broken rule adds to the cluster's score, of which lower is better. A `should` rule weighs as much as
+ * two replicas in one failure domain do in Ganeti's score.
  */
 export const rule_weights = { should: 1, must: 16 };
 
@@ -287,7 +288,8 @@ function brokenPairs(
     const level = pairs.level[rule]!;
     const domain = of[level + node]!;
     const others = carrier === 1 ? pairs.members : pairs.carriers;
-    // A placed carrier is included in the member counts, so subtract the instance itself.
+    // A placed instance that has the rule's tag (a carrier) is also counted among the instances with the
+    // rule's label (the members), so subtract the instance itself.
     const itself = carrier === 1 && from >= 0 ? 1 : 0;
     const itself_there = itself === 1 && of[level + from] === domain ? 1 : 0;
     const there = others[pairs.first[rule]! + domain + 1]! - itself_there;
@@ -302,8 +304,8 @@ function brokenPairs(
 }
 
 /**
- * Counts the instance's hard rules at whose level the node's domain is unknown. They count as broken, because
- * they cannot be verified.
+ * Counts the instance's hard rules that refer to a kind of failure domain, such as a rack, which is unknown
+ * for this node. They count as broken, because they cannot be verified.
  */
 function brokenUnknown({ pairs, model }: PlacementRules, instance: number, node: number): number {
   let found = 0;
@@ -357,7 +359,8 @@ function brokenSpread(
 }
 
 /**
- * Returns whether the two nodes break a spread rule.
+ * Returns whether the two nodes break a spread rule, which requires an instance's replicas to be in different
+ * failure domains.
  * @param must 1 to check only a hard rule, or 0 to check only a soft rule.
  */
 export function nearEachOther(

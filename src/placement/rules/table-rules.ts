@@ -1,6 +1,6 @@
 /**
- * Connects Skein's placement rules to a table. The rules track the positions of the table's instances, and
- * the penalty for broken rules is part of the table's score.
+ * Connects Skein's placement rules to a table, which is the working model of the cluster. The rules track the
+ * positions of the table's instances, and the penalty for broken rules is part of the table's score.
  *
  * If the cluster has no rules, the table has no such object and skips these checks. The penalty is kept as a
  * running sum of integers, so it always equals {@link totalPenalty} exactly. It covers the whole cluster even
@@ -173,8 +173,8 @@ export function refuses(
   primary: number,
   secondary: number,
 ): boolean {
-  // If its companions have already moved, the instance breaks their affinity on its current node. That must
-  // not excuse the same violation on another node.
+  // If the instances with which it must stay together have already moved, this instance breaks their affinity
+  // on its current node. That must not excuse the same violation on another node.
   if (primary !== from.primary && together.has(instance))
     return violations(rules, instance, primary, secondary) > 0;
   return breaksNewRule(rules, instance, from, primary, secondary);
@@ -212,8 +212,8 @@ function changeSize(own: TableRules, size: PlacementInstance, node: number, by: 
 }
 
 /**
- * Returns whether a hard spread rule of the group or the cluster forbids a hypothetical instance on these
- * nodes. Capacity is not checked.
+ * Returns whether a hard spread rule of the group or the cluster, which keeps the two replicas in different
+ * failure domains, forbids a hypothetical instance on these nodes. Capacity is not checked.
  */
 export function spreadRefusesSize({ rules }: TableRules, primary: number, secondary: number): boolean {
   if (secondary < 0 || !rules.spread.any) return false;

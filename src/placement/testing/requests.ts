@@ -5,7 +5,10 @@
 import fc from 'fast-check';
 import type { ClusterRequest } from '../../../bench/placement/generate.ts';
 
-/** The minimum sizes ensure that there is something to move. */
+/**
+ * Random parameters for a cluster. The minimum numbers of nodes and instances ensure that there is something
+ * to move.
+ */
 export const cluster_requests: fc.Arbitrary<ClusterRequest> = fc.record({
   nodes: fc.integer({ min: 3, max: 8 }),
   instances: fc.integer({ min: 2, max: 30 }),

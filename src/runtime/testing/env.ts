@@ -12,7 +12,7 @@ export interface TestEnv extends Env {
   advance(ms: number): Promise<void>;
 }
 
-/** Lets everything that waits for no timer run. */
+/** Lets all pending work run that is not waiting for a timer. */
 export async function settled(): Promise<void> {
   for (let turn = 0; turn < 5; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,4 +1,7 @@
-/** Joins the records of the audit trail into actions. */
+/**
+ * Merges the records of the audit trail into actions, so that the submission and the end of a job appear as
+ * one entry.
+ */
 
 export interface ValueChange {
   readonly name: string;
@@ -33,8 +36,8 @@ const sizeOf = ({ action, summary }: Action): number => `${action}${summary}`.le
  * can be the records of several jobs.
  */
 function joinJob(records: readonly Action[]): readonly Action[] {
-  // A project that has lost an instance gets a second, shorter record of the job's end. The sort order makes
-  // the longer record win.
+  // A project (tenant) that has lost an instance gets a second, shorter record of the job's end. The sort
+  // order makes the longer record win.
   const ended = records
     .filter((record) => !isSubmission(record))
     .sort((a, b) => a.time - b.time || sizeOf(a) - sizeOf(b));

@@ -11,7 +11,7 @@ export interface TrailPage {
 
 const page_size = 1_000;
 
-/** Follows the cursors until it has `most` records, or all. */
+/** Reads the audit trail page by page, until it has `most` records or there are no more. */
 export async function readTrail(
   read: (limit: number, cursor: string | undefined) => Promise<TrailPage>,
   most: number = Infinity,
@@ -29,8 +29,8 @@ export async function readTrail(
 }
 
 /**
- * A spreadsheet that expects another separator ignores the quotes, so a cell may also begin after any
- * separator.
+ * Matches where a spreadsheet could read a formula, so that it can be neutralized. A spreadsheet that expects
+ * another separator ignores the quotes, so a cell may also begin after any separator.
  */
 const formula_start = /(^|[;,|])(?=[\s"\p{Cf}]*[-=+@－＝＋＠])/gu;
 

@@ -18,7 +18,7 @@ export function phraseOf(action: string, paramOf: (name: string) => unknown): st
   return variant?.[3] ?? phrases.get(action);
 }
 
-/** The parameters that name the objects of a phrase. */
+/** Returns the parameters that name the objects of a phrase. */
 export const objectParams = (phrase: string): readonly string[] =>
   [...phrase.matchAll(slot)].flatMap(([, , is_plain, param]) => (is_plain ? [] : param!));
 

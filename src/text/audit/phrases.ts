@@ -211,7 +211,7 @@ const methods = {
   'user.set': 'change {user:name}',
 };
 
-/** The requests that call no recorded method. */
+/** The phrases for requests that call no audited API method. */
 const requests = {
   login: 'log in',
   logout: 'log out',
@@ -230,7 +230,7 @@ export const phrases: ReadonlyMap<string, string> = new Map(
   Object.entries({ ...opcodes, ...methods, ...requests }),
 );
 
-/** With this value of a parameter, an action does something else than its phrase says. */
+/** Replacement phrases for actions that do something else if a parameter has the given value. */
 export const variants: readonly (readonly [action: string, param: string, value: unknown, phrase: string])[] =
   [
     ['BACKUP_PRUNE', 'preview', true, 'preview the pruning of {instance:instance_name} on {target:target}'],

@@ -1,4 +1,4 @@
-/** The actions of the audit trail as sentences. */
+/** Describes the actions of the audit trail as English sentences. */
 import { redacted } from '../redact.ts';
 import type { Action, ValueChange } from './actions.ts';
 import { fillPhrase, listText, objectParams, phraseOf } from './fill-phrase.ts';

@@ -2,7 +2,7 @@
 
 const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
 
-/** Forms with the same lines. */
+/** Returns encodings and line ends of the text that must all decode to the same lines. */
 export function savedForms(text: string): Readonly<Record<string, Buffer>> {
   const crlf = text.replaceAll('\n', '\r\n');
   return {

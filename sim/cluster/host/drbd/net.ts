@@ -10,9 +10,9 @@ import type { Volume } from './volume.ts';
 export const device_prefix = '/dev/drbd';
 
 export interface DrbdObserver extends DeviceObserver {
-  /** The disk has new content: zeros, or a copy of another disk. */
+  /** Called when the disk gets new content: zeros, or a copy of another disk. */
   filled(disk: string): void;
-  /** A guest runs on this device. */
+  /** Called before each write of a guest, to show that the guest runs on this device's data. */
   reads(device: Device): void;
   acknowledged(device: Device, record: number): void;
 }
@@ -151,7 +151,8 @@ export class DrbdNet implements Surroundings {
   }
 
   /**
-   * Returns whether the guest is waiting for a write. It can neither be paused nor exit until the write ends.
+   * Returns whether the guest is waiting for a write. Such a guest can neither be paused nor exit until the
+   * write ends.
    */
   stalls(guest: SimGuest): boolean {
     return (this.#waiting.get(guest)?.writes ?? 0) > 0;

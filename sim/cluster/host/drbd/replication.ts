@@ -1,6 +1,6 @@
 /**
- * {@link Replication} on a simulated host. It makes the same checks as the real driver, and leaves the rest
- * to the model.
+ * Implements {@link Replication}, the interface through which the agent controls DRBD devices, on a simulated
+ * host. It makes the same checks as the real driver, and leaves the rest to the model of DRBD.
  */
 
 import { sharedSecret } from '../../../../src/drivers/storage/drbd/options.ts';

@@ -1,6 +1,6 @@
 /**
  * Models the data and metadata that DRBD stores on a host's disk, which survive a power cut. Also compares
- * two volumes to find the newer one.
+ * two volumes to find the newer one. Each simulated write of a guest is a numbered "record".
  */
 
 /** The number of the last record in each block; 0 for a block that was never written. */
@@ -70,13 +70,20 @@ export function beginGeneration(volume: Volume, id: number): void {
   volume.current = id;
 }
 
-/** `full`: the bitmaps do not cover the difference. */
+/**
+ * The result of comparing two volumes. With `full`, the bitmaps of changed blocks do not cover the
+ * difference, so the whole volume must be copied.
+ */
 export type Comparison =
   | { readonly kind: 'equal' | 'unrelated' }
   | { readonly kind: 'split-brain'; readonly full: boolean }
   | { readonly kind: 'newer'; readonly source: Volume; readonly full: boolean };
 
-/** @param crashed the volumes whose hosts crashed as a primary */
+/**
+ * Determines from the generation identifiers which volume has the newer data, as DRBD does when two devices
+ * connect.
+ * @param crashed The volumes whose hosts crashed as a primary.
+ */
 export function compareGenerations(a: Volume, b: Volume, crashed: readonly Volume[]): Comparison {
   const used = [a, b].filter(({ current }) => current !== just_created);
   if (used.length === 1) return { kind: 'newer', source: used[0]!, full: true };

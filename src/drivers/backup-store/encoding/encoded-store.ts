@@ -67,8 +67,8 @@ function encryptedTexts(store: BackupStore, key: string): Texts {
 }
 
 /**
- * The manifest of a compressed backup ends in `.v2`, because earlier releases would take the backup for a
- * broken one.
+ * Reads and writes unencrypted text files. The manifest (the JSON description) of a compressed backup gets
+ * the suffix `.v2`. This hides it from earlier releases, which would report the backup as broken.
  */
 function plainTexts(store: BackupStore, compress: boolean): Texts {
   return {

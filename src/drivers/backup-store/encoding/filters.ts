@@ -18,7 +18,7 @@ interface Output {
 }
 
 interface FilteredSink extends Output {
-  /** Resolves to the size of the file in the target. */
+  /** Finishes the file. Resolves to its stored size in bytes, after compression and encryption. */
   end(): Promise<number>;
 }
 
@@ -118,8 +118,8 @@ export async function* filterFrom(filters: Filters, stored: AsyncIterable<Buffer
   }
   const fed = forLater(feed().finally(() => input.end()));
   yield* output!;
-  // Report a failure of the download first, so that an outage of the target is not reported as a damaged
-  // file.
+  // Report a failure of the download first, so that an outage of the backup storage is not reported as a
+  // damaged file.
   await fed;
   await ended.catch((error: Error) => {
     throw new Error(`it is damaged or was changed (${error.message})`);

@@ -1,4 +1,4 @@
-/** How the files of a target are compressed and encrypted. */
+/** The types that describe how the files in a backup target are compressed and encrypted. */
 
 export interface Encoding {
   /** The secret key (an age identity), or null if the files are not encrypted. */

@@ -1,6 +1,6 @@
 /**
- * Builds a qcow2 file and its checksum file from the file's metadata and the blocks that a transfer has
- * stored ("held"). Both inputs are untrusted.
+ * Builds a backup's qcow2 file and its checksum file from the qcow2 metadata and the disk blocks that were
+ * received from another cluster (the "held" blocks). Both inputs are untrusted.
  */
 
 import { constants } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * Carries single blocks from the transfer process to the agent. Each is its checksum's record, followed by
- * its data.
+ * Carries single disk blocks from the child process that reads a disk to its parent, the agent. Each block is
+ * sent as a record with its number and checksum, followed by its data.
  */
 
 import { type BlockChecksum, readRecords, record_bytes, writeRecord } from '../../nbd/block-checksums.ts';

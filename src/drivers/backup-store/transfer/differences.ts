@@ -1,4 +1,7 @@
-/** Counts the bytes in which a part of a disk differs from the checksums of a chain. */
+/**
+ * Counts the bytes in which a part of a disk differs from a backup. It uses only the checksum files of the
+ * backup's chain (the full backup and the incremental ones on top of it).
+ */
 
 import { hasReason } from '../../../errors/error-info.ts';
 import type { BlockChecksum } from '../../nbd/block-checksums.ts';

@@ -1,4 +1,7 @@
-/** Tells from their checksum files whether two chains have the same data. */
+/**
+ * Computes a digest of a backup chain (a full backup and the incremental ones on top of it) from its checksum
+ * files. Comparing two digests shows whether two chains have the same data.
+ */
 
 import { createHash } from 'node:crypto';
 import { zero_sum } from '../../nbd/block-checksums.ts';

@@ -1,4 +1,7 @@
-/** Reads or writes one file of a target from beginning to end. */
+/**
+ * Reads or writes one backup file from beginning to end, whether it is a local file, an S3 object (through
+ * rclone) or a stream on a Unix socket.
+ */
 
 import { once } from 'node:events';
 import { constants } from 'node:fs';

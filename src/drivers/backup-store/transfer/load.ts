@@ -1,7 +1,7 @@
 /**
- * Reads one qcow2 file of a chain, checks it, and writes its data to a disk. The file is untrusted, so no
- * file name or offset in it is followed. The manifest defines the chain, and the file must match the
- * manifest.
+ * Reads one qcow2 file of a backup chain, checks it, and writes its data to a disk. The file is untrusted, so
+ * no file name or offset in it is followed. The backup's manifest says which files form the chain, and gives
+ * the size and the checksum that this file must have.
  */
 
 import { createHash } from 'node:crypto';
@@ -28,7 +28,7 @@ export interface LoadJob {
   readonly clear_bytes: number;
   /** True for a thin volume. Parts that already read as zeros are then not zeroed again. */
   readonly is_thin?: boolean;
-  /** Where to write the file's checksum file. */
+  /** If set, the checksums of the qcow2 file's clusters are computed and written to this file. */
   readonly checksums_to?: Endpoint;
 }
 

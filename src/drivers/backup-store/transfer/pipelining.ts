@@ -48,7 +48,10 @@ export async function forEachBatch(
   await Promise.all(running);
 }
 
-/** Runs tasks one after the other, in the order of the calls. After a failure, all later ones fail too. */
+/**
+ * Returns a function that runs tasks one after the other, in the order of the calls. A task also waits for
+ * its `after` promise. After a failure, all later tasks fail too.
+ */
 export function inOrder(): (task: () => Promise<void>, after?: Promise<unknown>) => Promise<void> {
   let last = Promise.resolve();
   return (task, after) => {

@@ -19,7 +19,10 @@ export interface SaveJob {
   readonly from: DiskExport;
   readonly size_bytes: number;
   readonly changes: Changes | null;
-  /** The files that {@link Changes.checksums} names. */
+  /**
+   * The sources from which to read the checksum files of the earlier backups, which {@link Changes.checksums}
+   * names.
+   */
   readonly earlier: readonly ChecksumSource[];
   readonly to: Endpoint;
   readonly checksums_to: Endpoint | null;

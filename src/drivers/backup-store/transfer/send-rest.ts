@@ -23,8 +23,9 @@ export interface RestJob extends Pick<SaveJob, 'from' | 'size_bytes' | 'changes'
 const zeros_per_mark = 1_024;
 
 /**
- * Sends the blocks from `first_cluster` on. It does not release the ranges of a capture, because the same
- * blocks are read again for the checksum of the whole file.
+ * Sends the blocks from `first_cluster` on. If the disk is a point-in-time view of a running guest's disk,
+ * the ranges that were read are not released (`DiskReader.release`), because the same blocks are read again
+ * for the checksum of the whole file.
  */
 export async function sendRest(job: RestJob, report: Report): Promise<null> {
   const disk = await DiskReader.open(job.from, { changes: job.changes?.bitmap });

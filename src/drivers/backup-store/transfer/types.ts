@@ -4,8 +4,8 @@ export interface Sink {
   /** Appends the bytes. Calls must not overlap. The buffer may be reused when the promise resolves. */
   write(bytes: Buffer): Promise<void>;
   /**
-   * Resolves when the target has all of the data. The result is the size of the stored file, or null if that
-   * equals the number of bytes written.
+   * Finishes the file, and resolves when its destination has all of the data. The result is the size of the
+   * stored file in bytes, or null if that equals the number of bytes written.
    */
   end(): Promise<number | null>;
 }

@@ -1,6 +1,6 @@
 /**
- * Invented counters for fake guests, so that a lab without QEMU has graphs. Each guest has its own load,
- * which varies slowly.
+ * Invented usage counters for fake guests, so that a test cluster without QEMU can show graphs. Each guest
+ * has its own load, which varies slowly.
  */
 import { crc32 } from 'node:zlib';
 import { bytes_per_mib } from '../../../text/quantities.ts';

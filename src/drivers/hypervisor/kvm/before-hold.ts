@@ -1,6 +1,7 @@
 /**
- * Prepares a guest for a hold, in which its process is frozen because no agent is available to pause it. The
- * keeper and the start guard use this module.
+ * Prepares a guest for a "hold", in which its process is frozen because no agent is available to pause it
+ * before the host's lease expires. The host's supervisor process (the keeper) uses this module, and so does
+ * the start guard, a thread that watches the lease while a new agent is starting.
  */
 import { join } from 'node:path';
 import type { KeptProcess } from '../../process/types.ts';

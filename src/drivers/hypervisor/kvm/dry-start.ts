@@ -93,7 +93,8 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
       ...given.hvparams,
       kvm_extra: extra.flatMap(wordsOf).map(shellWord).join(' '),
       mem_path: '',
-      // These features are turned off, because they need the guest's state disks.
+      // These features are turned off, because they need the disks that hold the guest's UEFI variables and
+      // TPM state.
       uefi: null,
       secure_boot: null,
       tpm: null,

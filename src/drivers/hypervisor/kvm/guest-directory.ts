@@ -23,12 +23,15 @@ export interface GuestFiles {
    */
   readonly reset_qmp: string;
   readonly reset_log: string;
-  /** A third monitor, only for statistics. Guests that an older release has started lack it. */
+  /**
+   * The socket of a third monitor, which is used only for statistics. Guests that an older release has
+   * started lack it.
+   */
   readonly stats_qmp: string;
   readonly serial: string;
   /**
-   * VNC for the web interface. Guests without a graphics card, and those that an older release has started,
-   * lack it.
+   * The socket of the VNC display for the web interface. Guests without a graphics card, and those that an
+   * older release has started, lack it.
    */
   readonly screen: string;
   readonly guest_agent: string;
@@ -39,7 +42,9 @@ export interface GuestFiles {
   readonly console_log: string;
   readonly qemu_log: string;
   readonly record: string;
-  /** The directory with the key of a migration. It exists only while a migration is under way. */
+  /**
+   * The directory with the key that encrypts a live migration. It exists only while a migration is under way.
+   */
   readonly migration_key: string;
 }
 
@@ -52,8 +57,8 @@ export interface GuestRecord {
   readonly incoming?: true;
   readonly accel: 'kvm' | 'tcg';
   /**
-   * Its disks turn FUA writes into flushes (disks/emulated-fua.ts). Releases up to 0.2.0 start guests without
-   * that.
+   * True if QEMU turns FUA (force unit access) writes to the guest's disks into a write and a flush
+   * (disks/emulated-fua.ts). Releases up to 0.2.0 start guests without that.
    */
   readonly emulates_fua?: boolean;
   /** The UID under which QEMU runs, if it is from the UID pool. */
@@ -71,7 +76,8 @@ export interface GuestRecord {
   /** The volumes that its disks are moving to, by the uuid of each old disk. */
   readonly moves?: Readonly<Record<string, GuestDisk>>;
   /**
-   * Present if QEMU may hold parts of a capture of the guest's disks. It lists the capture's scratch files.
+   * Present if QEMU may hold parts of a capture, which is a point-in-time view of the guest's disks, as used
+   * for a backup. It lists the capture's scratch files.
    */
   readonly capture?: { readonly scratch: readonly string[] };
   /**
@@ -200,7 +206,10 @@ export async function boundConsoleLog(files: GuestFiles): Promise<void> {
   }
 }
 
-/** @throws DriverError `not-found` */
+/**
+ * Returns the guest's record.
+ * @throws DriverError `not-found` if the record is missing or cannot be parsed
+ */
 export async function needGuestRecord(files: GuestFiles): Promise<GuestRecord> {
   const record = await readGuestRecord(files);
   if (record === null)

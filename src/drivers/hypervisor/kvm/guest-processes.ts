@@ -1,7 +1,7 @@
 /**
- * The QEMU processes of this host. The keeper's process list decides which guests exist. A guest's record
- * only says what its process was started with. Operations on one guest are queued (they take "turns"),
- * because its monitor serves one client at a time.
+ * The QEMU processes of this host. They are started by the keeper, the host's supervisor process, and its
+ * process list decides which guests exist. A guest's record only says what its process was started with.
+ * Operations on one guest are queued (they take "turns"), because its monitor serves one client at a time.
  */
 import { hasReason } from '../../../errors/error-info.ts';
 
@@ -16,7 +16,10 @@ import type { QmpClient } from './qmp.ts';
 
 const name_prefix = 'guest/';
 const kill_timeout_ms = 10_000;
-/** A killed process ends only when its memory is freed, which can take minutes for hundreds of GiB. */
+/**
+ * How many times to wait `kill_timeout_ms` for a killed process. It ends only when its memory is freed, which
+ * can take minutes for hundreds of GiB.
+ */
 const max_kill_waits = 27;
 
 export const guestName = (process: Pick<KeptProcess, 'name'>): string =>

@@ -1,7 +1,7 @@
 /**
- * The driver of hypervisor `kvm`: one QEMU process per guest, supervised by the keeper and controlled over
- * QMP. This file only connects the parts; see guest-processes.ts, start.ts, stop.ts and status.ts for their
- * guarantees.
+ * The driver of hypervisor `kvm`: one QEMU process per guest, started by the keeper (the host's supervisor
+ * process) and controlled over QMP. This file only connects the parts; see guest-processes.ts, start.ts,
+ * stop.ts and status.ts for their guarantees.
  */
 
 import { existsSync } from 'node:fs';
@@ -68,13 +68,16 @@ export interface KvmDriverOptions {
   readonly run_dir: string;
   /** Holds `spice.pem` and `spice-ca.pem`. The default is `run_dir`. */
   readonly spice_dir?: string;
-  /** Holds the data that guests overwrite while their disks are captured. The default is `run_dir`. */
+  /**
+   * The directory for the old contents of blocks that guests overwrite while a point-in-time view of their
+   * disks is read, as for a backup. The default is `run_dir`.
+   */
   readonly scratch_dir?: string;
   readonly keeper: ProcessKeeper;
   readonly network: Networks;
   /** The accelerator. With `auto`, the default, the driver tests whether KVM works. */
   readonly accel?: 'auto' | 'kvm' | 'tcg';
-  /** Guests may be emulated without a warning where KVM does not work, as in a lab. */
+  /** True if guests may be emulated without a warning where KVM does not work, as in a test cluster. */
   readonly emulation_allowed?: boolean;
   /** How long a start may take, from spawning the process until the CPUs run. */
   readonly start_timeout_ms?: number;
@@ -177,7 +180,10 @@ function consoleOf(guests: GuestProcesses, starter: GuestStarter, name: string):
   return { kind: 'none', path: '', message };
 }
 
-/** Returns the running guests, with the host CPUs and the pool UID that each has claimed. */
+/**
+ * Returns the running guests with their PIDs, their settings (which name the host CPUs that they use), and
+ * the UID that each has taken from the pool of UIDs for QEMU.
+ */
 async function claims(guests: GuestProcesses) {
   return await Promise.all(
     (await guests.all()).map(async (process) => {
@@ -250,7 +256,8 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     remains: createKvmRemains(run_dir, guests, networks),
     reset: (name, key) =>
       guests.monitor(name, (client, files) => {
-        // The rescue connection and the reset both use the second monitor, which serves one client at a time.
+        // Close the connection that is kept open for rescuing a stalled migration. It and the reset both use
+        // QEMU's second monitor, which serves one client at a time.
         rescue.release(files);
         return resetOnce(client, files, key, command_timeout_ms);
       }),

@@ -1,4 +1,7 @@
-/** Finds the guests whose QEMU is gone but whose runtime directory is still there, and disconnects them. */
+/**
+ * Finds the guests whose QEMU is gone but whose runtime directory is still there, and removes their network
+ * interfaces and sockets.
+ */
 import { join } from 'node:path';
 import { guestDirectories } from '../guest-directories.ts';
 import type { GuestRemains, Remains } from '../types.ts';

@@ -1,8 +1,8 @@
 /**
- * A monitor connection that is opened before a post-copy begins and kept until it is over. QEMU's main loop
- * may wait for a page that a broken connection does not deliver. A new monitor connection cannot be
- * negotiated then, but one that is already open still takes out-of-band commands. It uses the guest's second
- * monitor, so the first stays free.
+ * A QEMU monitor connection that is opened before a post-copy migration begins and kept until it is over.
+ * QEMU's main loop may wait for a memory page that a broken connection to the source does not deliver. A new
+ * monitor connection cannot be negotiated then, but one that is already open still takes the out-of-band
+ * commands that recover the migration. It uses the guest's second monitor, so the first stays free.
  */
 import type { GuestFiles } from './guest-directory.ts';
 import { command_timeout_ms } from './guest-monitor.ts';

@@ -1,4 +1,7 @@
-/** What each run state of QEMU 7.2 to 10 (`RunState` in its QAPI schema) means for Skein. Pure. */
+/**
+ * Maps each run state of QEMU 7.2 to 10 (`RunState` in its QAPI schema) to the guest state that Skein
+ * reports. This module does no I/O.
+ */
 import type { GuestInfo } from '../types.ts';
 
 export type Meaning = Pick<GuestInfo, 'state' | 'crash' | 'halt'>;
@@ -13,9 +16,11 @@ interface RunState extends Meaning {
 
 const run_states: Readonly<Record<string, RunState>> = {
   running: { state: 'running' },
-  // If no job is working on the start, automatic repair completes it.
+  // QEMU has not run the guest yet. If no job is working on the start, the cluster's automatic repair
+  // completes it.
   prelaunch: { state: 'starting' },
-  // If no migration is waiting for such a process, the lease guard kills it.
+  // QEMU is waiting for an incoming migration. If no such migration is under way, the node's periodic check
+  // of its guests (lease/guard.ts) kills the process.
   inmigrate: { state: 'paused', halt: 'migration' },
   'finish-migrate': { state: 'paused', halt: 'migration', goes_on: true },
   postmigrate: { state: 'paused', halt: 'migration' },
@@ -26,7 +31,8 @@ const run_states: Readonly<Record<string, RunState>> = {
   paused: { state: 'paused', halt: 'skein' },
   debug: { state: 'paused', halt: 'debugger' },
   suspended: { state: 'paused', halt: 'sleep', goes_on: true },
-  // The host ends these processes, and repair then starts the guest again.
+  // In these states the guest has powered off or crashed. The host ends the process, and the cluster's
+  // automatic repair may then start the guest again.
   shutdown: { state: 'shutdown' },
   'guest-panicked': { state: 'shutdown', crash: 'panic' },
   watchdog: { state: 'shutdown', crash: 'watchdog' },
@@ -35,11 +41,16 @@ const run_states: Readonly<Record<string, RunState>> = {
 
 /** Facts about a guest that QEMU's run state does not show. */
 export interface Circumstances {
-  /** It was started with its CPUs stopped on purpose. */
+  /** True if the guest was started with its CPUs stopped on purpose. */
   readonly started_paused?: boolean;
-  /** Skein has not paused it since it last ran. */
+  /**
+   * True if Skein has not paused the guest since it last let it run. A pause then comes from somebody else.
+   */
   readonly left_running?: boolean;
-  /** Its process was frozen while its watchdog was counting. */
+  /**
+   * True if the guest's process was frozen while its watchdog was counting. An expired watchdog then does not
+   * mean that the guest has crashed.
+   */
   readonly was_frozen?: boolean;
 }
 

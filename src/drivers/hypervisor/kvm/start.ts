@@ -120,8 +120,9 @@ export class GuestStarter {
       return await this.#startOnce({ ...wanted, emulates_fua: true }, finish);
     } catch (error) {
       if (!lacksQuorum(error)) throw error;
-      // This QEMU lacks the quorum driver, so start without FUA emulation. The health checks report the guest
-      // if that puts its data at risk.
+      // This QEMU lacks the block driver `quorum`, so start without the workaround that makes FUA (force unit
+      // access) writes durable (disks/emulated-fua.ts). The health checks report the guest if that puts its
+      // data at risk.
       return await this.#startOnce(wanted, finish);
     }
   }
@@ -250,8 +251,8 @@ export class GuestStarter {
     await exportTpmDisk(client, files);
     if ((await state()) === 'prelaunch') await sendTarget(client, guest, command_timeout_ms);
     if (paused) return;
-    // A disk error has paused this guest, so do not resume it here. The agent's mirror loop decides on which
-    // replicas it continues.
+    // A disk error has paused this guest, so do not resume it here. The part of the agent that supervises
+    // mirrored disks decides on which replicas it continues.
     if ((await pausingDisks(client, disks)).length > 0) return this.#deps.status.noteRunning(guest.name);
     if (await this.#deps.status.endHaltInTurn(guest.name, client, () => true)) return;
     // A guest in `io-error` was paused by a full disk. A new start request is taken to mean that space has

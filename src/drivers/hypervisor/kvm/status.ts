@@ -31,7 +31,8 @@ const console_check_interval_ms = 60_000;
 const no_answer_ms = 30_000;
 
 /**
- * The monitor command that ends each kind of halt. Only the halts that nothing in Skein relies on are listed.
+ * The monitor command that lets a guest continue, by the reason why it is not running (its "halt"). Only the
+ * reasons that nothing in Skein relies on are listed.
  */
 const ending_commands: Readonly<Record<string, string>> = {
   monitor: 'cont',
@@ -42,7 +43,7 @@ const ending_commands: Readonly<Record<string, string>> = {
 
 interface Observed {
   state?: GuestInfo['state'] | undefined;
-  /** What the monitor's last answer meant. */
+  /** The guest's state, with the reason for a pause or a crash, according to the monitor's last answer. */
   meaning?: Meaning | undefined;
   /** Since when the monitor has failed to answer. */
   silent_since_ms?: number | undefined;
@@ -51,7 +52,9 @@ interface Observed {
    * no state other than `watchdog`.
    */
   was_frozen?: boolean;
-  /** This agent has started the guest or read its state, and the process has not been frozen since. */
+  /**
+   * True if this agent has started the guest or read its state, and the process has not been frozen since.
+   */
   is_state_known?: boolean;
   details?: Pick<GuestInfo, 'memory_mib' | 'screen_port'> | undefined;
   full_disks?: readonly number[] | undefined;
@@ -59,11 +62,11 @@ interface Observed {
   paused_by_disks?: readonly string[] | undefined;
   /** True if the guest was resumed, or was seen running, after the last call of `pause`. */
   may_run?: boolean;
-  /** {@link GuestStatus.whilePaused} has paused the guest and has not resumed it. */
+  /** True if {@link GuestStatus.whilePaused} has paused the guest and has not resumed it. */
   own_pause?: boolean;
-  /** The guest has run since {@link GuestStatus.whilePausedBetweenTurns} last began. */
+  /** True if the guest has run since {@link GuestStatus.whilePausedBetweenTurns} last began. */
   resumed?: boolean;
-  /** {@link GuestStatus.whilePausedBetweenTurns} is in progress. */
+  /** True while {@link GuestStatus.whilePausedBetweenTurns} is in progress. */
   brief_pause?: boolean;
   /**
    * True if a pause by {@link GuestStatus.whilePaused} should have ended, but the monitor did not answer. The
@@ -127,8 +130,8 @@ export class GuestStatus {
     if (this.#observed.get(name)?.resume_owed) await this.endOwnPause(name, client);
     const status = await queryStatus(client, timeout_ms);
     if (status === 'running') this.noteRunning(name);
-    // Create the marker if it is missing. The guest may have been resumed by an older release, or by QEMU
-    // itself after a failed migration.
+    // Create the marker file which says that the guest was left running, if it is missing. The guest may have
+    // been resumed by an older release, or by QEMU itself after a failed migration.
     const { qmp } = this.#guests.files(name);
     if (status === 'running' && !wasLeftRunning(qmp)) noteLeftRunning(qmp);
     const pausing = await pausingDisks(client, disks, status);
@@ -212,7 +215,8 @@ export class GuestStatus {
     // The monitor of a hung guest may not answer, and would delay every list of this host's guests.
     const known = hang?.state ?? (hang?.storage_hang && this.#observed.get(name)?.state);
     const state = process.frozen ? 'paused' : (known ?? (await this.currentState(name, record)));
-    // The start guard may have stopped a frozen guest without this driver's knowledge.
+    // The state of a frozen guest is unknown, because the thread that watches the lease while an agent starts
+    // (src/keeper/start-guard) may have paused it without this driver's knowledge.
     this.#note(name, process.frozen ? { is_state_known: false, silent_since_ms: undefined } : { state });
     // A storage hang is reported in its own field, so it is not also reported as a halt.
     const cause = known && state !== 'shutdown' ? {} : this.#cause(process, state);
@@ -356,7 +360,10 @@ export class GuestStatus {
     });
   }
 
-  /** See {@link HypervisorDriver.endHalt}. */
+  /**
+   * Lets a guest continue that was stopped by a signal, paused by an administrator or a debugger, or
+   * suspended. Resolves with whether it did so. See {@link HypervisorDriver.endHalt}.
+   */
   async endHalt(name: string, isAllowed: () => boolean): Promise<boolean> {
     const process = await this.#guests.find(name);
     if (process === undefined || process.frozen) return false;

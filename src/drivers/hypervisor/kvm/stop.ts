@@ -1,7 +1,7 @@
 /**
  * Stops guests. A kill never waits for a guest that is slow to shut down, and a guest counts as gone only
- * when the keeper has confirmed that its process ended. QEMU is never asked to `quit`, because that hangs on
- * a stalled disk, whereas SIGKILL works.
+ * when the keeper, the host's supervisor process, has confirmed that its process ended. QEMU is never asked
+ * to `quit`, because that hangs on a stalled disk, whereas SIGKILL works.
  */
 
 import { rm } from 'node:fs/promises';
@@ -75,8 +75,8 @@ interface PowerOffRequest {
   readonly pid: number;
   readonly left_ms: number;
   /**
-   * If true, QEMU keeps running after the guest has powered off, so that its replicas' state and its bitmaps
-   * can be read.
+   * If true, QEMU keeps running after the guest has powered off, so that the state of its mirrored disks and
+   * the dirty bitmaps for its next backup can be read.
    */
   readonly keep_qemu: boolean;
   readonly is_first: boolean;
@@ -230,8 +230,8 @@ export async function stopHelper(
 ): Promise<void> {
   const { guests, networks } = deps;
   if ((await guests.record(name))?.guest.helper?.id === id) await powerDown(deps, name, timeout_ms, false);
-  // Check and kill under the same lock, because the instance's regular guest may be started at any time after
-  // the helper's job.
+  // Check and kill under the same lock. The helper is a temporary guest that runs OS scripts under the
+  // instance's name, and the instance's regular guest may be started at any time after the helper's job.
   await guests.turns.take(name, async () => {
     const guest = (await guests.record(name))?.guest;
     if (guest?.helper?.id !== id) return;

@@ -24,7 +24,7 @@ export interface XenFiles extends Pick<GuestFiles, 'directory' | 'serial' | 'con
 export interface XenRecord {
   readonly hypervisor: XenName;
   readonly guest: GuestSpec;
-  /** It was started paused on purpose. */
+  /** True if the guest was started paused on purpose. */
   readonly paused: boolean;
   /** The address at which the guest waits for a migration, instead of booting. */
   readonly incoming?: { readonly host: string; readonly port: number };

@@ -1,6 +1,7 @@
 /**
- * The driver of `xen-pvm` and `xen-hvm`. Each guest has a monitor process (monitor/main.ts), which the keeper
- * supervises together with its domain. See docs/internals/fencing.md, "Xen domains".
+ * The driver of `xen-pvm` and `xen-hvm`. Each guest has a monitor process (monitor/main.ts). The keeper, the
+ * host's supervisor process, supervises it together with the guest's domain. See docs/internals/fencing.md,
+ * "Xen domains".
  */
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,7 +20,10 @@ import { xenCapabilities } from './xen-host.ts';
 import { command_timeout_ms, runTool, xl } from './xl.ts';
 import type { XenName } from './xl-config.ts';
 
-/** This timeout is only a fallback, because the monitor's own timeout is shorter. */
+/**
+ * The limit on the time for sending a guest in a migration. It is only a fallback, because the monitor's own
+ * timeout is shorter.
+ */
 const send_timeout_ms = 24 * 3_600_000;
 const progress_ms = 1_000;
 const balloon_wait_ms = 5_000;

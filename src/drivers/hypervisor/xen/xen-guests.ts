@@ -1,4 +1,8 @@
-/** Starts, lists and stops the guests of one Xen hypervisor. The keeper's list decides which exist. */
+/**
+ * Starts, lists and stops the guests of one Xen hypervisor. Each guest has a monitor process
+ * (monitor/main.ts), which the keeper, the host's supervisor process, starts. The keeper's process list
+ * decides which guests exist.
+ */
 
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -41,7 +45,7 @@ export interface XenOptions {
 const monitor = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? './monitor/main.ts' : './xen-monitor.mjs', import.meta.url),
 );
-/** Longer than the monitor's own limit for creating a domain. */
+/** The timeout for starting a guest. It is longer than the monitor's own limit for creating a domain. */
 export const start_timeout_ms = 360_000;
 /** Xen takes long to free the memory of a large domain. */
 const kill_timeout_ms = 120_000;

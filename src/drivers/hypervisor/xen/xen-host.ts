@@ -1,6 +1,6 @@
 /**
- * Xen's information about this host and its domains. `xl` is too slow to run for every lease renewal, so its
- * answers are cached and refreshed in the background.
+ * Xen's information about this host and its domains. `xl` is too slow to run for every heartbeat that the
+ * node sends to the leader, so its answers are cached and refreshed in the background.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -66,8 +66,8 @@ export class XenHost {
 
   /** Returns the host's resources. The free memory is 0 until Xen has answered, and on a host without Xen. */
   async resources(): Promise<HostResources> {
-    // Wait briefly for the first answer. An agent that has just started should not report a full host, but
-    // its lease must not wait for an xl that hangs.
+    // Wait briefly for the first answer. An agent that has just started should not report a host without free
+    // memory, but its heartbeat must not wait for an xl that hangs.
     this.#first_answer ??= isDom0()
       ? Promise.race([this.refresh(), sleep(first_wait_ms)])
       : Promise.resolve();

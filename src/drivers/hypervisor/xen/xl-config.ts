@@ -1,6 +1,6 @@
 /**
- * The xl.cfg of a guest, as a pure function. All text passes through {@link quote}, so that none can add a
- * setting.
+ * Builds the xl.cfg of a Xen guest, without any I/O. All text passes through {@link quote}, so that no value
+ * can inject another setting.
  */
 import { parseCpuMask, showCpuList } from '../../../config/hypervisors/cpu-mask.ts';
 import { emulatesNics } from '../../../config/hypervisors/xen.ts';
@@ -48,8 +48,8 @@ function nicSetting(guest: GuestSpec, nic: NicSpec): string {
     ...nicField('mac', nic.mac),
     ...nicField('type', emulated ? 'ioemu' : 'vif'),
     ...nicField('model', emulated ? textOf(guest, 'nic_type') : ''),
-    // If the administrator has configured no script, xl runs one that does nothing, and the monitor connects
-    // the interface.
+    // If the administrator has configured no script, xl runs one that does nothing, and Skein's monitor
+    // process for the guest connects the interface.
     ...nicField('script', script || '/bin/true'),
     ...(script ? [...nicField('bridge', bridge), ...nicField('ip', nic.ip ?? '')] : []),
   ].join(',');

@@ -1,4 +1,7 @@
-/** Runs Xen's `xl` and reads what it prints. The agent, the keeper and each guest's monitor share this. */
+/**
+ * Runs Xen's `xl` and parses what it prints. The agent, the host's supervisor process (the keeper) and each
+ * guest's monitor process share this module.
+ */
 import { requireProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
@@ -10,7 +13,10 @@ export interface Domain {
   readonly uuid: string;
   readonly memory_mib: number;
   readonly paused: boolean;
-  /** It was destroyed, but something still uses its memory, such as a write that has not completed. */
+  /**
+   * True if the domain was destroyed, but something still uses its memory, such as a write that has not
+   * completed.
+   */
   readonly dying: boolean;
   readonly shutdown: ShutdownReason | null;
 }

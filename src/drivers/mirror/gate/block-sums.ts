@@ -1,4 +1,7 @@
-/** The two kinds of checksums with which gates compare blocks. */
+/**
+ * The two kinds of checksums with which the disk gates of two hosts compare blocks, so that a resync sends
+ * only those that differ. A disk gate is the process that replicates the writes of mirrored disks.
+ */
 import { createCipheriv, hash } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 

@@ -1,6 +1,7 @@
 /**
  * Sends only those blocks of a large write that the secondary replica does not have yet
- * (docs/internals/mirror.md, "Checksums"). The primary's gate holds the write back, and sends a read request
+ * (docs/internals/mirror.md, "Checksums"). Writes travel over NBD between the disk gates, which are the
+ * replication processes of the two hosts. The primary's gate holds the write back, and sends a read request
  * with the same handle and a private flag. The secondary's gate answers with checksums instead of data, and
  * the primary's gate then sends the blocks that differ.
  *

@@ -1,7 +1,7 @@
 /**
- * The client's part of NBD's fixed newstyle handshake, which the secondary's gate performs with its local NBD
- * export. It sends only the option GO and negotiates nothing, so that the server can send only simple
- * replies. This file does no I/O.
+ * The client's part of NBD's fixed newstyle handshake. The disk gate (the replication process) of the host
+ * with a disk's secondary replica performs it with that replica's local NBD export. It sends only the option
+ * GO and negotiates nothing, so that the server can send only simple replies. This file does no I/O.
  */
 import {
   fixed_newstyle_flag,

@@ -1,4 +1,7 @@
-/** The files that the gate keeps beside the socket of a primary disk. */
+/**
+ * The paths of the files that the disk gate, the process that replicates mirrored disks, keeps beside the
+ * socket through which a guest's QEMU writes to a disk.
+ */
 
 export const max_socket_path_bytes = 107;
 

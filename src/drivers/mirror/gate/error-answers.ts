@@ -1,6 +1,7 @@
 /**
- * Answers NBD requests with EIO. The errors make QEMU stop mirroring, so that the guest continues without its
- * secondary replica. A request is answered when all of it has arrived, and its data is discarded.
+ * Answers NBD requests with EIO. The errors make QEMU stop mirroring a disk, so that the guest continues
+ * without the disk's secondary replica. A request is answered when all of it has arrived, and its data is
+ * discarded.
  *
  * Only a flush succeeds, and only after an error has stopped the mirror job. That success promises nothing,
  * because no write on this connection has succeeded. QEMU needs a successful flush to change the options of

@@ -14,7 +14,7 @@ export interface HeaderWatcher {
   readonly header_bytes: number;
   /** How many bytes of data follow the header at `at`, or what is wrong with it. */
   onHeader(bytes: Buffer, at: number): number | NbdFault;
-  /** The data of the last header is complete. */
+  /** Called when all data that follows the last header has arrived. */
   onEnd(): void;
 }
 

@@ -1,7 +1,8 @@
 /**
- * The part of the NBD protocol that the disk gate understands (proto.md of the NetworkBlockDevice project):
- * the fixed newstyle handshake, six commands and simple replies. All integers are big-endian. Nothing else is
- * ever negotiated, so any other message is a protocol violation.
+ * The part of the NBD protocol (proto.md of the NetworkBlockDevice project) that is understood by the disk
+ * gate, the process that replicates the writes of mirrored disks. It comprises the fixed newstyle handshake,
+ * six commands and simple replies. All integers are big-endian. Nothing else is ever negotiated, so any other
+ * message is a protocol violation.
  */
 
 /** The other side has violated the protocol, so the connection must be closed. */

@@ -1,8 +1,9 @@
 /**
- * The server's part of NBD's fixed newstyle handshake. The primary's gate performs it with QEMU itself, and
- * never forwards it to the secondary node. It supports the options EXPORT_NAME, INFO, GO and ABORT. It
- * refuses all others (structured replies, extended headers, TLS, meta contexts), so that only simple replies
- * are used. This file does no I/O.
+ * The server's part of NBD's fixed newstyle handshake. The disk gate (the replication process) on a guest's
+ * host performs it with the guest's QEMU itself, and never forwards it to the node with the secondary
+ * replica. It supports the options EXPORT_NAME, INFO, GO and ABORT. It refuses all others (structured
+ * replies, extended headers, TLS, meta contexts), so that only simple replies are used. This file does no
+ * I/O.
  */
 import {
   fixed_newstyle_flag,

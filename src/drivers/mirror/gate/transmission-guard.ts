@@ -18,8 +18,8 @@ import {
 export interface GuardOptions {
   readonly max_in_flight: number;
   /**
-   * With `refuse`, an error reply is a fault of the connection. With `pass`, it is forwarded, and the
-   * primary's gate refuses it later.
+   * With `refuse`, an error reply is a fault of the connection. With `pass`, it is forwarded. The host with a
+   * disk's secondary replica uses `pass`, and the guest's host then refuses the reply.
    */
   readonly errors: 'refuse' | 'pass';
 }

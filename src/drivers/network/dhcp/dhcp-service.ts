@@ -1,6 +1,6 @@
 /**
- * Runs DHCP and DNS for a network's guests on this host. It needs only the network's plan, so it works
- * without a quorum.
+ * Runs DHCP and DNS for a network's guests on this host. It needs only the network's plan (its settings and
+ * its member NICs), so it works while the cluster has no quorum.
  */
 
 import { chmod, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -38,8 +38,8 @@ function setupKey(plan: NetworkPlan): string {
 export class DhcpService implements NetworkService {
   readonly #keeper: ProcessKeeper;
   /**
-   * The cached MTU of each network's link, by network UUID. Querying it at each change of members would start
-   * a process.
+   * The cached MTU of each network's link, by network UUID. Querying it whenever a NIC joins or leaves the
+   * network would start a process each time.
    */
   readonly #link_mtus = new Map<string, number | undefined>();
 

@@ -1,4 +1,7 @@
-/** One dnsmasq process. It belongs to the keeper, so it outlives the agent, and it never runs as root. */
+/**
+ * One dnsmasq process. It is a child of the keeper, the host's supervisor process, so it outlives the agent.
+ * It never runs as root.
+ */
 import { createHash } from 'node:crypto';
 import { readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -97,7 +100,7 @@ export class Dnsmasq {
     );
   }
 
-  /** Makes dnsmasq read the files of the network's members again. */
+  /** Makes dnsmasq read the files with the addresses and names of the network's NICs again. */
   async reload(): Promise<void> {
     const running = await this.find();
     if (running) process.kill(running.pid, 'SIGHUP');

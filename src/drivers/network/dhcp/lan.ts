@@ -1,4 +1,7 @@
-/** The addresses at which guests reach dnsmasq, and its routes back to them. */
+/**
+ * The addresses at which guests reach dnsmasq, their network's DHCP and DNS server, and its routes back to
+ * them.
+ */
 import {
   addressText,
   addressValue,
@@ -41,7 +44,7 @@ export function serverAddresses({ overlay, gateway, gateway6, network6 }: Networ
 
 /**
  * These rules keep the bridge from announcing the first address of the IPv6 prefix. The bridge has that
- * address only for dnsmasq, and on the real network it belongs to the site's routers.
+ * address only for dnsmasq, and on the real network it belongs to the physical routers.
  */
 const hide_first_address = `table ip6 dhcp
 delete table ip6 dhcp

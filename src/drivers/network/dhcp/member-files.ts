@@ -1,4 +1,7 @@
-/** The files that list a network's members. dnsmasq reads them again when it is reloaded. */
+/**
+ * The files from which dnsmasq learns the addresses and names of a network's members, which are the NICs in
+ * that network. dnsmasq reads them again when it is reloaded.
+ */
 import type { NetworkMember, NetworkPlan } from '../services/types.ts';
 import { isInPrefix } from './lan.ts';
 

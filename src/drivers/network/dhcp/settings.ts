@@ -1,4 +1,7 @@
-/** The options of a network's two dnsmasq processes. A change of them needs a restart. */
+/**
+ * The options of a network's two dnsmasq processes: the server, which answers guests, and the forwarder,
+ * which queries other name servers. A change of these options needs a restart.
+ */
 
 import { DriverError } from '../../types.ts';
 import { hasIpv6 } from '../ipv6.ts';
@@ -91,8 +94,9 @@ function ipv6Settings(plan: NetworkPlan, domain: string, mtu: number | undefined
 }
 
 /**
- * Returns the settings that withhold the gateway or the name server from certain NICs. They are options
- * because the members' file cannot set tags, so a change of these NICs restarts the server.
+ * Returns the settings that withhold the gateway or the name server from certain NICs. They are command-line
+ * options, because the file that lists the NICs cannot set dnsmasq tags. A change of these NICs therefore
+ * restarts the server.
  */
 function withheldSettings(withheld: DhcpPlan['withheld']): readonly string[] {
   if (withheld === undefined) return [];

@@ -1,6 +1,6 @@
 /**
- * Runs a `tcpdump` that receives the packets that a NIC's filter logs as dropped. The kernel allows only one
- * reader, so all clients that watch the NIC share it.
+ * Runs a `tcpdump` that receives the packets that a NIC's packet filter logs as dropped. The kernel allows
+ * only one reader, so all clients that watch the NIC share it.
  */
 import { Writable } from 'node:stream';
 import { containedArgv } from '../../process/contained-argv.ts';

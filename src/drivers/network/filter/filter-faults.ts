@@ -1,6 +1,7 @@
 /**
- * Finds the parts of a NIC's filter that have been removed or changed, and says how to restore them. The link
- * behind the filter is checked by the driver of the NIC's mode instead.
+ * Finds the parts of a guest NIC's packet filter that have been removed or changed, and says how to restore
+ * them. The NIC's connection from the filter to its bridge or routes is checked by the driver of the NIC's
+ * mode instead.
  */
 import { run } from '../host-commands.ts';
 import type { NetworkNamespace } from '../namespace.ts';

@@ -1,5 +1,6 @@
 /**
- * The counters and the dropped packets of this host's filters. Reading them never changes or delays a filter.
+ * Reports the rule counters and the dropped packets of the packet filters on this host's guest NICs. Reading
+ * them never changes or delays a filter.
  */
 import { randomUUID } from 'node:crypto';
 import { stat } from 'node:fs/promises';

@@ -1,7 +1,7 @@
 /**
- * Puts a filter in front of each NIC that needs one, before the NIC is connected, and keeps the filter up to
- * date. A filter's plan is read at the moment when it is applied, so an older plan never replaces a newer
- * one.
+ * Puts a packet filter in front of each guest NIC that needs one, before the NIC is connected, and keeps the
+ * filter up to date. A filter's plan says what it must enforce, such as security groups and checks of source
+ * addresses. The plan is read at the moment when it is applied, so an older plan never replaces a newer one.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { createTurns } from '../../../runtime/turns.ts';

@@ -1,10 +1,10 @@
 /**
- * Turns the rules of a NIC's security groups into nftables chains. Pure.
+ * Turns the rules of a NIC's security groups into nftables chains. This module does no I/O.
  *
  * The time that the kernel needs to load sets grows with the square of their number, so only the longest
- * lists become sets. A list of peers leads to a chain with its protocols and ports, so that the two lists are
- * never multiplied. The rules look at the connection instead of the packet, so they judge a reply as they
- * judged its request.
+ * lists become sets. A list of peers (remote addresses) leads to a chain with its protocols and ports, so
+ * that the two lists are never multiplied. The rules look at the connection instead of the packet, so they
+ * judge a reply as they judged its request.
  */
 import type { ResolvedRule, RuleList } from '../../../config/firewall/policy.ts';
 import { type Chains, setOf } from './nft-text.ts';

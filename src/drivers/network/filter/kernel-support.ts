@@ -7,7 +7,11 @@ import type { TrackingFamily } from './ruleset.ts';
 
 let known: TrackingFamily | undefined;
 
-/** Skein never loads br_netfilter, because that would show all bridged traffic to the host's own firewall. */
+/**
+ * Tries which nftables family can track bridged connections: `bridge`, or `inet` if br_netfilter is already
+ * loaded. Skein never loads br_netfilter, because that would show all bridged traffic to the host's own
+ * firewall.
+ */
 async function findFamily(): Promise<TrackingFamily> {
   const nft = await requireProgram('nft');
   const probe = async (family: TrackingFamily): Promise<TrackingFamily> => {

@@ -49,7 +49,10 @@ export function decodePayload(ether_type: number, bytes: Buffer): Decoded {
   return { source: ipv4At(bytes, 12), destination: ipv4At(bytes, 16), ...transport(bytes[9]!, rest) };
 }
 
-/** Lengths and times have the byte order of the host, and values have that of the network. */
+/**
+ * Decodes one pcap record of the kernel's packet log. Its lengths and times have the byte order of the host,
+ * and its values have that of the network.
+ */
 function decodeRecord(record: Buffer): LoggedPacket {
   const values = new Map<number, Buffer>();
   for (let at = record_header_bytes + 4; at + 4 <= record.length; ) {

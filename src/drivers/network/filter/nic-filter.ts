@@ -1,6 +1,6 @@
 /**
- * The filter of one NIC. It is a network namespace with a bridge, which sits between the guest's tap and the
- * NIC's link.
+ * The packet filter of one guest NIC. It is a network namespace with a bridge, which sits between the guest's
+ * tap and the NIC's link.
  *
  *     tap ⇄ (tc) ⇄ relay ═ [ guest ─ bridge ─ outside ] ═ port
  *     port → the host's bridge, its routes, or a private network
@@ -42,7 +42,10 @@ export class NicFilter {
   readonly port: string;
   /** The host's end of the veth pair between the tap and the filter. */
   readonly relay: string;
-  /** The end of the service port in the network's namespace. */
+  /**
+   * The name of the far end of the veth pair through which the guest reaches DHCP and DNS. That end is in the
+   * network's namespace.
+   */
   readonly service_end: string;
   readonly #uuid: string;
   readonly #dir: string;
@@ -101,8 +104,8 @@ export class NicFilter {
   }
 
   /**
-   * The plan that was loaded last, for an agent that has no current state yet. Releases up to 0.2.0 did not
-   * store it.
+   * Returns the filter settings (the plan) that were loaded last, for an agent that has no current cluster
+   * state yet. Undefined if none are stored, as with releases up to 0.2.0.
    */
   async storedPlan(): Promise<FilterPlan | undefined> {
     try {
@@ -140,8 +143,8 @@ export class NicFilter {
   }
 
   /**
-   * Loads the rules. A kernel that cannot log or count must still filter, so a refused script is tried again
-   * with a lower reporting level.
+   * Loads the rules. A kernel that cannot log or count packets must still filter them, so a refused script is
+   * tried again without logging, and then without counters.
    */
   async #loadRules(plan: FilterPlan, family: TrackingFamily): Promise<void> {
     const path = join(this.#dir, 'counters');
@@ -283,7 +286,10 @@ export class NicFilter {
   }
 }
 
-/** The host must have no link-local address on a device that leads to a guest. */
+/**
+ * Returns the `ip` commands that bring a device up without a link-local address. The host must have no such
+ * address on a device that leads to a guest.
+ */
 const silentAndUp = (name: string): readonly string[] => [
   `link set dev ${name} ${noLinkLocal().join(' ')}`,
   `link set dev ${name} up`,

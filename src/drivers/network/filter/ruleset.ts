@@ -1,6 +1,6 @@
 /**
- * Turns a NIC's plan into the nftables script for its namespace. Pure. No name that a user chose appears in
- * it.
+ * Turns the settings of a NIC's packet filter (its plan) into the nftables script for the filter's network
+ * namespace. No name that a user chose appears in the script. This module does no I/O.
  */
 import { createHash } from 'node:crypto';
 import type { Policy } from '../../../config/firewall/policy.ts';
@@ -30,12 +30,18 @@ const { guest, outside, service } = filter_ports;
  * one of them until the security groups allow it.
  */
 const marks = { from_guest: 1, to_guest: 2 };
-/** `ct count` walks a list for each new connection, so the limit is divided among lists of this length. */
+/**
+ * `ct count` walks a list for each new connection, so the NIC's limit on connections is divided among lists
+ * of this length.
+ */
 const connections_per_list = 256;
 
 const hook = (name: string, priority: number): string => `type filter hook ${name} priority ${priority};`;
 
-/** Keeps the guest's DHCP and DNS traffic on this host, and everyone else away from the server. */
+/**
+ * Returns the rules that keep the guest's DHCP and DNS traffic on this host, and keep everyone else away from
+ * the DHCP and DNS server behind the port `service`.
+ */
 function serviceRules({ dhcp }: FilterPlan, verdict: Verdict): readonly string[] {
   const request = `iifname "${guest}" oifname "${service}"`;
   const served = (asks: string, answers: string): readonly string[] => [

@@ -1,4 +1,4 @@
-/** The types that describe what a host's filter enforces for one NIC, and what it reports. */
+/** The types that describe what a host's packet filter enforces for one guest NIC, and what it reports. */
 
 import type { Policy } from '../../../config/firewall/policy.ts';
 import type { NicSpec } from '../types.ts';
@@ -8,21 +8,21 @@ export interface Sources {
   readonly macs: readonly string[];
   /** Addresses, ranges and prefixes of both families. */
   readonly addresses: readonly string[];
-  /** Whether it may send frames with VLAN tags. */
+  /** Whether the guest may send frames with VLAN tags. */
   readonly tagged: boolean;
   readonly gateway6: string | null;
 }
 
 export interface FilterPlan {
-  /** The names of its security groups, for reports. */
+  /** The names of the NIC's security groups, for reports. */
   readonly groups: readonly string[];
-  /** No frame passes, because one of its security groups is missing. */
+  /** True if no frame may pass, because one of the NIC's security groups is missing. */
   readonly blocked?: true;
   readonly policy: Policy | null;
   readonly max_connections: number;
-  /** null without source checks. */
+  /** The addresses from which the guest may send, or null if its source addresses are not checked. */
   readonly sources: Sources | null;
-  /** Whether its network is private. */
+  /** Whether the NIC is in a private network, which connects guests across hosts through a tunnel. */
   readonly overlay: boolean;
   /** Present if its network has DHCP. */
   readonly dhcp?: {
@@ -39,14 +39,17 @@ export interface AttachedNic {
   readonly instance_name: string;
   readonly nic: NicSpec;
   readonly tags: readonly string[];
-  /** The guest still runs on another host. */
+  /** True if the guest is migrating to this host and still runs on another. */
   readonly incoming: boolean;
 }
 
 /** The ports of the bridge in a NIC's namespace. */
 export const filter_ports = { guest: 'guest', outside: 'outside', service: 'service' } as const;
 
-/** On a private network, the services are behind the `outside` port instead. */
+/**
+ * Returns whether the filter has the port `service`, which leads to the DHCP and DNS server. On a private
+ * network, that server is behind the port `outside` instead.
+ */
 export const hasServicePort = ({ dhcp, overlay }: FilterPlan): boolean => dhcp !== undefined && !overlay;
 
 /**
@@ -57,7 +60,7 @@ export const port_indexes = { guest: 2_000_000_001, outside: 2_000_000_002, serv
 
 /** Why a filter allows or drops a packet. */
 export interface Cause {
-  /** null if the rule is built in. Its text is then a description. */
+  /** The name of the rule's security group, or null if the rule is built in. `rule` is then a description. */
   readonly group: string | null;
   readonly action: 'allow' | 'drop';
   readonly rule: string;
@@ -73,7 +76,7 @@ export interface CounterReport {
   readonly warnings: readonly string[];
 }
 
-/** A field is null if the packet does not have it. */
+/** The header fields of a packet that a filter has logged. A field is null if the packet does not have it. */
 export interface PacketHeaders {
   readonly time: number;
   readonly direction: 'in' | 'out';

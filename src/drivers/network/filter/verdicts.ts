@@ -1,5 +1,6 @@
 /**
- * The causes for which a filter allows or drops a packet, and the statements that count and log them. Pure.
+ * The causes for which a NIC's packet filter allows or drops a packet, and the nftables statements that count
+ * and log them. This module does no I/O.
  */
 import { createHash } from 'node:crypto';
 import type { ResolvedRule } from '../../../config/firewall/policy.ts';
@@ -45,7 +46,10 @@ export const counterName = ({ group, action, rule }: Cause): string =>
     .digest('hex')
     .slice(0, 16)}`;
 
-/** A dropped packet carries this mark into the log. */
+/**
+ * Returns the packet mark for a counter's name. A dropped packet carries this mark into the log, which shows
+ * which rule dropped it.
+ */
 export const markOf = (counter: string): number => Number.parseInt(counter.slice(-8), 16);
 
 export const countersIn = (script: string): ReadonlySet<string> =>

@@ -1,6 +1,6 @@
 /**
- * The gateway of a private network. It has the same addresses on every host, so it must talk to local guests
- * only.
+ * The gateway of a private network, which connects guests across hosts through a VXLAN tunnel. The gateway
+ * has the same addresses on every host, so it must talk to local guests only.
  */
 
 import { addressValue, canonical } from '../../../config/networks/addresses.ts';
@@ -22,11 +22,11 @@ function bridgeRules({ gateway, gateway6 }: PrivateNetwork): string {
     .map((address) => `icmpv6 type { 135, 136 } @th,64,128 0x${addressValue(address)!.toString(16)} drop`);
   if (gateway !== null) discovery.push(`arp daddr ip ${gateway} drop`, `arp saddr ip ${gateway} drop`);
   // A port forward may lead to a floating address, which no NIC has in the configuration. The gateway then
-  // sends its ARP request to other hosts as a probe, without its own addresses. The answer still comes back,
-  // and no guest learns the gateway of another host.
+  // sends its ARP request to other hosts as an ARP probe, without its own addresses. The answer still comes
+  // back, and no guest learns the gateway of another host.
   const as_probe = `ether saddr set ${forwarder_mac} arp saddr ether set ${forwarder_mac} arp saddr ip set 0.0.0.0`;
-  // The input chain marks each packet with a hash of its port, which a guest cannot forge. NAT counts
-  // connections by it.
+  // The input chain marks each packet with a hash of its bridge port, which a guest cannot forge. NAT uses
+  // that mark to count the connections of each NIC.
   return replaceTable(
     gateway_table,
     `

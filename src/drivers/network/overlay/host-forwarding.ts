@@ -1,6 +1,7 @@
 /**
- * Lets the host forward packets to the transit links of private networks (for NAT) without becoming a general
- * router. On each interface where Skein turns forwarding on, a routing rule discards all other forwarded
+ * Lets the host forward packets for the NAT of private networks without becoming a general router. Packets
+ * may be forwarded only to the transit links, which are the veth pairs between the host and each network's
+ * namespace. On each interface where Skein turns forwarding on, a routing rule discards all other forwarded
  * packets. That rule survives a flush of nftables, and tells a later agent where to turn forwarding off
  * again.
  */
@@ -53,8 +54,8 @@ export async function guardedDevices(host: NetworkCommands): Promise<readonly st
 /**
  * Turns restricted forwarding on or off. Interfaces on which the administrator has turned forwarding on are
  * left alone.
- * @param earlier The interfaces that the last call guarded. If their rules have been removed since, they
- * would otherwise be mistaken for the administrator's.
+ * @param earlier The interfaces that the last call restricted to transit links. If their rules have been
+ * removed since, they would otherwise be mistaken for the administrator's.
  */
 export async function setForwarding(
   host: NetworkCommands,

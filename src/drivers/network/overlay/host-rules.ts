@@ -74,8 +74,8 @@ const exemptions = `
 
 /**
  * Returns the host's rules for NAT and port forwards. Every host has the forwards, and they take effect on
- * the host that holds the master IP. Guests never get privileged source ports, because NFS servers trust
- * those.
+ * the host that holds the master IP, the cluster's address that follows the leader. Guests never get
+ * privileged source ports, because NFS servers trust those.
  * @param has_firewall Whether the host has its own rules, which may drop packets that are not tracked.
  */
 export function hostNatRules(

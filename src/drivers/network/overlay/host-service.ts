@@ -106,7 +106,8 @@ export class OverlayHostService implements HostService {
 
   async #prepareProbes({ endpoint }: HostPlan): Promise<void> {
     if (this.#probe_endpoint === endpoint) return;
-    // No guest needs the device, so a failure must not keep the networks from being set up.
+    // The device only counts the test packets with which other hosts check the tunnel. No guest needs it, so
+    // a failure must not keep the networks from being set up.
     this.#probe_endpoint = await createProbeDevice(this.#host, endpoint).then(
       () => endpoint,
       () => undefined,

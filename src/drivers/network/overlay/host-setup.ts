@@ -1,5 +1,6 @@
 /**
- * Runs the {@link HostService}. A host that has never had a private network is not touched, and needs no
+ * Applies and repairs the host-wide settings for private networks, through a {@link HostService}. The desired
+ * settings are called the plan. A host that has never had a private network is not touched, and needs no
  * nftables.
  */
 import { existsSync } from 'node:fs';

@@ -10,7 +10,10 @@ export const tunnel_port = 14_789;
 export const tunnel_device = 'skein-vxlan';
 export const probe_device = 'skein-probe';
 
-/** Gateways use this address in the tunnel. Frames that are sent to it reach the holder of the master IP. */
+/**
+ * The MAC address that the gateways of private networks use in the tunnel. Frames that are sent to it reach
+ * the host that serves port forwards, which is the one with the master IP (the leader's address).
+ */
 export const forwarder_mac = '02:53:4b:00:00:02';
 /**
  * The packet mark for the packets that a gateway routes to the holder of the master IP. Marks below 2^31
@@ -27,7 +30,10 @@ export const transit_device = 'transit';
 export const host_transit_prefix = 'sknat';
 export const hostTransitDevice = (vni: number): string => `${host_transit_prefix}${vni}`;
 
-/** This reserved range has an address for every VXLAN identifier. */
+/**
+ * The reserved range from which each private network gets its address on the transit link. It has an address
+ * for every VXLAN identifier.
+ */
 export const transit_range = '240.0.0.0/8';
 export const host_transit_address = '240.0.0.0';
 export const transitAddress = (vni: number): string => `240.${vni >> 16}.${(vni >> 8) & 255}.${vni & 255}`;

@@ -30,8 +30,8 @@ import {
 interface SiteState {
   readonly targets: Translation['targets'];
   /**
-   * The translation that is in force, which is null if NAT and port forwards are off. The whole field is
-   * undefined if their state is unknown.
+   * The NAT and port forward settings that are in force, and when they were applied. `translation` is null if
+   * both are off. The whole field is undefined if their state is unknown.
    */
   applied: { readonly translation: Translation | null; readonly at_ms: number } | undefined;
 }
@@ -76,8 +76,8 @@ export class OverlayService implements NetworkService {
     if (!isPrivate(plan)) return;
     const { namespace } = site;
     const known = this.#sites.get(site.uuid);
-    // Forget the site's state first, so that if this call fails, the next call does a full setup instead of
-    // relying on its `previous`.
+    // Forget what is known about this network first, so that if this call fails, the next call does a full
+    // setup instead of relying on its `previous`.
     this.#sites.delete(site.uuid);
     const is_small =
       known !== undefined && isPrivate(previous) && deviceSettings(previous) === deviceSettings(plan);

@@ -11,8 +11,8 @@ export async function removeProbeDevice(host: NetworkCommands): Promise<void> {
 }
 
 /**
- * Creates the probe device. The host's guard rules must be loaded first, because they drop every packet that
- * the device receives.
+ * Creates the device that counts test packets. The host's nftables rules for the tunnels (host-rules.ts) must
+ * be loaded first, because they drop every packet that the device receives.
  */
 export async function createProbeDevice(host: NetworkCommands, endpoint: string): Promise<void> {
   await removeProbeDevice(host);

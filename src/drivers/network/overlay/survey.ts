@@ -67,7 +67,7 @@ export interface HostFacts {
   /** The IPv4 addresses and prefixes that the host receives itself. */
   readonly addresses: readonly string[];
   readonly transit_devices: ReadonlySet<string>;
-  /** The interface that has the tunnel address. */
+  /** The interface that has this host's address for VXLAN tunnels, or undefined if none has it. */
   readonly underlay: { readonly ifname: string; readonly mtu: number } | undefined;
 }
 

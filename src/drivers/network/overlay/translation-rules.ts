@@ -1,7 +1,7 @@
 /**
- * The rules for NAT and port forwards in a network's namespace, where a flush on the host cannot remove them.
- * Guests' addresses are translated to the network's transit address here, because the prefixes of networks
- * may overlap.
+ * The rules for NAT and port forwards in a private network's namespace, where a flush on the host cannot
+ * remove them. Guests' addresses are translated here to the network's transit address, its unique address on
+ * the link to the host, because the prefixes of networks may overlap.
  */
 import { lan_bridge } from '../services/types.ts';
 import { gateway_table } from './gateway.ts';
@@ -32,9 +32,12 @@ export interface Translation {
   readonly mtu: number;
   readonly nat: boolean;
   readonly forwards: readonly PortForward[];
-  /** Whether another host holds the master IP. */
+  /** Whether another host holds the master IP, the cluster address on which port forwards are received. */
   readonly is_forwarder_remote: boolean;
-  /** The MAC address for each address that a forward leads to, unless it is a floating address. */
+  /**
+   * The MAC address for each address that a port forward leads to. A floating address, which no NIC has in
+   * the configuration, has no entry.
+   */
   readonly targets: Readonly<Record<string, string>>;
   readonly blocked: readonly string[];
   readonly storage: StorageServers;

@@ -1,4 +1,7 @@
-/** Sets up NAT and port forwards for one network: its rules, its transit link and its routes. */
+/**
+ * Sets up NAT and port forwards for one private network: its nftables rules, its routes, and its transit
+ * link, which is the veth pair between the network's namespace and the host.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { NetworkCommands, NetworkNamespace } from '../namespace.ts';
 import { lan_bridge } from '../services/types.ts';
@@ -18,7 +21,8 @@ import type { PortForward } from './types.ts';
 
 const forwarder_table = 100;
 /**
- * A dummy next hop that no machine has. It only selects the neighbour entry with the forwarder's MAC address.
+ * A dummy next hop that no machine has. It only selects the neighbour entry with `forwarder_mac`, the MAC
+ * address that leads to the host which receives port forwards.
  */
 const forwarder_hop = '241.0.0.1';
 

@@ -1,6 +1,12 @@
-/** The types that describe a private network to a host, apart from its members. */
+/**
+ * The types that describe a private network to a host, apart from the NICs in it. A private network connects
+ * guests across hosts through a VXLAN tunnel.
+ */
 
-/** Connections to `port` of the master IP go to an IPv4 address in the network. */
+/**
+ * A port forward. Connections to `port` of the master IP, the cluster's address that follows the leader, go
+ * to an IPv4 address in the network.
+ */
 export interface PortForward {
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
@@ -16,7 +22,10 @@ export interface OverlayPlan {
   /** The tunnel address of every node, by its uuid. */
   readonly endpoints: Readonly<Record<string, string>>;
   readonly forwards: readonly PortForward[];
-  /** The node that holds the master IP. It is null if that is unknown, or if there are no forwards. */
+  /**
+   * The UUID of the node that holds the master IP, and so receives the forwarded connections. It is null if
+   * that is unknown, or if there are no forwards.
+   */
   readonly forwarder: string | null;
   /**
    * IPv4 addresses and prefixes that guests must not reach through NAT. The host adds those that it finds
@@ -33,7 +42,7 @@ export interface HostPlan {
   readonly endpoint: string;
   /** The tunnel addresses of all nodes. */
   readonly endpoints: readonly string[];
-  /** Null if no network has NAT or forwards. */
+  /** The host's settings for NAT and port forwards, or null if no network has either. */
   readonly translation: HostTranslation | null;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Checks the NICs of running guests against the host's network configuration, and restores what another
- * program has removed or changed. It needs neither the replicated state nor a lease, because it only restores
- * what this host had already set up.
+ * program has removed or changed. It needs neither the replicated state nor contact with the leader, because
+ * it only restores what this host had already set up.
  */
 import type { FilteredNics, KnownNic } from '../filter/filtered-nics.ts';
 import { host_network } from '../namespace.ts';
@@ -12,8 +12,8 @@ import { Listing } from './listing.ts';
 import { Rotation } from './rotation.ts';
 
 /**
- * Each restoration mostly waits for the kernel, but starting hundreds of programs at once would stall the
- * agent.
+ * How many NICs are restored at a time. Each restoration mostly waits for the kernel, but starting hundreds
+ * of programs at once would stall the agent.
  */
 const parallel = 16;
 const filters_per_round = 3;

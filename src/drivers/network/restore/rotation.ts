@@ -1,7 +1,7 @@
 /**
- * Chooses the few namespaces to inspect in each round, because inspecting one starts several programs. If two
- * rounds cannot cover all of them, changes are not found promptly anyway, so only one is inspected in each
- * round.
+ * Chooses the few network namespaces to inspect in each round of periodic checks, because inspecting one
+ * starts several programs. If two rounds cannot cover all of them, changes are not found promptly anyway, so
+ * only one is inspected in each round.
  */
 export class Rotation {
   readonly #per_round: number;

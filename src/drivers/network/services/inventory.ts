@@ -1,4 +1,7 @@
-/** Lists what a network's namespace, and its links to the host, consist of. */
+/**
+ * Lists the devices, addresses, routes and rules that make up a guest network's namespace and its links to
+ * the host. Comparing two such lists shows what another program has removed.
+ */
 import { hostEndOf } from '../dhcp/upstream-link.ts';
 import { gateway_table } from '../overlay/gateway.ts';
 import { max_output_bytes } from '../overlay/listing.ts';
@@ -10,8 +13,8 @@ import { lan_bridge, type NetworkPlan, type NetworkSite } from './types.ts';
 
 /**
  * The parts of a network that are in place, as a set of phrases such as "its default route". A phrase that
- * was present after the setup and is missing later describes the damage. The services therefore need no
- * separate description of what they set up.
+ * was present after the setup and is missing later describes the damage. The code for DHCP, DNS and tunnels
+ * therefore needs no separate description of what it sets up.
  */
 export type Inventory = ReadonlySet<string>;
 

@@ -1,4 +1,7 @@
-/** The services of networks, in the order in which they are set up. */
+/**
+ * Creates the services that a host runs for guest networks, in the order in which they are set up: the tunnel
+ * of a private network, and the DHCP and DNS server.
+ */
 import type { ProcessKeeper } from '../../process/types.ts';
 import { DhcpService } from '../dhcp/dhcp-service.ts';
 import { OverlayService } from '../overlay/overlay-service.ts';

@@ -1,4 +1,8 @@
-/** Notices when a network's namespace has lost a part that it had. Calls for one network must not overlap. */
+/**
+ * Notices when a guest network's namespace has lost a part that it had, such as a device, an address or a
+ * route. It compares the present parts with an inventory that was taken after the setup. Calls for one
+ * network must not overlap.
+ */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -14,8 +18,8 @@ interface Setup {
 }
 
 /**
- * Returns a key for the parts of the plan that the inventory depends on. It excludes the members, which
- * change too often to take a new inventory each time.
+ * Returns a key for the parts of the network's settings (its plan) that the inventory depends on. It excludes
+ * the NICs in the network, which change too often to take a new inventory each time.
  */
 const shapeOf = (plan: NetworkPlan): string => JSON.stringify({ ...plan, members: null });
 
@@ -37,7 +41,10 @@ export class SiteWatch {
     this.#setups.delete(uuid);
   }
 
-  /** Call it when the plan has been applied. */
+  /**
+   * Records a new inventory, unless only the network's NICs have changed. Call it when the plan has been
+   * applied.
+   */
   async applied(site: NetworkSite, plan: NetworkPlan): Promise<void> {
     const before = this.#setups.get(site.uuid);
     this.#setups.delete(site.uuid);

@@ -1,4 +1,7 @@
-/** Creates the namespace in which a host serves one network. */
+/**
+ * Creates the network namespace in which a host runs the DHCP, DNS and tunnel of one guest network. That
+ * namespace and its directory are called the network's "site".
+ */
 import { join } from 'node:path';
 import { NetworkNamespace } from '../namespace.ts';
 import { lan_bridge, type NetworkSite, service_mac } from './types.ts';

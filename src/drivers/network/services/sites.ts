@@ -1,6 +1,7 @@
 /**
- * Creates, updates, repairs and removes the namespace of each network on this host, and the services in it,
- * according to the network's plan.
+ * Creates, updates, repairs and removes the namespace of each guest network on this host, and the services in
+ * it, which are DHCP, DNS and the tunnel of a private network. It follows each network's plan, which is its
+ * desired settings and NICs.
  */
 import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -27,9 +28,9 @@ export interface SitesDeps {
   readonly problems: NetworkProblems;
   /** Rejects if a private network's tunnel must not be opened. */
   prepareTunnel(): Promise<void>;
-  /** null if this host does not need the network now. */
+  /** Returns a network's plan, or null if this host does not need the network now. */
   planOf(uuid: string): NetworkPlan | null;
-  /** Whether a NIC's filter is still connected to the network's services. */
+  /** Whether the packet filter of some NIC is still connected to the network's DHCP and DNS server. */
   isInUse(uuid: string): boolean;
 }
 

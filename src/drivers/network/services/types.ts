@@ -1,6 +1,6 @@
 /**
- * The types for the services that a host provides to a network that has DHCP or is private. Each such network
- * has a namespace on the host.
+ * The types for the services (DHCP, DNS and tunnels) that a host provides to a guest network that has DHCP or
+ * is private. Each such network has a namespace on the host.
  */
 
 import type { NetworkNamespace } from '../namespace.ts';
@@ -25,7 +25,7 @@ export interface NetworkMember {
   readonly addresses: readonly string[];
   /** The uuid of the node that owns its instance. */
   readonly node: string;
-  /** This host owns its instance, or is the target of its migration. */
+  /** True if this host owns the NIC's instance, or is the target of its migration. */
   readonly is_local: boolean;
   /**
    * True if a change of the instance's NICs is pending, so that the configuration has several versions of
@@ -37,7 +37,7 @@ export interface NetworkMember {
 export interface DhcpPlan {
   /** An empty list means the host's own name servers. */
   readonly dns_servers: readonly string[];
-  /** The host's own name servers are never asked. */
+  /** True if the host's own name servers are never asked. */
   readonly isolated?: true;
   readonly dns_domain: string;
   /** The gateways that no guest gets as its default route. */

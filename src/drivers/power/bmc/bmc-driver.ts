@@ -1,7 +1,7 @@
 /**
- * Implements Ganeti's out-of-band commands for a BMC that speaks IPMI or Redfish. A host is reported as off
- * only if its BMC has said so after a successful login. Any unclear result is an error. Programs get the
- * password through their standard input or environment, never as an argument.
+ * Implements Ganeti's out-of-band commands for a BMC (a server's management controller) that speaks IPMI or
+ * Redfish. A host is reported as off only if its BMC has said so after a successful login. Any unclear result
+ * is an error. Programs get the password through their standard input or environment, never as an argument.
  */
 import { lookup } from 'node:dns/promises';
 import { requireProgram } from '../../process/program-path.ts';

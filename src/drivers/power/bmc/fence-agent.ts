@@ -34,7 +34,7 @@ export function poweredAfter(
   throw failure;
 }
 
-/** The first error that an agent has logged, without its time. */
+/** The first error that a fence agent has logged, without its time. */
 export function agentError({ code, stderr }: CommandResult): string {
   const line = /ERROR: (.+)/.exec(stderr)?.[1] ?? stderr.trim().split('\n').at(-1);
   return line?.slice(0, 400) || `the fence agent ended with status ${code}`;

@@ -1,4 +1,7 @@
-/** Redfish: power through `fence_redfish`, and the system and its health from the service itself. */
+/**
+ * Controls a BMC (a server's management controller) over Redfish. Power commands go through the program
+ * `fence_redfish`. The computer system's path and its health are read directly from the Redfish service.
+ */
 import { default_path } from '../../process/program-path.ts';
 import { DriverError } from '../../types.ts';
 import { type BmcLogin, bmc_programs, type OobPayload } from '../types.ts';

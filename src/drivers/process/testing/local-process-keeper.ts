@@ -1,7 +1,8 @@
 /**
- * A process keeper that runs inside the calling process, for tests and for a single host without the separate
- * keeper. Its processes are killed when the calling process dies (parent-death signal), which is the safe
- * behaviour. It must never report a process as gone while any member of its process group is alive.
+ * A stand-in for the keeper, the supervisor that starts and kills guests' processes. It runs inside the
+ * calling process, for tests and for a single host without the separate keeper. Its processes are killed when
+ * the calling process dies (parent-death signal), which is the safe behaviour. It must never report a process
+ * as gone while any member of its process group is alive.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';

@@ -8,7 +8,9 @@ import type { Replica } from './replica.ts';
 interface Metadata {
   /** The size that the device last had; 0 if it is new. */
   readonly sectors: number;
-  /** The replica was written without its peer, within the last 256 KiB of the device. */
+  /**
+   * True if the replica was written while its peer was disconnected, within the last 256 KiB of the device.
+   */
   readonly end_changed: boolean;
 }
 

@@ -4,7 +4,10 @@ import { runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import { readIfPresent } from './proc-status.ts';
 
-/** Longer than the fence-peer handler may take, because a promotion waits for it. */
+/**
+ * The timeout for a DRBD command. It is longer than DRBD's fence-peer handler may take, because promoting a
+ * device to primary waits for that handler.
+ */
 const timeout_ms = 60_000;
 
 export async function drbdsetup(...args: readonly (string | number)[]): Promise<string> {

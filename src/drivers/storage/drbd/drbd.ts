@@ -96,7 +96,7 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
           await drbdmeta(minor, meta_path, 'set-gi', `${randomBytes(7).toString('hex')}10:0:0:0:1:1`);
         await createData(data);
       } catch (error) {
-        // If this fails too, the rollback's `remove` tries again.
+        // If this fails too, the rollback of the job calls `remove`, which tries again.
         await lvm.remove(meta).catch(() => undefined);
         throw error;
       }

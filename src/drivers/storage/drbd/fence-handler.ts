@@ -1,7 +1,8 @@
 /**
- * The agent's side of DRBD's fence-peer handler, skein-drbd-helper. The kernel has one helper program for all
- * devices and passes it no settings. Files in a fixed directory therefore record which minors belong to
- * Skein. Like the devices, these files last until a reboot.
+ * The agent's side of DRBD's fence-peer handler, skein-drbd-helper. DRBD runs that program to ask whether a
+ * device that has lost its peer may be written alone. The kernel has one helper program for all devices and
+ * passes it no settings. Files in a fixed directory therefore record which minors (DRBD device numbers)
+ * belong to Skein. Like the devices, these files last until a reboot.
  */
 
 import { once } from 'node:events';

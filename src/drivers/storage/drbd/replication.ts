@@ -1,5 +1,6 @@
 /**
- * {@link Replication} for DRBD 8.4. It never touches a minor that Skein has not claimed for the disk in
+ * Brings DRBD 8.4 devices up and down, connects them and changes their roles, as {@link Replication}
+ * describes. It never touches a minor (a DRBD device number) that Skein has not claimed for the disk in
  * question.
  */
 
@@ -25,12 +26,13 @@ export function createReplication(
 ): Replication {
   const handler = createFenceHandler(run_dir);
   const turns = createTurns();
-  /** The link with which each minor was last connected, as JSON. */
+  /** The connection settings with which each minor was last connected, as JSON. */
   const last_links = new Map<number, string>();
 
   async function statusOf(replica: Replica | null): Promise<ReplicationStatus | null> {
     if (replica === null || (await handler.ownerOf(replica.minor)) !== replica.uuid) return null;
-    // Make sure that the handler is being answered, because an earlier agent may have brought the device up.
+    // Make sure that this agent answers the requests of DRBD's fence-peer handler, because an earlier agent
+    // may have brought the device up.
     await handler.listen();
     return readStatus(replica.minor);
   }

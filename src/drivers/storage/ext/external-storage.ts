@@ -41,8 +41,8 @@ interface Opened {
  */
 const opened_max_age_ms = 10_000;
 /**
- * After a look-up has timed out, those of other volumes fail at once for this long, instead of waiting one
- * after the other.
+ * After a look-up of a volume has timed out, look-ups of the same provider's other volumes fail at once for
+ * this long, instead of waiting one after the other.
  */
 const hanging_ms = 10_000;
 /** The timeout for a provider's `space` script. It is short, because a user's query waits for it. */
@@ -67,8 +67,9 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
   const turns = createTurns();
   const opened = new Map<string, Opened>();
   /**
-   * The volumes that `checkNew` has announced and that nothing has touched since. They are created without
-   * being looked up first, because Ganeti never runs `attach` on a volume before `create`.
+   * The volumes that `checkNew` has checked for an upcoming creation and that nothing has touched since. They
+   * are created without being looked up first, because Ganeti never runs `attach` on a volume before
+   * `create`.
    */
   const announced = new Set<string>();
   const hanging = new Map<string, { readonly error: unknown; readonly until_ms: number }>();

@@ -1,4 +1,7 @@
-/** Creates and grows the volumes of a provider, so that a guest never sees earlier data in them. */
+/**
+ * Creates and grows the volumes of an external storage provider (a directory of scripts), so that a guest
+ * never sees earlier data in them.
+ */
 
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
@@ -70,7 +73,7 @@ export async function createVolume(
     await fill(device);
     await records.delete(volume.name, 'new');
   } catch (error) {
-    // If this fails too, the rollback's `remove` tries again.
+    // If this fails too, the rollback of the job calls `remove`, which tries again.
     await volume.remove().catch(() => undefined);
     throw error;
   }

@@ -1,6 +1,6 @@
 /**
- * Runs the scripts of a provider with Ganeti's environment, and with a time limit, which Ganeti does not
- * have.
+ * Runs the scripts of an external storage provider with Ganeti's environment, and with a time limit, which
+ * Ganeti does not have.
  */
 
 import { join } from 'node:path';
@@ -63,7 +63,7 @@ export async function runScript(
   }
 }
 
-/** undefined if the provider has no `space` script. */
+/** Returns the provider's total and free space, or undefined if it has no `space` script. */
 export async function spaceOf(provider: Provider, params: Params): Promise<ProviderReport['space']> {
   if (!provider.scripts.includes('space')) return undefined;
   const output = (await runScript(provider, 'space', params)).trim();

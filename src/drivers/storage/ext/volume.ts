@@ -1,4 +1,7 @@
-/** One volume of a provider: the calls of its scripts, in the combinations that Ganeti uses. */
+/**
+ * One volume of an external storage provider. This class calls the provider's scripts in the combinations
+ * that Ganeti uses.
+ */
 
 import type { Params } from '../../../config/model.ts';
 import { DriverError } from '../../types.ts';

@@ -1,7 +1,9 @@
 /**
- * Stores the generation of an image file in two places (docs/internals/replica-generations.md). The first is
- * a small file beside the image, which survives any kind of copy of the directory. The second is an extended
- * attribute of the image, which also reveals if only the image was replaced.
+ * Stores the generation of a mirrored disk's image file. A generation is an ID and a rising number, by which
+ * a node notices that its replica was replaced, for example by an earlier copy
+ * (docs/internals/replica-generations.md). It is stored in two places. The first is a small file beside the
+ * image, which survives any kind of copy of the directory. The second is an extended attribute of the image,
+ * which also reveals if only the image was replaced.
  */
 
 import { constants } from 'node:fs';
@@ -32,7 +34,9 @@ const fileOf = ({ directory }: ImagePath, { uuid }: DiskSpec): string =>
 
 interface Stored {
   readonly in_file: Generation | null;
-  /** The number that the image's attribute durably had when the file was written, or 0. */
+  /**
+   * The generation number that the image's attribute durably had when the generation file was written, or 0.
+   */
   readonly expected: number;
   readonly on_image: Generation | null;
   /**

@@ -14,8 +14,8 @@ import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.
 import { createMounts, glusterVolume } from './mounts.ts';
 
 /**
- * How long the volume's usage is cached. Every lease renewal asks for it, and each reading may try to mount
- * the volume.
+ * How long the volume's usage is cached. It is read for every heartbeat that the node sends, and each reading
+ * may try to mount the volume.
  */
 const usage_max_age_ms = 10_000;
 

@@ -93,7 +93,10 @@ async function mount(volume: GlusterVolume, path: string): Promise<void> {
   await mountGluster(volume, path);
 }
 
-/** The returned function resolves to the directory at which a volume is mounted. */
+/**
+ * Returns a function that mounts a Gluster volume if necessary, and resolves with its mount point below
+ * `directory`.
+ */
 export function createMounts(directory: string): (volume: GlusterVolume) => Promise<string> {
   /** Callers share an attempt, so that they do not wait for a dead server one after the other. */
   const attempts = new Map<string, Promise<void>>();

@@ -1,6 +1,7 @@
 /**
- * Stores the generation of a logical volume in a tag, which LVM keeps on the physical volumes and changes
- * atomically.
+ * Stores the generation of a mirrored disk's logical volume in a tag, which LVM keeps on the physical volumes
+ * and changes atomically. A generation is an ID and a rising number, by which a node notices that its replica
+ * was replaced, for example by an earlier copy.
  */
 
 import { readFile, realpath } from 'node:fs/promises';
@@ -12,7 +13,7 @@ import type { Lvm } from './lvm-command.ts';
 import { idOf, nameOf, pathOf, volumesOf } from './volume.ts';
 
 const prefix = 'skein_generation+';
-/** The position in a block device's `stat` file. */
+/** The position of the count of written sectors in a block device's `stat` file. */
 const sectors_written = 6;
 
 /**

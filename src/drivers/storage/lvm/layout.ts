@@ -17,11 +17,11 @@ export interface Wish {
   readonly stripes: number;
   /** The thin pool for a new volume, or ''. */
   readonly thin_pool: string;
-  /** The volume shares no physical volume with another one. */
+  /** True if the volume must share no physical volume with another one. */
   readonly exclusive: boolean;
   /** How many physical volumes a new exclusive volume gets; 0 if the disk does not say. */
   readonly spindles: number;
-  /** The size may be rounded up. */
+  /** True if the size may be rounded up. */
   readonly round: boolean;
 }
 

@@ -39,7 +39,7 @@ import { removeMissing, setAllocatable } from './volume-manager.ts';
 export interface NodeDefaults {
   readonly params: Params;
   readonly exclusive: boolean;
-  /** Thick volumes may get LVM snapshots, which are removed with their origin. */
+  /** True if thick volumes may get LVM snapshots, which are removed with their origin. */
   readonly thick_snapshots?: boolean;
 }
 
@@ -203,7 +203,7 @@ export function createLogicalVolumeDriver(
         await fill(pathOf(temporary), thin_pool !== '');
         await lvm.change('lvrename', group, temporary.name, name);
       } catch (error) {
-        // If this fails too, the rollback's `remove` tries again.
+        // If this fails too, the rollback of the job calls `remove`, which tries again.
         await removeVolumes(group, [temporary.name]).catch(() => undefined);
         throw error;
       }

@@ -18,9 +18,9 @@ export interface ThinPool {
   readonly metadata_percent: number;
   /** True if the pool zeroes a block before it gives the block to a volume. */
   readonly zeroes: boolean;
-  /** When it is full, a write fails at once instead of hanging. */
+  /** True if a write fails at once when the pool is full, instead of hanging. */
   readonly errors_when_full: boolean;
-  /** It has failed, or its metadata is read-only. */
+  /** True if the pool has failed, or its metadata is read-only. */
   readonly failed: boolean;
 }
 
@@ -29,7 +29,7 @@ export interface LogicalVolume {
   readonly size_mib: number;
   readonly tags: readonly string[];
   readonly open: boolean;
-  /** Part of it is on a missing physical volume. */
+  /** True if a part of the volume is on a missing physical volume. */
   readonly damaged: boolean;
   /** The number of stripes of the volume's first segment, or 0 for a thin volume. */
   readonly stripes: number;

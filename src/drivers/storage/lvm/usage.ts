@@ -1,4 +1,7 @@
-/** What a node reports about its volume groups: their free space, and what is wrong with them. Pure. */
+/**
+ * Computes what a node reports about its LVM volume groups: their free space, and what is wrong with them.
+ * This module does no I/O.
+ */
 
 import type { PoolUsage } from '../types.ts';
 import { allocatableMib, freeInPool, freeSpindles, missingText, thinPoolProblem } from './layout.ts';

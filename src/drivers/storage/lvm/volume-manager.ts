@@ -15,7 +15,7 @@ export async function setAllocatable(lvm: Lvm, device: string, allocatable: bool
       `${device} is not a physical volume of a volume group on this node`,
       'list them: skein node list-storage -t lvm-pv',
     );
-  // pvchange fails if there is nothing to change, and a step may be repeated.
+  // Skip `pvchange` if there is nothing to change, because it would fail, and a job may repeat this call.
   if (found.allocatable !== allocatable)
     await lvm.change('pvchange', '--allocatable', allocatable ? 'y' : 'n', device);
 }

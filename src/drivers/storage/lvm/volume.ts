@@ -22,13 +22,13 @@ interface Volume {
   readonly growing: boolean;
   readonly active: boolean;
   readonly thin: boolean;
-  /** Its thin pool zeroes a chunk before the volume gets it. */
+  /** True if the volume's thin pool zeroes each chunk before the volume gets it. */
   readonly zeroes: boolean;
   readonly has_thick_snapshot: boolean;
   readonly tags: readonly string[];
 }
 
-/** LVM's rules, which also keep a name from being read as an option or a path. */
+/** Matches the names that LVM allows. Its rules also keep a name from being read as an option or a path. */
 const valid_name = /^(?!\.\.?$)[\w+.][\w+.-]*$/;
 export const growing_tag = 'skein_zero_from+';
 

@@ -1,4 +1,7 @@
-/** Where the image of a disk is in Ceph, and as which user this host reaches it. Pure. */
+/**
+ * Derives from a disk's parameters where its RBD image is in Ceph, and as which Ceph user this host reaches
+ * it. This module does no I/O.
+ */
 
 import { templateOf } from '../../../config/disk-templates.ts';
 import type { Params } from '../../../config/model.ts';

@@ -8,7 +8,10 @@ import { no_such_object, runCeph } from './ceph-command.ts';
 import { type Image, imageSpec, imageUri } from './image-name.ts';
 import { sizeOf } from './images.ts';
 
-/** Ceph waits 30 s for a client that was killed while it had the lock. */
+/**
+ * The timeout for creating or removing a snapshot. It is long, because Ceph waits 30 s for a client that was
+ * killed while it had the image's lock.
+ */
 const timeout_ms = 120_000;
 
 export function createImageSnapshots(imageFor: (disk: DiskSpec) => Image): Snapshots {

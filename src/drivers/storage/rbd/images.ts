@@ -7,7 +7,10 @@ import { no_such_object, runCeph } from './ceph-command.ts';
 import { type Image, imageSpec } from './image-name.ts';
 import { checkFreeSpace } from './pool-usage.ts';
 
-/** Ceph forgets a killed client after 30 s, and keeps its image and its lock until then. */
+/**
+ * How long to wait for Ceph to forget a killed client. Ceph does so after 30 s, and until then refuses to
+ * remove the client's image or to pass its lock on.
+ */
 const dead_client_ms = 60_000;
 const retry_ms = 1_000;
 /**
@@ -19,7 +22,7 @@ const remove_timeout_ms = 3_600_000;
 /** A copy has this name until it is complete. */
 export const temporaryOf = (image: Image): Image => ({ ...image, name: `${image.name}.new` });
 
-/** In MiB; null if the image does not exist. */
+/** Returns the size of the image in MiB, or null if it does not exist. */
 export async function sizeOf(image: Image): Promise<number | null> {
   const args = ['info', '--format', 'json', imageSpec(image)];
   const text = await runCeph('rbd', image, args, { tolerate: no_such_object });
@@ -50,7 +53,7 @@ export async function createImage(
     await fill(temporary);
     await runCeph('rbd', image, ['rename', imageSpec(temporary), imageSpec(image)]);
   } catch (error) {
-    // If this fails too, the rollback's `remove` tries again.
+    // If this fails too, the rollback of the job calls `remove`, which tries again.
     await removeImage(temporary).catch(() => undefined);
     throw error;
   }

@@ -69,7 +69,10 @@ export async function unmapImage(image: Image): Promise<boolean> {
   return (await mappingOf(image)) === undefined;
 }
 
-/** See `ClientHost.isOwnClient`. */
+/**
+ * Returns whether the Ceph client with this address runs on this host and serves only one image, so that
+ * blocklisting it would affect no other image.
+ */
 export async function isOwnClient(address: string): Promise<boolean> {
   const ip = address.replace(/^(v[12]:)?\[?(.*?)\]?:\d+\/\d+$/, '$2');
   const is_local = Object.values(networkInterfaces()).some((list) =>

@@ -11,7 +11,10 @@ interface PoolStats {
   readonly stats: { readonly stored: number; readonly max_avail: number; readonly quota_bytes?: number };
 }
 
-/** null: Ceph has no figures for the pool, because it is missing or new, or because no Ceph manager runs. */
+/**
+ * Returns the pool's total and free space. Returns null if Ceph has no figures for the pool, because it is
+ * missing or new, or because no Ceph manager runs.
+ */
 async function spaceOf(where: CephPool): Promise<Pick<PoolUsage, 'total_mib' | 'free_mib'> | null> {
   const { pools }: { pools: readonly PoolStats[] } = JSON.parse(
     await runCeph('ceph', where, ['df', 'detail', '--format', 'json']),
@@ -25,7 +28,7 @@ async function spaceOf(where: CephPool): Promise<Pick<PoolUsage, 'total_mib' | '
   };
 }
 
-/** Never rejects. */
+/** Returns the pool's usage. It never rejects, and reports a failure in the field `problem`. */
 export async function usageOf(where: CephPool): Promise<PoolUsage> {
   const empty = { pool: 'ceph-pool', location: where.pool, total_mib: 0, free_mib: 0 } as const;
   try {

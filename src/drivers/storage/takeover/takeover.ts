@@ -59,7 +59,8 @@ export function createTakeover(
     plain: (disk) => inspect('plain', disk),
     drbd: (disk) => needReplicaDown(host, disk),
     rbd: (disk) => needNoWatchers(host, disk),
-    // A provider cannot be asked whether a volume is attached.
+    // An external storage provider cannot be asked whether a volume is attached, so only the command lines of
+    // processes are searched for its name.
     ext: needUnnamed,
     // A missing device is no error, because the device need not be visible on every node.
     blockdev: (disk) => inspect('blockdev', disk).catch(unlessMissing),

@@ -50,8 +50,8 @@ export interface TracedProvider {
   readonly search_path: string;
   readonly volumes: string;
   /**
-   * Returns the script calls since the previous call of this method, such as "open True". In a lab, each
-   * begins with its node: "n1 open True".
+   * Returns the script calls since the previous call of this method, such as "open True". In a test cluster,
+   * each begins with its node: "n1 open True".
    */
   calls(): readonly string[];
   /** The environment of the script's last call. */
@@ -61,7 +61,8 @@ export interface TracedProvider {
 }
 
 /**
- * A wrapper for `losetup`. The nodes of a lab share a kernel, but each must see only its own loop devices.
+ * A wrapper for `losetup`. The nodes of a test cluster share a kernel, but each must see only its own loop
+ * devices.
  */
 const losetup_per_node = `#!/bin/sh -e
 own=$TRACE/loops-$NODE; touch "$own"; PATH=\${PATH#*:}

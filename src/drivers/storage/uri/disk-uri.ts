@@ -1,6 +1,6 @@
 /**
  * Translates the URI of a disk, in the form that Ganeti gives to QEMU, into the options of a QEMU block node.
- * Pure.
+ * This module does no I/O.
  */
 
 import { cluster_bytes } from '../../nbd/disk-reader.ts';
@@ -11,7 +11,7 @@ type Options = Readonly<Record<string, unknown>>;
 const rbd_uri =
   /^rbd:([^/:@\\]+)\/(?:([^/:@\\]+)\/)?([^/:@\\]+)(?:@(skein-[\w-]+))?((?::(?:id|conf)=[^:\\]+)*)$/;
 const gluster_uri = /^gluster(?:\+tcp)?:\/\/(?:\[([\da-fA-F:.]+)\]|([\w.-]+))(?::(\d+))?\/([^/?]+)\/([^?]+)$/;
-/** The URI of a disk in the capture of a running guest. */
+/** Matches the NBD URI of a capture, which is a point-in-time view of a running guest's disk. */
 const nbd_uri = /^nbd\+unix:\/\/\/([^?]*)\?socket=(\/.+)$/;
 const gluster_port = '24007';
 

@@ -32,8 +32,8 @@ export const open_timeout_ms = 60_000;
 const request_timeout_ms = 120_000;
 export const close_timeout_ms = 10_000;
 /**
- * The maximum lifetime of the process. It is only a fallback, because the job's step that uses the process
- * ends it sooner.
+ * The maximum lifetime of the process. It is only a fallback, because the job that uses the process ends it
+ * sooner.
  */
 const lifetime_ms = 24 * 86_400_000;
 const poll_ms = 20;

@@ -78,8 +78,9 @@ export function createUriIo(uriOf: UriOf): UriIo {
 }
 
 /**
- * Adds {@link StorageDriver.fenced}.
- * @param opened runs after the process has opened a disk, and before it writes
+ * Adds {@link StorageDriver.fenced}, which writes through a process that can be killed before another host
+ * takes the disk over.
+ * @param opened Runs after that process has opened a disk, and before it writes.
  */
 export function withFencedUriWrites(
   driver: StorageDriver,

@@ -30,7 +30,7 @@ export interface ApiError {
   readonly message: string;
   /** A command that the user could try next. */
   readonly next: string;
-  /** Releases up to 0.2.0 send neither the reason nor its fields. */
+  /** The machine-readable reason. Releases up to 0.2.0 send neither it nor its fields. */
   readonly reason?: ErrorInfo['reason'];
   readonly fields?: ErrorInfo['fields'];
 }
@@ -89,7 +89,8 @@ export interface HaStatus {
   readonly held: string;
   readonly disarmed: { readonly left_s: number } | null;
   /**
-   * The names of the nodes on which HA was disarmed, and which have not yet confirmed that it is armed again.
+   * The names of the nodes on which HA was disarmed (temporarily switched off), and which have not yet
+   * confirmed that it is armed again.
    */
   readonly unconfirmed: readonly string[];
   /**
@@ -102,14 +103,15 @@ export interface HaStatus {
    */
   readonly jobs?: readonly { readonly instance: string; readonly reason: string }[];
   /**
-   * The nodes that have no proven hardware watchdog, with the reason. They are fenced by their lease alone.
+   * The nodes that have no proven hardware watchdog, with the reason. If such a node is lost, its guests are
+   * assumed to have stopped only because its lease has expired.
    */
   readonly time_only: readonly { readonly node: string; readonly reason: string }[];
 }
 
 /**
- * The preview of a manual fence confirmation: which of the node's instances would start elsewhere, and which
- * would stay.
+ * The preview of a manual fence confirmation, in which an administrator confirms that a node is powered off:
+ * which of the node's instances would start elsewhere, and which would stay.
  */
 export interface VouchLook {
   readonly name: string;
@@ -166,7 +168,7 @@ export interface AgentStatus {
   readonly connections?: number;
   readonly guests: readonly { name: string; state: string; epoch: number }[];
   readonly warnings: readonly string[];
-  /** The distinct reasons of the warnings. Releases up to 0.2.0 do not send them. */
+  /** The distinct machine-readable reasons of the warnings. Releases up to 0.2.0 do not send them. */
   readonly reasons?: readonly Reason[];
   readonly pid: number;
   readonly keeper_pid: number;
@@ -194,7 +196,10 @@ export interface ClusterEvent {
   readonly text: string;
   /** The text without its cause, if it has one that may name another instance or its job. */
   readonly summary?: string;
-  /** What the text of a job's event says. An opcode's subject is usually the name of its object. */
+  /**
+   * The content of `text` in structured form, for an event of a job. An opcode's subject is usually the name
+   * of its object.
+   */
   readonly job?: {
     readonly status: string;
     readonly ops: readonly { readonly op_id: string; readonly subject: string | null }[];

@@ -25,7 +25,7 @@ export interface Bearer {
   readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'> & Partial<Pick<ApiToken, 'expires' | 'owner'>>;
   /** True if `token` represents a logged-in user of the cluster instead of an API token. */
   readonly is_user?: true;
-  /** The caller's roles in projects, which apply in addition to its rights. */
+  /** The caller's roles in projects (tenants), which apply in addition to its rights. */
   readonly roles?: Roles;
   readonly state: StateView;
 }

@@ -65,7 +65,10 @@ export function errorBody({ status, message, extras }: HttpError) {
   };
 }
 
-/** The body on Skein's own routes, which adds the reason and its fields. A 404 says no more there either. */
+/**
+ * Returns the error body for Skein's own routes, which adds the machine-readable reason and its fields. A 404
+ * has no details there either.
+ */
 export function errorBodyWithReason(error: HttpError): object {
   return { ...errorBody(error), ...(error.status === 404 ? because('not-found') : infoOf(error)) };
 }

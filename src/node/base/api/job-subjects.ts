@@ -37,8 +37,9 @@ export function subjectOf(input: OpInput): string | null {
 }
 
 /**
- * Returns an entry for the job's reason trail that records the name of its object. The permission check
- * replaces names with UUIDs, so the name would otherwise be lost when the object is deleted.
+ * Returns an entry that records the name of the job's object in the job's reason trail (Ganeti's record of
+ * who requested a job and why). The permission check replaces names with UUIDs, so the name would otherwise
+ * be lost when the object is deleted.
  */
 export function nameEntry(state: StateView, input: OpInput | undefined, time_ns: number): Job['reason'] {
   const uuid = (input && subjectOf(input)) ?? '';

@@ -25,7 +25,7 @@ const clusterGone = (member: Member): ApiFailure =>
 
 /**
  * Resolves with the job when it has ended. Until then, calls `show` for each change of the job and for each
- * progress note from the leader.
+ * progress message from the leader.
  */
 export async function watchJob(
   member: Member,
@@ -46,8 +46,8 @@ export async function watchJob(
         signal,
       },
     );
-    // In a large cluster, a non-voter receives the entry that ends the job promptly only if it explicitly
-    // waits for that index.
+    // In a large cluster, a node without a Raft vote receives the entry that ends the job promptly only if it
+    // explicitly waits for that index.
     if (ended) await member.replica.waitApplied(ended.index, end_timeout_ms);
   }
   const progress = startTask(member.env, null, {

@@ -10,8 +10,8 @@ export const read_timeout_ms = 10_000;
 export const submit_timeout_ms = 30_000;
 
 /**
- * Returns the leader's member ID, even if this node reaches the leader only through a peer. Returns 0 if no
- * leader is known.
+ * Returns the Raft member ID of the leader, even if this node reaches the leader only through a peer. Returns
+ * 0 if no leader is known.
  */
 export const knownLeader = ({ replica, leader }: Pick<Member, 'replica' | 'leader'>): number =>
   replica.status().leader || leader.relayed();
@@ -26,7 +26,11 @@ export const propose = (
 ): Promise<PeerResult<'lead.propose'>> =>
   leader.call('lead.propose', { command }, { timeout_ms: submit_timeout_ms, repeat: false });
 
-/** @throws ApiFailure `not-found` */
+/**
+ * Returns the node with this name.
+ *
+ * @throws ApiFailure `not-found`
+ */
 export function needNode({ state }: Pick<Member, 'state'>, name: string): Node {
   const node = findNamed(state.list('nodes'), name);
   if (node) return node;

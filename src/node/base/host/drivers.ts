@@ -1,6 +1,6 @@
 /**
  * The drivers of this host. The rest of src/node looks up its hypervisor, storage and network implementations
- * here.
+ * here. Simulations, which test whole clusters in one process, omit some drivers.
  */
 
 import type { BackupFilesDriver } from '../../../drivers/backup-files/types.ts';

@@ -1,7 +1,7 @@
 /**
- * The interface between an agent and its machine, apart from the drivers and the keeper: persistent storage,
- * the network, and measurements of the host. real-host.ts has the real implementation, and simulations
- * provide their own.
+ * The interface between an agent and its machine, apart from the drivers and the keeper (the supervisor
+ * process): persistent storage, the network, and measurements of the host. real-host.ts has the real
+ * implementation, and simulations provide their own.
  */
 import type { LogDisk } from '../../../consensus/types.ts';
 import type { StorageProbe } from '../../../drivers/health/types.ts';
@@ -32,7 +32,8 @@ export interface Records {
 }
 
 /**
- * The record in `Host.membership` that lists the peers which the mesh has reached over the secondary network.
+ * The record in `Host.membership` that lists the peers which this agent has reached over the secondary
+ * network.
  */
 export const secondary_network_file = 'secondary-network.json';
 
@@ -43,7 +44,9 @@ export interface Space {
 }
 
 export interface Measures {
-  /** Undefined if storage always works, as in simulations. */
+  /**
+   * Checks whether storage directories hang or fail. Undefined if storage always works, as in simulations.
+   */
   readonly storage?: StorageProbe;
   /**
    * How long a lease renewal waits for the measurements that need storage. Undefined if storage never hangs,
@@ -112,10 +115,15 @@ export interface Host {
   wipe(): Promise<void>;
   /** Deletes only the Raft log, before this host continues under a new member ID. */
   wipeLog(): Promise<void>;
-  /** Starts a placement service, which is used until the member closes. */
+  /**
+   * Starts a service that chooses nodes for instances. It is used until this host's cluster member is closed.
+   */
   openPlacement(): PlacementService;
   /**
-   * @param self_member This host's member ID. It is 0 outside a cluster, and the mesh then does not listen.
+   * Opens the mesh, which is the network between the agents.
+   *
+   * @param self_member This host's Raft member ID. It is 0 outside a cluster, and the mesh then does not
+   * listen.
    */
   openMesh(self_member: number, cluster?: MeshCluster): Promise<Mesh>;
 }

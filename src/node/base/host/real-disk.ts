@@ -1,6 +1,7 @@
 /**
  * Implements the Raft log's storage on the real file system. A write that fails on a full disk is retried
- * with space from the reserve. Any other failure, and every failed sync, is passed on to the Raft replica.
+ * with space from the reserve, which is set aside for that case. Any other failure, and every failed sync, is
+ * passed on to the Raft replica.
  */
 import { constants, write } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -42,7 +43,10 @@ async function openReadWrite(path: string): Promise<FileHandle> {
 }
 
 function realFile(path: string, handle: FileHandle): LogFile {
-  /** A second descriptor, because O_DSYNC cannot be chosen for each write. Only segments need it. */
+  /**
+   * A second descriptor for durable writes, because O_DSYNC cannot be chosen for each write. Only the log's
+   * segment files need it.
+   */
   let durable: FileHandle | null = null;
   return {
     write: (offset, bytes) => persist(path, () => writeAll(handle, offset, bytes)),

@@ -156,7 +156,8 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
     on_failure: ['info', 'cannot send the cluster encryption key to a node'],
     no_problem: 'It also fails while there is no leader.',
     async run() {
-      // The task is woken while entries are applied, which is no time to propose one.
+      // The task is woken while Raft entries are being applied, and a new entry must not be proposed at that
+      // moment.
       await Promise.resolve();
       const commands = recipients().map((node) => giveTo(node, privateKey()));
       if (commands.length > 0) await deps.propose({ type: 'batch', time: env.wall_s(), commands });

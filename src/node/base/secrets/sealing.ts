@@ -68,7 +68,11 @@ export function publicKeyOfPeer(peer_id: string): KeyObject {
   return publicKeyOf(bytesOf(u).toString('base64url'));
 }
 
-/** @param seed the first 32 bytes of an Ed25519 private key */
+/**
+ * Converts an Ed25519 private key to an X25519 private key.
+ *
+ * @param seed The first 32 bytes of the Ed25519 private key.
+ */
 export function privateKeyOfSeed(seed: Uint8Array): KeyObject {
   return privateKeyOf(createHash('sha512').update(seed).digest().subarray(0, key_bytes));
 }

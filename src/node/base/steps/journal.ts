@@ -13,7 +13,10 @@ export type Outcome =
   | { readonly ok: true; readonly value: unknown }
   | { readonly ok: false; readonly message: string; readonly info?: ErrorInfo };
 
-/** The verb and arguments that would undo a step, and the generation of the cluster in which the step ran. */
+/**
+ * The verb and arguments that would undo a step, and the generation of the cluster in which the step ran.
+ * Each forced recovery of the cluster starts a new generation.
+ */
 export interface Undo {
   readonly verb: string;
   readonly args: unknown;

@@ -2,8 +2,8 @@ import type { StateView } from '../../../config/api.ts';
 import type { NodeVerbs, VerbName } from '../../../ops/verbs/node-verbs.ts';
 
 /**
- * Returns the arguments of a matching job step that is in progress on a member. Such a step authorizes that
- * member to access another node's data.
+ * Returns the arguments of a matching job step that is in progress on the node with this Raft member ID. Such
+ * a step authorizes that node to access another node's data.
  */
 export function findOpenStep<V extends VerbName>(
   state: StateView,

@@ -13,7 +13,7 @@ import type { ActionContext } from './types.ts';
 export interface ActProgress {
   readonly key: StepKey;
   readonly verb: VerbName;
-  /** The step's latest progress note. */
+  /** The step's latest progress message. */
   readonly note: Progress | null;
   readonly note_count: number;
 }

@@ -42,13 +42,13 @@ export interface ActionWorld {
   /** Makes the watchdog reset this host. Rejects if no reset happens. */
   fenceTest(): Promise<void>;
   /**
-   * Disconnects from the mesh for this long and returns null. If that could cost the cluster its quorum, it
-   * returns the reason instead.
+   * Disconnects from the other nodes for this long and returns null. If that could cost the cluster its
+   * quorum, it returns the reason instead.
    */
   disconnect?(duration_ms: number): string | null;
   /**
-   * Puts this process under the control of the keeper, which stops it if the lease expires. Rejects without a
-   * valid lease.
+   * Puts this process under the control of the keeper (the host's supervisor process), which stops it if the
+   * lease expires. Rejects without a valid lease.
    */
   adopt(pid: number): Promise<void>;
   /**
@@ -86,7 +86,7 @@ export interface ActionWorld {
    * certificate.
    */
   certificate(): Promise<CertificateReport | null>;
-  /** True if the running keeper (the host's supervisor process) was started before an upgrade. */
+  /** True if the running keeper was started before an upgrade. */
   readonly outdated_keeper?: boolean;
   copies?(): readonly NodeCopy[];
   /**

@@ -44,7 +44,10 @@ export class ImageError extends Error {
   }
 }
 
-/** Only this reason lets the agent set the image and the Raft log aside. */
+/**
+ * Creates the error for a damaged image. Only an error with this reason code lets the agent move the image
+ * and the Raft log aside.
+ */
 export const damagedImage = (message: string, cause?: unknown): ImageError =>
   withInfo(new ImageError(message, cause), because('state-damaged'));
 

@@ -28,7 +28,10 @@ export interface StoresDeps {
   readonly env: MachineEnv & Pick<LogStoreOptions, 'after'>;
   /** Durably moves a damaged image out of the way. If undefined, a damaged image makes opening fail. */
   readonly setImageAside?: (() => Promise<void>) | undefined;
-  /** Damage that the stores cannot show, because it was found by comparison with the cluster. */
+  /**
+   * Damage that was found by comparison with the other nodes, and that opening the log and the image would
+   * not reveal.
+   */
   readonly known_damage?: Pick<Damage, 'file' | 'reason'> | undefined;
 }
 
@@ -75,7 +78,7 @@ export async function openStores(
 
 /**
  * Opens the image, or starts with an empty one if it is damaged. Compacted entries exist only in the image.
- * The Raft log is therefore set aside too, even if it is intact, so that the leader knows what to resend
+ * The Raft log is therefore moved aside too, even if it is intact, so that the leader knows what to resend
  * (docs/internals/consensus.md).
  */
 async function openImageOrNew(deps: StoresDeps, disk: LogDisk): Promise<Machine> {

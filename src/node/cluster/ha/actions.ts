@@ -14,8 +14,8 @@ import type { RepairJobs } from './repair/repair-jobs.ts';
 export interface Actions {
   act(action: HaAction): Promise<void>;
   /**
-   * Call it when a decision contains no `hold`, so that the next `hold` is logged even if its reason is the
-   * same.
+   * Call it when a decision contains no `hold` action (which reports that automatic failover is on hold), so
+   * that the next `hold` is logged even if its reason is the same.
    */
   holdEnded(): void;
 }

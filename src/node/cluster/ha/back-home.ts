@@ -11,9 +11,15 @@ import { isHealthy } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
-/** A node that is back waits at most this many times `calmMs` for the nodes that now have its instances. */
+/**
+ * A node that is back waits at most this many times `calmMs` until the nodes that now have its instances are
+ * healthy too.
+ */
 const max_calms = 10;
-/** The request id changes at this interval, so a return that could not begin is tried again. */
+/**
+ * The request ID of the job that brings the instances back changes at this interval, so that a job which
+ * could not begin is submitted again.
+ */
 const retry_s = 600;
 
 /**

@@ -1,7 +1,8 @@
 /**
- * Holds guests back after the whole cluster was down: replicated ones until their other site has answered,
- * and lower priorities until the higher ones are ready. Both waits have timeouts. The progress is replicated,
- * but a new leader begins the current wait again.
+ * Delays the start of guests after the whole cluster was down (a cold start). Guests that are replicated to
+ * another cluster (a site) wait until that site has answered, and lower priorities wait until the higher ones
+ * are ready. Both waits have timeouts. The progress is kept in the Raft log, but a new leader begins the
+ * current wait again.
  */
 
 import type { ColdStart } from '../../../config/cluster/tables.ts';
@@ -15,8 +16,8 @@ import { attemptCommand, type HaPorts } from './ha-ports.ts';
 
 export interface ColdStartDeps {
   /**
-   * Whether this leader assumes that the whole cluster was down: the Raft log lacks its host's current boot,
-   * or the host knew no leader for a long time.
+   * Whether this leader assumes that the whole cluster was down: the Raft log has not recorded the current
+   * boot of its host, or the host knew no leader for a long time.
    */
   readonly is_cold: boolean;
   live(): ReadonlyMap<string, LiveNode>;
@@ -29,8 +30,8 @@ export interface ColdStartDeps {
 export interface ColdStartWatch {
   isActive(): boolean;
   /**
-   * Call it before any new boot is recorded. Resolves to the UUIDs of the instances that repair must not
-   * start yet.
+   * Advances the cold start, and resolves to the UUIDs of the instances that automatic repair must not start
+   * yet. Call it before any node's reboot is recorded.
    */
   look(): Promise<readonly string[]>;
 }

@@ -247,7 +247,8 @@ function actionFor(
       reason: `its disks were lost with its node: ${reason}`,
     };
   }
-  // While HA is disarmed, the instances of a rebooted host wait for that host instead of failing over.
+  // While HA is disarmed (temporarily switched off), the instances of a rebooted host wait for that host
+  // instead of failing over.
   if (evidence.kind === 'boot' && owner.disarmed !== undefined) return null;
   if (storm && evidence.kind === 'horizon') {
     held.push(instance.uuid);

@@ -19,7 +19,8 @@ import { isReportedDown } from './repair/attempts.ts';
 import type { HaWorld } from './world.ts';
 
 /**
- * A node is healthy again after this many times `calmMs` without a fault: ten minutes with the default lease.
+ * A node is healthy again after this many times `calmMs` (observe.ts) without a fault: ten minutes with the
+ * default lease.
  */
 const calms_until_healthy = 10;
 /**

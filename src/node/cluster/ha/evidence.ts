@@ -3,9 +3,9 @@
  * have stopped, so that they may start elsewhere (docs/internals/fencing.md, "Evidence"). The `offline` flag,
  * a closed connection and a failed call are never evidence.
  *
- * A heartbeat is a renewal of the node's lease. Unless it is disarmed, a host stops its HA-managed guests
- * when its lease expires, and the failover timeout is long enough for that. A node's `boot` number rises with
- * each reboot.
+ * A heartbeat is a renewal of the node's lease. A host stops its HA-managed guests when its lease expires,
+ * and the failover timeout is long enough for that. The exception is a disarmed host, on which HA is
+ * temporarily switched off. A node's `boot` number rises with each reboot.
  */
 import { byUuid } from '../../../config/by-uuid.ts';
 import { type HeldLease, horizonMs } from '../../../config/ha/failover-timeout.ts';
@@ -171,7 +171,7 @@ export function silentMs(view: EvidenceView, node_uuid: string): number {
   return view.now_ms - heardSinceMs(view, node_uuid);
 }
 
-/** The time for which the node has got no lease from any leader. */
+/** Returns the time for which the node has received no lease from any leader. */
 function withoutGrantMs(view: EvidenceView, node_uuid: string): number {
   return silentMs(view, node_uuid) + silentBeforeElectionMs(view, node_uuid);
 }

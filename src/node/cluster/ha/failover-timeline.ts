@@ -12,7 +12,9 @@ const node_titles: Readonly<Record<NodeEvent['kind'], string>> = {
   member: 'is healthy again',
 };
 
-/** How each kind of evidence proves that a guest cannot run twice. */
+/**
+ * For each kind of evidence (proof that a guest no longer runs on its old node), the text that explains it.
+ */
 const fencing_methods: Readonly<Record<string, string>> = {
   horizon: 'its lease had expired',
   power: 'its BMC reported that it had no power',

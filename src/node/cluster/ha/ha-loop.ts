@@ -91,10 +91,10 @@ export interface HaLoopDeps {
   readonly granter: Pick<LeaseGranter, 'bar' | 'heard' | 'live'>;
   /** Returns the fraction by which each node's clock runs too fast. See {@link ClockRates.off}. */
   clocksOff(): ReadonlyMap<string, number>;
-  /** The Raft member number of this node, which is the leader. */
+  /** The Raft member ID of this node, which is the leader. */
   readonly self_member: number;
   readonly self_boot: number;
-  /** Returns the member numbers of the voters, or null during a change of voters. */
+  /** Returns the member IDs of the Raft voters, or null during a change of voters. */
   voters(): readonly number[] | null;
   votesAlone(): boolean;
   readonly term: number;
@@ -117,7 +117,10 @@ export interface HaLoopDeps {
    * other event.
    */
   onSilence?(): void;
-  /** Is called for each renewal that is refused until the node's former machine is confirmed to be off. */
+  /**
+   * Is called for each lease renewal that is refused because the node now runs on another machine, and its
+   * former machine is not confirmed to be off.
+   */
   onUnconfirmed?(node_uuid: string): void;
   /** Whether many nodes lack CPU time. Without this function, the cluster is never considered overloaded. */
   isOverloaded?(): boolean;

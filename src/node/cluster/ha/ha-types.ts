@@ -4,7 +4,7 @@
  *
  * A lease is a node's permission to run HA-managed guests. The node asks for a renewal, and the leader
  * answers with a grant. If the lease expires, the keeper (the host's supervisor process) stops those guests,
- * unless HA is disarmed.
+ * unless HA is disarmed (temporarily switched off). A node's `boot` is a number that rises with each reboot.
  */
 import type { HaParams, Instance, Node } from '../../../config/model.ts';
 import type { Machine } from '../../../config/nodes/tables.ts';
@@ -16,7 +16,7 @@ export interface LeaseRenewal {
   /** How late the timer of the last routine renewal fired. Earlier releases do not send it. */
   readonly timer_delay_ms?: number;
   /**
-   * The node's applied Raft index when it began to collect `live`, its report. Earlier releases do not send
+   * The node's applied Raft index when it began to collect the report in `live`. Earlier releases do not send
    * it.
    */
   readonly report_index?: number;
@@ -135,9 +135,9 @@ export interface HaView {
   readonly live: ReadonlyMap<string, LiveNode>;
   /**
    * The instances to leave alone. For `decide`, they have a pending job that restarts the guest or records
-   * its shutdown, are locked by a job that repair must wait for, or are waiting after a cold start. For
-   * migrations and new secondary replicas, they are all that a job has locked or that have an unfinished
-   * repair job.
+   * its shutdown, are locked by a job that repair must wait for, or must wait for their turn after the whole
+   * cluster was down. For migrations and new secondary replicas, they are all that a job has locked or that
+   * have an unfinished repair job.
    */
   readonly busy: ReadonlySet<string>;
   /**

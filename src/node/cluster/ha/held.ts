@@ -1,6 +1,7 @@
 /**
- * Builds the message that says that mass-failure protection or a rebooted single voter holds repairs back,
- * and how an administrator can proceed.
+ * Builds the message that tells an administrator why automatic repair is on hold, and how to proceed. Either
+ * too many nodes have failed at once (mass-failure protection), or the cluster's only voter has rebooted and
+ * waits for a peer.
  */
 import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';

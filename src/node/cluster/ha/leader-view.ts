@@ -1,6 +1,6 @@
 /**
- * Collects what the leader knows at this moment into the views that the pure deciders take. It proposes
- * nothing.
+ * Collects what the leader knows at this moment into the inputs of the pure functions that decide on repairs.
+ * It proposes nothing.
  */
 import type { StateView } from '../../../config/api.ts';
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
@@ -34,7 +34,9 @@ export interface LeaderViewDeps {
   powerProofs(): NonNullable<EvidenceView['no_power']>;
   /** See {@link HaView.waiting_boots_ms}. */
   readonly waiting_boots_ms: ReadonlyMap<string, number>;
-  /** UUIDs of instances with a recent repair, which the deciders must see even if they look healthy. */
+  /**
+   * UUIDs of instances with a recent repair, which the decision functions must see even if they look healthy.
+   */
   underRepair(): readonly string[];
 }
 

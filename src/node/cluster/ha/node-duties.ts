@@ -20,7 +20,10 @@ export interface HeartbeatSource {
   /** When this leader applied the first Raft entry of its term. */
   readonly since_ms: number;
   heard(): ReadonlyMap<string, HeardNode>;
-  /** While a lone voter waits for its peer, no new boot is recorded (lone-voter.ts). */
+  /**
+   * Whether the only voter has rebooted and waits for a peer. No reboot is recorded meanwhile
+   * (lone-voter.ts).
+   */
   awaitsPeer(): boolean;
 }
 
@@ -37,13 +40,14 @@ const max_first_records = 8;
 export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource): () => Promise<void> {
   const { env, state } = ports;
   /**
-   * The manual fence confirmation of each reachable node ('' for none), and since when this leader knows it.
+   * For each reachable node, an administrator's confirmation that it is off ('' for none), and since when
+   * this leader knows it.
    */
   const confirmations = new Map<string, { readonly key: string; readonly since_ms: number }>();
 
   /**
-   * Drops an administrator's confirmation that the node is off (`word`) if a later heartbeat comes from the
-   * same boot.
+   * Drops an administrator's confirmation that the node is off (`word`) if a later heartbeat shows that the
+   * node still runs and has not rebooted.
    */
   async function dropConfirmation({ uuid, word }: Node, heard: HeardNode): Promise<void> {
     const key = word === undefined ? '' : `${word.boot} ${word.by} ${word.time}`;
@@ -91,9 +95,9 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
 }
 
 /**
- * Arms HA again when the disarm period ends. The leader reads the remaining time from the wall clock once,
- * when it first sees the period, and then counts it down on its own monotonic clock. The period also ends
- * when its replicated count of elapsed time (`lifetimes`) is over.
+ * Switches HA on again when the period for which it was switched off (disarmed) ends. The leader reads the
+ * remaining time from the wall clock once, when it first sees the period, and then counts it down on its own
+ * monotonic clock. The period also ends when its replicated count of elapsed time (`lifetimes`) is over.
  */
 export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
   const { env, state } = ports;

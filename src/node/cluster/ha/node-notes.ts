@@ -20,8 +20,8 @@ import type { HaWorld } from './world.ts';
 export function isDownAfter(lost_node: string, instance: Instance, live: HaWorld['live']): boolean {
   const { uuid, admin_state, owner, owner_log } = instance;
   if (admin_state !== 'up') return false;
-  // This skips the further moves after a failed start, which have the evidence `stopped`, to find the
-  // original failover.
+  // Find the original failover. Further moves after a failed start are recorded with the kind `stopped`, and
+  // are skipped.
   const last = owner_log.findLast(({ evidence }) => evidence.kind !== 'stopped');
   if (last?.from?.node !== lost_node || last.evidence.kind === 'migrated') return false;
   return live.get(owner.node)?.guests.some((guest) => guest.uuid === uuid) !== true;

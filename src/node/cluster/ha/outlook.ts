@@ -85,8 +85,8 @@ export function whyUnreachable(
 }
 
 /**
- * Returns a warning if the instance would go to a secondary node that placement normally avoids, and
- * otherwise null.
+ * Returns a warning if the instance would go to a secondary node that placement normally avoids, such as a
+ * degraded one, and otherwise null.
  */
 export function lastResortWarning(state: QuorumView['state'], instance: Instance): string | null {
   const uuid = disksOf(state, instance)[0]?.mirror?.nodes.find((one) => one !== instance.owner.node);

@@ -1,4 +1,4 @@
-/** Collects what a member currently knows into the input for failure predictions. */
+/** Collects what this node currently knows into the input for predicting the effects of node failures. */
 import type { Member } from '../../base/member-types.ts';
 import type { PredictionView } from './outlook.ts';
 

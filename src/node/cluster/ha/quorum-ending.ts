@@ -22,8 +22,8 @@ export function quorumOf(view: EvidenceView, voters: readonly number[]): Leaving
 }
 
 /**
- * Whether every node has either sent a heartbeat or become suspect. A new leader needs a moment to reach that
- * point.
+ * Whether every node has either sent a heartbeat or been silent for long enough to count as unreachable. A
+ * new leader needs a moment to reach that point.
  */
 export const knowsAllNodes = (view: EvidenceView): boolean =>
   view.nodes.every(({ uuid }) => view.heard.has(uuid) || isSuspect(view, uuid));

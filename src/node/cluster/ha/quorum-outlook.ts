@@ -12,9 +12,9 @@ import { pause_at } from '../lease/node-lease.ts';
 
 export interface QuorumView {
   readonly state: StateView;
-  /** The member numbers of the voters. */
+  /** The Raft member IDs of the voters. */
   readonly voters: readonly number[];
-  /** The member number of the leader. Without it, any voter may lead. */
+  /** The Raft member ID of the leader. Without it, any voter may lead. */
   readonly leader?: number;
   readonly live: ReadonlyMap<string, LiveNode>;
 }

@@ -1,6 +1,6 @@
 /**
- * The input of the repair decider: the leader's view of the nodes, the configuration that decides whether an
- * instance may fail over, and what the leader remembers of its term.
+ * The input from which automatic repair decides (decide.ts): the leader's view of the nodes, the
+ * configuration that determines whether an instance may fail over, and what the leader remembers of its term.
  */
 import type { Cluster, Disk, NodeGroup } from '../../../config/model.ts';
 import type { HaView } from './ha-types.ts';

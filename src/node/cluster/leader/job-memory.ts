@@ -26,7 +26,7 @@ export const job_memory_limits = {
 } as const;
 
 const { ordinary_bytes, finished_bytes } = job_memory_limits;
-/** The history is measured again when large jobs of this total size have ended. */
+/** The size of the finished jobs is checked again each time that large jobs of this total size have ended. */
 const trim_every_bytes = 2 * bytes_per_mib;
 
 /** The size of the fields that the state adds to each submitted opcode. */

@@ -10,7 +10,7 @@ import type { Member } from '../../base/member-types.ts';
 import type { LeaderClient } from './leader-client.ts';
 
 const catch_up_timeout_ms = 5_000;
-/** How long a report that repair is suspended stays valid. */
+/** How long the leader's report that automatic repair is on hold stays valid. */
 const held_fresh_ms = 5_000;
 
 export interface LeaderReadsDeps {
@@ -23,7 +23,7 @@ export interface LeaderReads
   extends Pick<Member, 'readBarrier' | 'appliedAt' | 'liveNodes' | 'lags' | 'repairHeld'> {
   /** A read barrier with a short timeout and without the nodes' reports. */
   catchUp(): Promise<void>;
-  /** Call when entries were applied. */
+  /** Call it when Raft entries were applied. */
   applied(): void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A pure function that decides, from the voters' answers, which of them could serve the master IP instead of
- * the leader.
+ * A pure function that decides, from the answers of the Raft voters, which of them could serve the master IP
+ * instead of the leader.
  */
 import type { MemberId } from '../../../consensus/types.ts';
 import type { MasterIpAnswer } from '../../base/peer-calls.ts';

@@ -2,11 +2,11 @@
  * Keeps the master IP on this host while it is the leader, and only then.
  *
  * The driver's `start` runs after this leader has applied the first entry of its term (`established`) and has
- * given the keeper a deadline, at which the keeper removes the address. The deadline is extended only when a
- * quorum confirms the leadership, and counts from the beginning of that round. `stop` runs when the
- * leadership or the deadline is lost. If `stop` fails, the driver removes the address directly, and this host
- * does not take it again until a `stop` has succeeded. It stays the leader without the address, and logs
- * errors.
+ * given the keeper (the host's supervisor process) a deadline, at which the keeper removes the address. The
+ * deadline is extended only when a quorum confirms the leadership, and counts from the beginning of that
+ * round. `stop` runs when the leadership or the deadline is lost. If `stop` fails, the driver removes the
+ * address directly, and this host does not take it again until a `stop` has succeeded. It stays the leader
+ * without the address, and logs errors.
  *
  * The operator's pre hooks may refuse or delay a `start`. They can only delay a `stop`, and only briefly.
  */

@@ -47,8 +47,8 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
   const { state, replica, mesh, node_uuid, duties } = deps;
   const led = () => dutiesOf(deps);
   /**
-   * Calls wait for a takeover in progress. If they were refused, the caller would back off for longer than
-   * the takeover lasts.
+   * Calls wait while this newly elected leader is still taking over. If they were refused, the caller would
+   * back off for longer than the takeover lasts.
    */
   const afterTakeover = <T>(act: () => Promise<T>): Promise<T> => deps.takingOver()?.then(act) ?? act();
 
@@ -115,7 +115,7 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
   mesh.handle('lead.progress', (_from, params, ctx) => streamProgress(deps, params, ctx));
 }
 
-/** Sends a job's progress as notes until the caller cancels or this member's term as leader ends. */
+/** Sends a job's progress messages until the caller cancels or this member's term as leader ends. */
 function streamProgress(
   deps: LeaderMethodsDeps,
   { job, until_end }: PeerParams<'lead.progress'>,

@@ -1,6 +1,7 @@
 /**
- * The interface through which a member runs placement computations. The real implementation uses worker
- * threads (placement-worker.ts). A simulation computes synchronously, so that its runs are reproducible.
+ * The interface through which an agent runs placement computations, which choose nodes for instances. The
+ * real implementation uses worker threads (placement-worker.ts). A simulation computes synchronously, so that
+ * its runs are reproducible.
  */
 import { direct_placement, type PlacementEngine } from '../../../ops/planning/placement-queue.ts';
 import type { PlacementView } from '../../../placement/placement-ask.ts';

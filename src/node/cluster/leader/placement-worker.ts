@@ -1,7 +1,8 @@
 /**
- * Runs placement on worker threads, so that a search never delays leases, the Raft log or the mesh. One
- * thread answers the requests to choose nodes, one at a time. It keeps a copy of the cluster and receives
- * only the changes. Each report runs on a thread of its own, which ends with it.
+ * Runs placement (the choice of nodes for instances) on worker threads, so that a search never delays leases,
+ * the Raft log or calls between agents. One thread answers the requests to choose nodes, one at a time. It
+ * keeps a copy of the cluster and receives only the changes. Each report runs on a thread of its own, which
+ * ends with it.
  *
  * Every request ends with an answer or an error. After {@link answer_timeout_ms}, the thread is terminated
  * and its pending requests are rejected. A thread that has died is restarted for the next request, with a

@@ -69,8 +69,8 @@ async function readJobs(
     state,
     jobs.flatMap(({ ops }) => ops),
   );
-  // A job with a `project` comes from a project member, and its names were already resolved within that
-  // project.
+  // A job with a `project` comes from a user of that project (a tenant), and its names were already resolved
+  // within the project.
   const read = (job: SubmittedJob): SubmittedJob =>
     readJob(job.project === undefined ? { ...job, ops: job.ops.map(inFull) } : job);
   // Small submissions bypass the request scheduler, so the agents' own jobs, which are small, never wait
@@ -111,7 +111,7 @@ function checkOpcode(op: OpInput): void {
   }
 }
 
-/** @throws an error with code `invalid` that says what is wrong */
+/** @throws An error with the code `invalid` that says what is wrong. */
 function readJob(job: SubmittedJob): SubmittedJob {
   for (const op of job.ops) checkOpcode(op);
   try {

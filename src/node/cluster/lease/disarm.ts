@@ -1,7 +1,7 @@
 /**
  * This host's part in `skein ha disarm`, and in a planned loss of the quorum (docs/internals/fencing.md,
- * "Disarming"). While the host is disarmed, its agent and its keeper let guests run without a lease, so the
- * leader must not fail them over merely because the host is unreachable.
+ * "Disarming"). While the host is disarmed, its agent and its keeper (the supervisor process) let guests run
+ * without a lease, so the leader must not fail them over merely because the host is unreachable.
  *
  * The host therefore disarms only after the Raft log has marked it as disarmed, and that mark is removed only
  * after the keeper is armed again. A host that is unreachable when the period ends stays disarmed and marked.

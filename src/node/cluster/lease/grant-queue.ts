@@ -57,7 +57,7 @@ interface Known {
 export interface GrantInput {
   readonly now_ms: number;
   readonly ha: HaParams;
-  /** The node's boot number in the Raft log, or null if the node is unknown. */
+  /** The node's boot number in the Raft log, which rises with each reboot. Null if the node is unknown. */
   readonly logged_boot: number | null;
   /** The leader's own applied index. */
   readonly applied: number;
@@ -115,8 +115,8 @@ export class GrantQueue {
     if (this.#bars.has(node)) return 'the node is being declared lost';
     const earlier = known?.boot === highest ? known.machine : input.logged_machine;
     if (earlier !== undefined && renewal.machine !== undefined) {
-      // A cloned host continues from the same boot number as the original, and would inherit the instance
-      // epochs of this boot.
+      // A cloned host continues from the same boot number as the original, and would appear to own the
+      // instances of this boot.
       if (boot === highest && earlier.boot_id !== renewal.machine.boot_id)
         return `boot number ${boot} belongs to another boot of the node`;
       const refusal = input.successionRefusal?.(earlier, renewal.machine) ?? null;

@@ -1,8 +1,9 @@
 /**
- * Enforces the lease on this host's guests. In each pass, the guard lists the guests and acts by the stage of
- * the lease: it pauses or kills HA-managed guests if the lease is late and HA is armed, and resumes them when
- * the lease is renewed. Under a valid lease, it also kills guests that this node no longer owns. This file
- * decides when a pass runs, and guest-fencer.ts acts.
+ * Enforces the lease on this host's guests. The lease is the node's permission to run HA-managed guests, and
+ * goes through the stages `ok`, `suspect`, `pause` and `kill` if it is not renewed. In each pass, the guard
+ * lists the guests and acts by the stage: it pauses or kills HA-managed guests if the lease is late and HA is
+ * armed (switched on), and resumes them when the lease is renewed. Under a valid lease, it also kills guests
+ * that this node no longer owns. This file decides when a pass runs, and guest-fencer.ts acts.
  */
 
 import type { Instance } from '../../../config/model.ts';
@@ -19,7 +20,7 @@ export interface GuardDeps extends FencerDeps {
    * is ahead.
    */
   nextFence_ms(): number | null;
-  /** It returns false while HA is disarmed, when guests keep running without a lease. */
+  /** Returns false while HA is disarmed, when guests keep running without a lease. */
   isArmed(): boolean;
 }
 

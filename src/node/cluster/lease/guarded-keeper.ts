@@ -1,7 +1,8 @@
 /**
- * Wraps the keeper, which spawns guests, so that the lease and the ownership are checked again at the moment
- * of the spawn. Drivers await many things after the decision to start a guest. An agent that was frozen
- * meanwhile can have a fresh lease, although the instance has moved to another node.
+ * Wraps the keeper, the supervisor process that spawns guests, so that the node's lease and its ownership of
+ * the instance are checked again at the moment of the spawn. Drivers await many things after the decision to
+ * start a guest. An agent that was frozen meanwhile can have a fresh lease, although the instance has moved
+ * to another node.
  *
  * Nothing is awaited between the check and the request. The keeper therefore judges the request by a lease
  * that was known at the check, and not by a later one.
@@ -12,9 +13,8 @@ import { DriverError } from '../../../drivers/types.ts';
 import { because } from '../../../errors/error-info.ts';
 
 /**
- * @param refusal returns why the process must not start now, or null. The reasons include a late lease, a
- * Raft log that is not applied yet, an unrecorded watchdog timeout, and an epoch that this node no longer
- * owns.
+ * @param refusal Returns why the process must not start now, or null. The reasons include a late lease, a
+ * Raft log that is not applied yet, an unrecorded watchdog timeout, and an instance that has been reassigned.
  */
 export function guardedKeeper(
   keeper: ProcessKeeper,

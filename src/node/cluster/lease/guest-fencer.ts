@@ -123,9 +123,9 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
   }
 
   /**
-   * Kills each guest whose instance was removed, or belongs to another node, boot or epoch, unless a
-   * migration still needs the process. It acts only on a current state, because an outdated one could kill a
-   * rightful guest.
+   * Kills each guest whose instance was removed, or belongs to another node, boot or epoch (the counter that
+   * rises with each reassignment), unless a migration still needs the process. It acts only on a current
+   * state, because an outdated one could kill a rightful guest.
    */
   async function endSuperseded(found: readonly Found[]): Promise<void> {
     if (deps.mayStart() !== null) return;

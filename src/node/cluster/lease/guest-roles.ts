@@ -13,8 +13,9 @@ import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
 
 export interface GuestRoles {
   /**
-   * Returns the guest's instance if it is assigned to this node, boot and epoch, and is active at this site
-   * (see `inactiveReason`).
+   * Returns the guest's instance if this process is its rightful guest, and otherwise null. The instance must
+   * be assigned to this node since its last reboot, have the process's epoch (ownership counter), and be
+   * active in this cluster (see `inactiveReason`).
    */
   ours(guest: GuestInfo): Instance | null;
   isAwaited(guest: GuestInfo): boolean;

@@ -1,6 +1,6 @@
 /**
- * Lists this host's guests and acts on them for the lease guard. A failure with one guest does not affect the
- * others.
+ * Lists this host's guests and acts on them for guard.ts, which pauses or kills guests when the node's lease
+ * expires. A failure with one guest does not affect the others.
  */
 
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';

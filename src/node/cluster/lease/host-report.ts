@@ -11,8 +11,8 @@ export interface HostReportDeps {
   readonly env: Env;
   applied(): number;
   /**
-   * @param thorough if false, values that change slowly, such as free memory, may be reused from an earlier
-   * collection
+   * @param thorough If false, values that change slowly, such as free memory, may be reused from an earlier
+   * collection.
    */
   facts(thorough: boolean): Promise<LeaseRenewal['live']>;
 }

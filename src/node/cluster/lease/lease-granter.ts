@@ -51,7 +51,11 @@ export class LeaseRefused extends Error {
 }
 
 export interface LeaseGranter {
-  /** @throws LeaseRefused */
+  /**
+   * Resolves with a grant once a quorum round has confirmed the leadership.
+   *
+   * @throws LeaseRefused
+   */
   renew(renewal: SentRenewal): Promise<LeaseGrant>;
   /**
    * From now until the returned function is called, the node is granted nothing (docs/internals/fencing.md,

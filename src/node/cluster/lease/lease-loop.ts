@@ -1,7 +1,7 @@
 /**
- * The node's side of its lease. It renews the lease every `renew_ms`, directly or through a peer that still
- * reaches the leader. It tells the keeper, which fences the guests, each new deadline, and it says whether a
- * guest may start now.
+ * The node's side of its lease, which is its permission to run HA-managed guests. It renews the lease every
+ * `renew_ms`, directly or through a peer that still reaches the leader. It gives each new deadline to the
+ * keeper (the supervisor process that fences the guests), and it says whether a guest may start now.
  */
 
 import type { HaParams } from '../../../config/model.ts';

@@ -1,6 +1,7 @@
 /**
- * The node's view of its lease, as pure functions of its grants and the time (docs/internals/fencing.md,
- * "Rules for the node").
+ * The node's view of its lease, as pure functions of the leader's grants and the time
+ * (docs/internals/fencing.md, "Rules for the node"). The lease is the node's permission to run HA-managed
+ * guests.
  *
  * - A lease is counted from when its renewal was sent, so a delayed answer cannot extend it.
  * - A late grant for an older renewal or term changes nothing.
@@ -11,8 +12,8 @@ import type { HaParams } from '../../../config/model.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage, LeaseState } from '../ha/ha-types.ts';
 
 /**
- * The stages begin at these fractions of the lease's length, counted from when the last granted renewal was
- * sent.
+ * The lease enters the stages `suspect` (no guest may start) and `pause` (guests are paused) at these
+ * fractions of its length, counted from when the last granted renewal was sent.
  */
 export const suspect_at = 0.3;
 export const pause_at = 0.65;
@@ -39,7 +40,8 @@ export const no_node_lease: NodeLeaseMemory = {
 
 /**
  * Applies a grant. It returns the same object if the grant must be ignored.
- * @param sent the renewal that it should answer. A grant for another one, such as one from an earlier boot,
+ *
+ * @param sent The renewal that it should answer. A grant for another one, such as one from an earlier boot,
  * is ignored.
  */
 export function takeGrant(

@@ -1,6 +1,7 @@
 /**
- * Verifies a release. That is a keeper's signed statement that it has killed some guests and will never start
- * their epochs again, so they may fail over at once. It must be signed by the node that it names.
+ * Verifies a release. That is a signed statement from a host's supervisor process (its keeper) that it has
+ * killed some guests and will never start them again under the same epoch (ownership counter), so they may
+ * fail over at once. It must be signed by the node that it names.
  */
 import { peerIdFromString } from '@libp2p/peer-id';
 import * as z from 'zod';

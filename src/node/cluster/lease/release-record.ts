@@ -1,7 +1,7 @@
 /**
- * Records in the Raft log which guests a keeper has released, that is, killed with the promise never to start
- * their epochs again (docs/internals/fencing.md, "Release by the keeper"). Other nodes may then start them at
- * once.
+ * Records in the Raft log which guests a keeper (a host's supervisor process) has released. It has killed
+ * those guests, and promises never to start them again under the same epoch, which is an instance's ownership
+ * counter (docs/internals/fencing.md, "Release by the keeper"). Other nodes may then start them at once.
  *
  * It records the releases of this host's keeper, and those that keepers without an agent send here. This
  * host's own are retried until the log has them, because the guests cannot run here again without a new

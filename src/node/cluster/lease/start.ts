@@ -1,6 +1,7 @@
 /**
- * Starts this node's lease loop, together with the parts that keep the Raft log and the keeper (the host's
- * supervisor process) in agreement about the watchdog, disarming and released guests.
+ * Starts the loop that renews this node's lease, together with the parts that keep the Raft log and the
+ * keeper (the host's supervisor process) in agreement about the watchdog, about whether HA is switched off
+ * (disarmed), and about guests that the keeper has killed and released for failover.
  */
 
 import type { StateView } from '../../../config/api.ts';

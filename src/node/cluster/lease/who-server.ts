@@ -3,8 +3,8 @@
  * answers and whether that node is the leader, for health checks and for curl. It needs no quorum, and limits
  * its connections and requests.
  *
- * It has only one request that changes anything. The keeper of a host whose agent has died posts its signed
- * release here, which says that its guests may fail over (src/keeper/release.ts).
+ * It has only one request that changes anything. The supervisor process (keeper) of a host whose agent has
+ * died posts a signed "release" here, which says that its guests may fail over (src/keeper/release.ts).
  */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { who_port } from '../../base/host/ports.ts';

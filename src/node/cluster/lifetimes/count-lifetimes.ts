@@ -1,8 +1,8 @@
 /**
- * Counts how long each token, session, timed tag and disarm period has existed, on the boot-time clock. The
- * counts (`lifetimes`) are replicated. Every member notes when it first saw each count, so that no time is
- * lost when the leader changes. Only the leader records new counts, and no timer runs while there is nothing
- * to count.
+ * Counts how long each token, session, expiring tag and period with HA switched off has existed, on the
+ * boot-time clock. The counts (`lifetimes`) are replicated. Every node notes when it first saw each count, so
+ * that no time is lost when the leader changes. Only the leader records new counts, and no timer runs while
+ * there is nothing to count.
  */
 import type { Change, StateView } from '../../../config/api.ts';
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
@@ -87,8 +87,8 @@ export function countLifetimes(deps: LifetimeCounterDeps): LifetimeCounter {
   }
 
   /**
-   * Whether a change may require a new lifetime. An object may have a timed tag, and after a rise of the
-   * feature level, existing records have no lifetime yet.
+   * Whether a change may require a new lifetime. An object may have a tag that expires, and after a rise of
+   * the feature level, existing records have no lifetime yet.
    */
   function mayNeedLifetime({ table, key }: Change): boolean {
     const tagged = tagged_tables.find((name) => name === table);

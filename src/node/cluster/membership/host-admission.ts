@@ -1,7 +1,7 @@
 /**
- * Decides which host may connect to the mesh as a given node. A copy of a node's disks has the node's key, so
- * the handshake cannot tell it from the original (docs/internals/fencing.md, "Reboots and copies"). A refused
- * host can send no Raft message and no call, so it gets neither a vote nor a lease.
+ * Decides which host may connect to the other agents as a given node. A copy of a node's disks has the node's
+ * key, so the handshake cannot tell it from the original (docs/internals/fencing.md, "Reboots and copies"). A
+ * refused host can send no Raft message and no call, so it gets neither a vote nor a lease.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
@@ -56,8 +56,8 @@ interface Refused {
  */
 const proof_ms = 7_000;
 /**
- * After a cold start, the original host has this long to connect before a host at another address is accepted
- * in its place.
+ * After the whole cluster was down, the original host has this long to connect before a host at another
+ * address is accepted in its place.
  */
 const cold_start_wait_ms = 10_000;
 /** A refused host dials again within seconds. If it has not done so for this long, it is forgotten. */

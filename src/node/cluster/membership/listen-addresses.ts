@@ -1,7 +1,8 @@
 /**
- * Chooses where a member listens if `--listen` names specific addresses. The keeper passes the same options
- * to every agent until it is restarted itself, which would stop the guests. So that a node's address can
- * change without that, the agent also listens on the address that the cluster has recorded for its node.
+ * Chooses where the agent listens if `--listen` names specific addresses. The keeper (the supervisor process)
+ * passes the same options to every agent until it is restarted itself, which would stop the guests. So that a
+ * node's address can change without that, the agent also listens on the address that the cluster has recorded
+ * for its node.
  */
 
 import { ipOfMultiaddr, isSameIp } from '../../../config/nodes/node-addresses.ts';

@@ -81,7 +81,7 @@ export async function readMemberFile(records: Records): Promise<MemberFile | nul
 
 export const writeMemberFile = (records: Records, file: MemberFile) => records.write(name, file);
 
-/** These files are stored next to `member.json`, and are meaningless without it. */
+/** The names of files that are stored next to `member.json`, and are meaningless without it. */
 export const restore_file = 'restored.json';
 export const witness_file = 'witnessed.json';
 

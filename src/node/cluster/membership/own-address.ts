@@ -6,7 +6,7 @@ import { ApiFailure } from '../../base/api/api-server.ts';
 
 export interface OwnAddress {
   readonly primary_ip: string;
-  /** The multiaddrs at which the mesh is reachable. */
+  /** The multiaddrs at which other agents can connect to this one. */
   readonly addresses: readonly string[];
 }
 

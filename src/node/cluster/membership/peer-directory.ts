@@ -1,13 +1,13 @@
 /**
- * Tells the mesh which peers to connect to. The list comes from this host's own state, or from a peer whose
- * state is newer.
+ * Tells the mesh (the network between agents) which peers to connect to. The list comes from this host's own
+ * state, or from a peer whose state is newer.
  *
  * A host that was down may have an outdated list. The current leader may have joined or received a new member
  * ID in the meantime, so this host would refuse its connection or drop its messages. It could never catch up,
- * because only the leader sends entries. A host that knows no leader, or whose replica is faulty, therefore
- * asks the members that it knows for their list of nodes. Every answer is correct, if perhaps not the latest,
- * because applied entries are committed. The answer with the highest index is used until this host's own
- * state has reached that index.
+ * because only the leader sends entries. A host that knows no leader, or whose Raft replica has damaged
+ * storage, therefore asks the members that it knows for their list of nodes. Every answer is correct, if
+ * perhaps not the latest, because applied entries are committed. The answer with the highest index is used
+ * until this host's own state has reached that index.
  *
  * A list that does not contain this host must never be used. An answer changes only the connections. Who
  * votes and what is committed is decided by the Raft log alone.
@@ -190,8 +190,9 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   }
 
   /**
-   * A host without any state has just joined. It assumes a sparse mesh until it learns the feature level from
-   * the leader, so that it does not dial every node first.
+   * A host without any state has just joined. Until it learns the feature level from the leader, it assumes a
+   * sparse mesh, in which a node keeps connections to only some others, so that it does not dial every node
+   * first.
    */
   function setTopology(): void {
     const level = state.get('cluster', cluster_key)?.feature_level;

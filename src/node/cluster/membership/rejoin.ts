@@ -1,7 +1,8 @@
 /**
- * Lets a host with a faulty Raft replica rejoin. The cluster gives its node a new member ID, and the host
- * starts over under that ID with an empty Raft log. The node, keeper, lease, guests, step journal and state
- * image are kept. The image is safe to keep, because it only ever contains committed entries.
+ * Lets a host whose Raft replica is faulty (has damaged storage) rejoin. The cluster gives its node a new
+ * member ID, and the host starts over under that ID with an empty Raft log. The node, its supervisor process,
+ * lease, guests, journal of job steps and state image are kept. The image is safe to keep, because it only
+ * ever contains committed entries.
  *
  * A node's two IDs never count at the same time: the old replica has not counted since it became faulty, and
  * its log is deleted before the new replica starts. The new ID is first written to `member.json`, together

@@ -9,14 +9,14 @@ import type { Records } from '../../base/host/host.ts';
 import { type MemberFile, restore_file } from './member-file.ts';
 
 const schema = z.object({
-  /** The evidence, as a clause about the node for use in messages. */
+  /** What showed that the directory is an old copy, as a clause about the node for use in messages. */
   proof: z.string(),
   /** The member ID that must not vote again. */
   member: z.number().int(),
   generation: z.number().int(),
   /**
-   * True while the host needs a new boot number, because its current one may have been used before. It starts
-   * no guests meanwhile.
+   * True while the host needs a new boot number (the cluster's counter of its reboots), because its current
+   * one may have been used before. It starts no guests meanwhile.
    */
   needs_boot: z.boolean(),
   /** The kernel's boot ID and the time on its boot-time clock when the restore was detected. */

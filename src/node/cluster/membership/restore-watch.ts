@@ -2,6 +2,7 @@
  * Reacts when this host's data directory turns out to be an old copy, as after a restore from a backup
  * (docs/internals/consensus.md). The member stops voting, so that the leader rebuilds it like a member with a
  * damaged Raft log. The host starts no guests until it has a boot number that the cluster has never seen.
+ * That number counts the host's reboots, and is kept by the keeper (the host's supervisor process).
  *
  * Lost Raft entries are detected by the replica and by witnesses.ts. This file itself compares the host's
  * boot number with the cluster's record.
@@ -179,8 +180,8 @@ export class RestoreWatch {
 
   /**
    * Gets a new boot number from the keeper, even if the current one does not conflict with the cluster's
-   * record. That record may lack the kernel's boot ID, and the old directory may lack epochs that the keeper
-   * has released under this number.
+   * record. That record may lack the kernel's boot ID, and the old directory may not show which guests the
+   * keeper has given up for failover under this number.
    */
   async #replaceBoot(member: RunningMember, signal: AbortSignal): Promise<Pause> {
     const { env, keeper } = this.#deps;

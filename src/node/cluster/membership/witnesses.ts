@@ -64,8 +64,8 @@ type Statement = z.infer<typeof statement>;
  */
 export async function readWitnessed(records: Records, file: Membership): Promise<readonly Statement[]> {
   const { data } = stored.safeParse(await records.read(witness_file).catch(() => null));
-  // Reports from another generation are invalid. Members that follow a recovery keep their IDs, but start
-  // with empty Raft logs.
+  // Reports from another generation of the cluster are invalid. A forced recovery starts a new generation,
+  // and members that rejoin it keep their IDs but start with empty Raft logs.
   const is_valid = data?.cluster_uuid === file.cluster_uuid && data.generation === file.generation;
   return is_valid ? data.statements : [];
 }

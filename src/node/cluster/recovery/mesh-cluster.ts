@@ -1,6 +1,6 @@
 /**
- * Tells the mesh which cluster generation this member announces to its peers, and handles a peer from another
- * generation. Each `cluster recover` starts a new generation.
+ * Tells the mesh (the network between agents) which cluster generation this member announces to its peers,
+ * and handles a peer from another generation. Each `cluster recover` starts a new generation.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,11 +1,12 @@
 /**
- * The API methods for `skein cluster recover`. The agent checks that a recovery is allowed, stops the
- * replica, copies its data, records the request in `member.json` and restarts. The recovery is then carried
- * out during the start (recover-store.ts).
+ * The API methods for `skein cluster recover`, which forces a cluster that has lost its majority to continue
+ * from one host, as a new "generation". The agent checks that a recovery is allowed, stops the Raft replica,
+ * copies its data, records the request in `member.json` and restarts. The recovery is then carried out during
+ * the start (recover-store.ts).
  *
  * This file also handles a host that learns that its cluster was recovered without it. That host "stands
  * down": it stops its replica, gives up any leadership and starts nothing until an operator makes it follow
- * the recovery or leave the cluster.
+ * the recovery (rejoin the new generation) or leave the cluster.
  */
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';

@@ -1,8 +1,9 @@
 /**
- * Makes the changes on disk for `cluster recover`, and for following a recovery. The request is recorded with
- * one write of `member.json`. Each start of the agent first carries out such a request, and then clears it. A
- * crash at any moment therefore leaves either the old member unchanged, or the recovered member, which may
- * need one more start. The replica must be closed during these calls.
+ * Makes the changes on disk for `cluster recover`, and for following a recovery, which means rejoining a
+ * cluster that was recovered without this host. The request is recorded with one write of `member.json`. Each
+ * start of the agent first carries out such a request, and then clears it. A crash at any moment therefore
+ * leaves either the old member unchanged, or the recovered member, which may need one more start. The Raft
+ * replica must be closed during these calls.
  */
 import { encodeCommand } from '../../../config/store/codec.ts';
 import { bootstrapLog, openLogStore } from '../../../consensus/index.ts';
@@ -54,9 +55,7 @@ export async function orderFollow(
   await writeMemberFile(host.membership, { ...file, pending_follow: of });
 }
 
-/**
- * Carries out the recovery or the following that `member.json` requests, and returns the file's new content.
- */
+/** Carries out the recovery or the rejoin that `member.json` requests, and returns the file's new content. */
 export async function completePending(
   host: Stores & Pick<Host, 'wipe'>,
   file: MemberFile,

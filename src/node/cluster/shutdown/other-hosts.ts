@@ -149,7 +149,8 @@ export function awaitGuestsElsewhere(deps: ShutdownDeps, wait: GuestWait, tell: 
 
 /**
  * Waits until the other hosts can continue without this host. After `node-leaving`, they must drop their
- * replicas on this host and may have to disarm HA. That requires a lease, and thus the quorum.
+ * replicas on this host, and may have to disarm HA so that their guests keep running without a lease. That
+ * requires a lease, and thus the quorum.
  */
 export function awaitIndependence(deps: ShutdownDeps, tell: Tell): Promise<void> {
   const { env, state, node_uuid } = deps.world;

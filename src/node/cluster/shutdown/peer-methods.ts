@@ -10,8 +10,8 @@ export interface ShutdownServerDeps extends Pick<ShutdownDeps, 'world' | 'activi
   readonly mesh: Pick<Mesh, 'handle'>;
   isArmed(): boolean;
   /**
-   * Returns the UUIDs of the disks whose writes could wait for their secondary replicas, according to the
-   * disk gate and DRBD.
+   * Returns the UUIDs of the disks whose writes could wait for their secondary replicas, according to DRBD
+   * and to the disk gate (the process that replicates mirrored disks).
    */
   replicatingDisks(): Promise<ReadonlySet<string>>;
 }

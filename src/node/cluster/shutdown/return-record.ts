@@ -1,7 +1,7 @@
 /**
  * Records that this node is back from a planned shutdown when its service starts again. From feature level 5,
- * a reboot ends the shutdown automatically. A restart of the service does not, because the boot number stays
- * the same.
+ * a reboot ends the shutdown automatically. A restart of the service does not, because the cluster sees no
+ * reboot.
  */
 
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
@@ -22,8 +22,9 @@ function returnCommands({ env, state, node_uuid, boot }: ReturnRecordDeps): read
   const time = env.wall_s();
   if (levelHasCommand(state.get('cluster', cluster_key)?.feature_level ?? 1, 'node-returned'))
     return [{ type: 'node-returned', time, uuid: node_uuid, boot }];
-  // Below feature level 5, clear `home` of the guests that stayed here. The leader undrains the node only a
-  // minute later, and they must not be without failover until then.
+  // Below feature level 5, clear `home` (the node that an instance waits for or returns to) of the guests
+  // that stayed here. The leader undrains the node only a minute later, and they must not be without failover
+  // until then.
   const stopped = state
     .find('instances', `home ${node_uuid}`)
     .filter(({ owner }) => owner.node === node_uuid);

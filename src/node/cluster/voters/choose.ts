@@ -33,7 +33,7 @@ function crowding(facts: VoterFacts, id: MemberId, others: readonly MemberId[]):
 
 /**
  * Returns the best of `learners` to add to `voters`, or undefined if there is none. It prefers master
- * candidates, then nodes in failure domains with fewer voters, then witnesses.
+ * candidates, then nodes in failure domains with fewer voters, then witnesses (nodes that run no guests).
  */
 export function bestLearner(
   facts: VoterFacts,

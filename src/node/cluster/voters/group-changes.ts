@@ -31,7 +31,10 @@ export interface VoterReconcilerDeps {
   renew(member: MemberId): Promise<void>;
 }
 
-/** `admit`, `renew` and `adjust` make at most one change, and resolve with whether they tried one. */
+/**
+ * The changes that the leader can make to the Raft group. `admit`, `renew` and `adjust` make at most one
+ * change, and resolve with whether they tried one.
+ */
 export interface GroupChanges {
   /** When the removal of each member was requested. These members are not admitted again. */
   readonly leaving: Map<MemberId, number>;

@@ -1,8 +1,8 @@
 /**
  * The leader's loop that keeps the Raft group as the pure functions in this folder decide. It makes one
  * change at a time, independently of the heartbeats, and backs off after each refusal. A new host is admitted
- * without the delays that apply to voters. It waits only for a change that is being committed, because Raft
- * allows one at a time (Ongaro's Raft thesis, section 4.1).
+ * as a learner without the delays that apply to voters. It waits only for a change that is being committed,
+ * because Raft allows one at a time (Ongaro's Raft thesis, section 4.1).
  */
 import { ConsensusError } from '../../../consensus/api.ts';
 import type { MemberId } from '../../../consensus/types.ts';

@@ -44,7 +44,7 @@ export function memberStandings(
       name: facts.node(member)?.name ?? '',
       role: member === view.self ? 'leader' : role,
       lag: Number.isFinite(lag) ? lag : null,
-      // Raft ignores the messages of a faulty member, but it must not be shown as unreachable.
+      // Raft ignores the messages of a member with a damaged log, but it must not be shown as unreachable.
       silent_for_ms: fault === '' ? (progress?.silent_for_ms ?? 0) : 0,
       fault,
       why: role === 'voter' ? whyItVotes(facts, member, fault) : whyItDoesNot(facts, member, role, fault),

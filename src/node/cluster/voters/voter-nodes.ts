@@ -3,7 +3,10 @@ import type { StateView } from '../../../config/api.ts';
 import { failureDomains } from './domains.ts';
 import type { VoterNode } from './view.ts';
 
-/** The list is empty until the cluster has been initialized. */
+/**
+ * Returns the nodes with the facts that the choice of voters needs. The list is empty until the cluster has
+ * been initialized.
+ */
 export function voterNodes(state: Pick<StateView, 'get' | 'list'>): readonly VoterNode[] {
   const cluster_tags = state.get('cluster', 'cluster')?.tags ?? [];
   return state.list('nodes').map((node) => ({

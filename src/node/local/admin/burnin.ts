@@ -1,5 +1,7 @@
 /**
- * The node's actions for `skein cluster burnin`: it provides a directory for backups, and disconnects itself.
+ * The node's actions for `skein cluster burnin`, which tests the hosts with temporary guests. The node
+ * provides a directory for test backups, and disconnects itself from the other nodes for a while to simulate
+ * a failure.
  */
 import { otherUse } from '../../../config/burnin/other-use.ts';
 import type { Actions } from '../../base/steps/types.ts';

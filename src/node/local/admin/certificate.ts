@@ -11,8 +11,8 @@ const timeout_ms = 90_000;
 const poll_ms = 200;
 
 /**
- * Waits until the remote API no longer serves a certificate of a former CA. Rejects after the timeout, or if
- * the administrator's certificate file is unusable.
+ * Waits until the remote API no longer serves a certificate that was issued by a CA that has since been
+ * replaced. Rejects after the timeout, or if the administrator's certificate file is unusable.
  */
 export const awaitCertificate: Actions['node.certificate'] = async (
   { env, certificate },

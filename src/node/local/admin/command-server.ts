@@ -1,7 +1,7 @@
 /**
- * Runs shell commands and writes files on this host at the request of an administrator on another node. The
- * mesh admits only members of the cluster, and their agents accept such requests only from root
- * (docs/reference/hooks.md).
+ * Runs shell commands and writes files on this host at the request of an administrator on another node. Only
+ * nodes of this cluster can connect through the mesh (the network between the nodes), and they forward such
+ * requests only for root (docs/reference/hooks.md).
  */
 import type { CommandDriver } from '../../../drivers/commands/types.ts';
 import type { Env } from '../../../runtime/env.ts';

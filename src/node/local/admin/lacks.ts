@@ -1,6 +1,6 @@
 /**
- * Finds things that the configuration relies on but that are missing on this host: the links of NICs, OS
- * definitions and out-of-band programs.
+ * Finds things that the configuration relies on but that are missing on this host: the links of NICs (such as
+ * bridges), OS definitions, and the out-of-band programs that switch the power of other nodes.
  */
 
 import { default_nicparams } from '../../../config/defaults.ts';

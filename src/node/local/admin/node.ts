@@ -96,8 +96,8 @@ const absent =
   (template: string, { logical_id }: Pick<DiskSpec, 'logical_id'>) =>
   (error: unknown) => {
     const path = volumePath(template, logical_id);
-    // No cluster parameter gives this storage a location, so its failure is not reported as that of a
-    // directory. Report the error with each disk instead.
+    // This storage has no directory that a cluster parameter configures, so the report has no entry for a
+    // directory that could show the error. Report the error with each disk instead.
     if (error instanceof DriverError && poolOf(template)?.setting === undefined)
       return { exists: false, path: `${path} (${error.message})` };
     if (!(error instanceof DriverError && error.code === 'not-found')) throw error;
@@ -132,7 +132,8 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   for (const disk of world.state.list('disks')) {
     const node = disk.detached?.node;
     if (node === null ? !has_guests : node !== world.node_uuid) continue;
-    // Looking for a provider's volume would attach it to every node.
+    // Skip the volumes of external storage providers, because checking whether such a volume exists would
+    // attach it to every node.
     if (inBroken(disk, disk.dev_type) || usesProviders(disk.dev_type)) continue;
     const { exists, path } = await storageOf(world.drivers, disk.dev_type)
       .info(volumeSpec(disk, '', 0))
@@ -143,7 +144,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   const hypervisors: Record<string, { available: boolean; reason: string }> = {};
   const enabled = world.state.get('cluster', 'cluster')?.enabled_hypervisors ?? [];
   for (const [hypervisor, driver] of world.drivers.hypervisors) {
-    // The test may start a trial guest, which is wasted on a hypervisor that the cluster does not use.
+    // Only enabled hypervisors are asked for their capabilities, because that check may start a trial guest.
     if (enabled.includes(hypervisor)) {
       const able = await driver.capabilities();
       hypervisors[hypervisor] = { available: able.available, reason: able.reason };
@@ -206,8 +207,8 @@ export const storageOfNode: Actions['node.storage'] = async (world, { directory,
     const { location, total_mib, free_mib } = usage;
     return { location, size: total_mib, used: total_mib - free_mib, free: free_mib };
   }
-  // Before a shared disk grows, the caller asks about the directory of its instance, which is not a storage
-  // pool.
+  // The directory may not be a storage pool. Before a disk on shared storage grows, the caller asks for the
+  // space in the directory of the disk's instance.
   if (directory !== '' && driverOfPool(world, directory) === undefined) {
     const [{ total, free }, used] = await Promise.all([
       world.measures.disk(directory),

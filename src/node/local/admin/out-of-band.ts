@@ -1,6 +1,7 @@
 /**
- * Sends an out-of-band command to a node's BMC or to its out-of-band script, depending on what `oobProgram`
- * returned for the node.
+ * Sends an out-of-band command, such as a power-off, to a node's management controller (BMC) or to its
+ * out-of-band script. The parameter `program` is either the URL of the BMC or the path of the script, as
+ * `oobProgram` returns it.
  */
 import type { StateView } from '../../../config/api.ts';
 import { bmcUrl } from '../../../config/nodes/bmc.ts';

@@ -15,7 +15,10 @@ export async function checkHypervisor({ drivers }: Host, hypervisor: string): Pr
   if (!available) throw new Error(`hypervisor ${hypervisor}: ${reason}`);
 }
 
-/** Covers the files, the firmware, the machine type and the CPU that the parameters name. */
+/**
+ * Checks the guest's hypervisor parameters, including that this host has the files, the firmware, the machine
+ * type and the CPU that they name.
+ */
 export async function checkParameters({ drivers }: Host, guest: Guest): Promise<void> {
   const driver = hypervisorOf(drivers, guest.hypervisor);
   driver.validate(guest.hvparams);

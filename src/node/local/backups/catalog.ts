@@ -39,7 +39,10 @@ export interface Catalog {
 export const sizesByName = (files: readonly StoredFile[]): ReadonlyMap<string, number> =>
   new Map(files.map(({ name, size_bytes }) => [name, size_bytes]));
 
-/** What the replicated state knows about the order of a target's backups. */
+/**
+ * Returns the IDs of the last successful backups in this target, as the replicated state records them. They
+ * help to sort the target's backups.
+ */
 export function hintsOf(state: Pick<StateView, 'list'>, target: string): OrderHints {
   const statuses = state.list('backup_status').filter((status) => status.target === target);
   return { last_successes: new Set(statuses.flatMap(({ success }) => success?.id ?? [])) };
@@ -66,7 +69,10 @@ export async function readCatalog({ store, folder }: Series, hints: OrderHints =
   return { folder, suffix, files, manifests, verifications, hints };
 }
 
-/** Why the backup's chain is broken, as far as names and sizes show that. */
+/**
+ * Returns why the backup's chain (its own disk files and those of the backups that it builds on) is broken,
+ * or null. Only the names and sizes of the files are checked.
+ */
 export function chainProblem(files: Catalog['files'], { chains }: Manifest): string | null {
   const wrong = chains.flat().find((layer) => files.get(layer.name) !== storedBytes(layer));
   if (wrong === undefined) return null;
@@ -160,8 +166,8 @@ export function chooseBase(
   const shapeOf = (all: typeof disks): string => all.map(({ uuid, size }) => `${uuid}:${size}`).join();
   if (shapeOf(base.instance.disks) !== shapeOf(disks))
     return 'disks were added, removed, replaced or resized';
-  // Only a verification that failed without a boot test proves damage. A failed boot says nothing about the
-  // files.
+  // Only a verification that failed without a boot test proves that the files are damaged. If the
+  // verification included booting the backup, the failure may have another cause.
   const damaged = idsOf(base).find((id) => {
     const verification = catalog.verifications.get(id);
     return verification?.booted === false && verification.error !== null;

@@ -1,6 +1,7 @@
 /**
- * Decides how an incremental backup finds the changes of each disk: with a bitmap, or else by comparing
- * checksums.
+ * Decides how an incremental backup finds the changes of each disk: from tracked changes such as a dirty
+ * bitmap, or else by comparing checksums. A disk's chain is the list of its files (layers), from the last
+ * full backup to the latest incremental one.
  */
 
 import type { Changes, Layer } from '../../../drivers/backup-store/types.ts';

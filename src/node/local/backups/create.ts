@@ -1,6 +1,6 @@
 /**
- * Writes a backup of an instance of this node to a target. A call that is repeated after a crash begins a new
- * backup.
+ * Writes a backup of an instance of this node to a backup target, which is a directory or an S3 bucket. A
+ * call that is repeated after a crash begins a new backup.
  */
 
 import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
@@ -60,8 +60,9 @@ async function saveDisks(
 }
 
 /**
- * Returns, for each disk, the names of the parameters that it stores but only inherited, such as its pool. A
- * restore should inherit these parameters again instead of using the stored values.
+ * Returns, for each disk, the names of the stored parameters whose values equal the inherited defaults, such
+ * as the disk's storage pool. A restore should inherit these parameters again instead of using the stored
+ * values.
  */
 export function inheritedParams(
   { state }: ActionWorld,

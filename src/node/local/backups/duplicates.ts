@@ -34,8 +34,9 @@ async function havingText(
 }
 
 /**
- * Resolves to the name of another target that is the same storage as `target`, or to null. A copy of a target
- * has the same marker file as the original, so a probe file is written to tell the two apart.
+ * Resolves to the name of another target that is the same storage as `target`, or to null. Each target has a
+ * marker file with a unique token, but a copy of a target has the same marker. To tell a copy from the same
+ * storage, a temporary probe file is written to `target` and looked for in the others.
  * @param may_write False if the target belongs to another cluster. A copy then counts as a duplicate.
  */
 export async function findDuplicate(

@@ -81,8 +81,8 @@ function fileMethod<T>(
         if (driver === undefined) throw new Error('this node cannot read the files in a backup');
         return await act(driver, await requestOf(member, asked, ctx), ctx);
       } catch (error) {
-        // Do not report this as a refusal, which the audit trail would record as such, because some of the
-        // data may already have been delivered.
+        // Report every error as `unavailable` and not as `refused`. The audit trail would record the call as
+        // refused, although some of the data may already have been delivered.
         const hint = error instanceof DriverError ? error.hint : '';
         throw new ApiFailure('unavailable', (error as Error).message, hint || 'skein backup browse --help');
       }

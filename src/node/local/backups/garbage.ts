@@ -9,9 +9,10 @@ const poll_ms = 100;
 const lease_timeout_ms = 30_000;
 
 /**
- * The files of a running backup look like garbage, so `catalog` must have been read while this step held its
- * lock. That is certain if the step is still open afterwards and this node's state is up to date. If this
- * cannot be confirmed in time, a later job removes the files.
+ * Removes the files of the folder that no manifest refers to. The files of a running backup look the same, so
+ * `catalog` must have been read while the calling job step held the lock that excludes other backups. That is
+ * certain if the step has not been aborted and this node's state is up to date, which `mayStart` confirms. If
+ * this cannot be confirmed in time, a later job removes the files.
  * @returns The names of the removed files.
  */
 export async function removeGarbage(

@@ -1,7 +1,7 @@
 /**
  * Defines the file names of a backup, and the manifest that describes the backup. A backup is complete when
  * its manifest exists. A manifest lists every file that a restore needs, so it depends on no other manifest.
- * A manifest that is read from a target is untrusted input. This file does no I/O.
+ * A manifest that is read from a backup target is untrusted input. This file does no I/O.
  */
 
 import * as z from 'zod';
@@ -118,7 +118,11 @@ const manifest = z
     original_uuid: z.exactOptional(is.id),
     /** The UUID of the instance's project. Earlier releases ignore it. */
     project: z.exactOptional(is.id),
-    /** See the type `StoredBackup` for the meaning of `pending_disks` and `inherited_params`. */
+    /**
+     * `pending_disks` has the UUIDs of configured disks that the running guest did not have yet, and that the
+     * backup therefore lacks. `inherited_params` names, for each disk, the parameters that a restore should
+     * inherit again. See also the type `StoredBackup`.
+     */
     pending_disks: z.exactOptional(z.array(is.id).max(64)),
     inherited_params: z.exactOptional(z.array(z.array(is.name).max(64)).max(64)),
     instance: settings,

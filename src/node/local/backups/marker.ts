@@ -21,7 +21,10 @@ Its "chains" list the qcow2 files of each disk, with their SHA-256 sums.
 To restore a disk: qemu-img convert -f qcow2 -O raw ID.disk0.qcow2 disk0.raw
 `;
 
-/** @throws Error for a directory without the marker */
+/**
+ * Checks that a directory target is mounted, by looking for its marker file.
+ * @throws Error if the target is a directory without the marker file.
+ */
 export async function needMounted(store: BackupStore, { kind, location }: BackupTarget): Promise<void> {
   if (kind === 's3' || (await store.readTexts('', [marker_name]))[0] !== null) return;
   throw new Error(

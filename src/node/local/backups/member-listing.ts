@@ -1,4 +1,7 @@
-/** Restricts the list of backups to what the members of projects may see. This file does no I/O. */
+/**
+ * Restricts the list of backups to what a user may see as a member of projects (tenants). This file does no
+ * I/O.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Instance, Project } from '../../../config/model.ts';

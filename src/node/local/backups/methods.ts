@@ -37,7 +37,8 @@ export const openForListing = (world: StoreWorld, target: BackupTarget): BackupS
 
 /**
  * Lists the backups in a target. Within each folder, the oldest backup comes first.
- * @param now_s The current time. See `OrderHints` for its effect.
+ * @param now_s The current time. Backups of earlier releases that are dated after it sort as the oldest (see
+ * `OrderHints`).
  */
 export async function listTarget(
   world: StoreWorld,

@@ -1,4 +1,7 @@
-/** Tells the target of a migration which blocks the guest has changed since its recent backups. */
+/**
+ * Tells the destination node of a live migration which blocks the guest has changed since its recent backups,
+ * so that the next incremental backup can still use that information.
+ */
 
 import type { Instance } from '../../../config/model.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';

@@ -1,4 +1,7 @@
-/** Tests a backup target that is being added, or that gets a new encryption key. */
+/**
+ * Tests a backup target that is being added, or that gets a new encryption key. A marker file in the target
+ * identifies it, and shows whether all nodes see the same directory.
+ */
 
 import { duplicateRefusal } from '../../../config/backups/backups.ts';
 import type { Actions } from '../../base/steps/types.ts';
@@ -9,8 +12,8 @@ import { installKey } from './target-key.ts';
 import { whyReadOnly } from './target-owner.ts';
 
 /**
- * A target that already has its marker file need not be writable. This action never claims ownership of a
- * target.
+ * If the target already has its marker file, it need not be writable. This action never makes this cluster
+ * the target's owner, which is the one cluster that may write backups to it.
  */
 export const probeTarget: Actions['backup.probe'] = async (world, { target, mode, token }) => {
   const { name, kind, location, timeout_s } = target;

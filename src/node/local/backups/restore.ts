@@ -85,7 +85,7 @@ interface DiskLoad extends Required<Pick<DiskDestination, 'is_new' | 'first'>> {
 
 /**
  * Restores backup data to disks of the instance. The disks must be new, or the caller must have called
- * `claimDisks`.
+ * `claimDisks`, which ensures that nothing else still writes to them.
  */
 export async function writeDisks(
   world: ActionWorld,
@@ -111,8 +111,8 @@ export async function writeDisks(
         ...(opened && { opened }),
       };
       await storeDriver(world.drivers).load(series, chain, size_bytes, destination, task);
-      // An interrupted attempt may have left zeros that are not durable, and QEMU flushes only if it has
-      // written.
+      // On thin storage, an interrupted earlier attempt may have zeroed blocks without making that durable.
+      // QEMU flushes only if this attempt has written something, so sync explicitly.
       if (destination.is_thin) await storage.sync(spec);
     }
   });

@@ -1,5 +1,6 @@
 /**
- * Shared code for the node actions that work on a series, which is the backups of one instance in one target.
+ * Shared code for the node actions that work on a series, which is the set of backups of one instance in one
+ * backup target.
  */
 
 import type { BackupTarget } from '../../../config/backups/backups.ts';

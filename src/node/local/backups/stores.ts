@@ -22,7 +22,10 @@ import { ownerFileName } from './marker.ts';
 
 export type StoreWorld = Pick<ActionWorld, 'state' | 'drivers' | 'node_uuid' | 'unseal' | 'ask'>;
 
-/** This many manifests of the maximum size fit into one message. */
+/**
+ * The number of files that one call reads from another node. This many backup manifests of the maximum size
+ * fit into one message.
+ */
 const texts_per_call = 3;
 const max_piece_bytes = 2 << 20;
 
@@ -124,8 +127,9 @@ const savers: readonly DirectoryVerb[] = [
 ];
 
 /**
- * For each directory call, the node actions (verbs) that permit it: the calling node must have an open job
- * step for one of them. Every node may list and read, because browsing a backup is not a job.
+ * For each operation on a backup directory, the node actions (verbs) that permit it: a job must currently be
+ * running one of these actions on the calling node. Every node may list and read, because browsing a backup
+ * is not a job.
  */
 const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly DirectoryVerb[] | 'anybody'>> = {
   folders: 'anybody',

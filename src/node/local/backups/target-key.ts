@@ -1,4 +1,6 @@
-/** Checks that this cluster has the key of an encrypted target, and turns encryption on. */
+/**
+ * Checks that this cluster has the key of an encrypted backup target, and turns encryption on for a target.
+ */
 
 import type { BackupTarget } from '../../../config/backups/backups.ts';
 import { checkInstanceName } from '../../../config/validate.ts';

@@ -18,7 +18,10 @@ export const listBackups: Actions['backup.list'] = async (world, args, ctx) => {
 
 const isGood = ({ problem, verified }: BackupEntry): boolean => problem === null && !verified?.error;
 
-/** Retention counts the backups of each instance separately in each project. */
+/**
+ * Returns the key by which the retention rules group backups. They count the backups of each instance
+ * separately in each project.
+ */
 const groupOf = (entry: BackupEntry): string => `${ownerOf(entry)} ${entry.project ?? ''}`;
 
 /**

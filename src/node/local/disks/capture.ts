@@ -33,7 +33,10 @@ export interface CapturedDisk {
 }
 
 export interface Capture {
-  /** In the order of the instance's disks, including its state disks. */
+  /**
+   * The captured disks in the order of the instance's disks, including the disks that hold its firmware
+   * variables and TPM state.
+   */
   readonly disks: readonly CapturedDisk[];
   /**
    * How consistent the data is. `stopped`: no guest was running. `frozen`: the guest had flushed its file

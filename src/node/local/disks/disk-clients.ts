@@ -1,6 +1,7 @@
 /**
- * Records and evicts the clients of storage that fences them by itself (docs/internals/fencing.md, "Ceph
- * RBD").
+ * Supports fencing on storage that can cut off its own clients, such as Ceph RBD. A client is the connection
+ * of a process that has a disk open. This file records the clients, and evicts them so that they can no
+ * longer write (docs/internals/fencing.md, "Ceph RBD").
  */
 
 import { templateOf } from '../../../config/disk-templates.ts';
@@ -24,8 +25,8 @@ const withClients = ({ drivers }: World, disks: readonly PlacedDisk[]) =>
  * Returns a function that records the storage clients of the disks, or undefined if their storage needs no
  * such record. The function must run after a process has opened the disks, and before the process may write
  * to them.
- * @param check Runs after the clients are recorded. If it passes, the instance's next owner will find the
- * records.
+ * @param check Runs after the clients are recorded, and throws if this node may no longer use the disks. If
+ * it passes, the node that runs the instance next will find the records.
  */
 export function clientRecorder(
   world: World,
@@ -52,12 +53,12 @@ export function hasClients({ disk_template }: Pick<Instance, 'disk_template'>): 
 }
 
 /**
- * Cuts off every process that has had the instance's disks open, on any host. It does nothing while the guest
- * of the current epoch is on this host.
+ * Cuts off every process that has had the instance's disks open, on any host. It does nothing while this host
+ * runs the instance's current guest, which is the one with the current ownership counter (epoch).
  *
  * The list of clients is read first. If this node still owns the instance under a valid lease after that,
  * none of the clients belongs to a later owner. Client addresses are never reused, so the eviction is
- * harmless even if the step stalls after that check.
+ * harmless even if the job step stalls after that check.
  */
 export async function evictClients(
   world: ActionWorld,

@@ -110,7 +110,8 @@ export const growDisk: Actions['disk.grow'] = async (world, args) => {
   const spec = instance && diskSpecs(world.state, instance).find(({ uuid }) => uuid === args.disk);
   if (!spec) throw new Error(`disk ${args.disk} does not exist in the configuration`);
   await storageOf(world.drivers, disk.dev_type).grow(spec, ownerFence(world, instance));
-  // The mirror loop tells the guest about a mirrored disk when it restarts the mirror job.
+  // For a disk that Skein mirrors itself, the background task that maintains the mirrors tells the guest the
+  // new size, when it restarts QEMU's mirror job.
   if (usesDiskGate(disk.dev_type)) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);
@@ -160,7 +161,8 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
 };
 
 export const removeDisk: Actions['disk.remove'] = async (world, { template, disk }, { signal }) => {
-  // The job's locks protect the disk only while the step is open.
+  // Delete the volume only while this job step has not been aborted, because after that the job's locks no
+  // longer protect the disk.
   await world.volumes.delete({ template, spec: disk }, () => !signal.aborted);
   signal.throwIfAborted();
   return null;

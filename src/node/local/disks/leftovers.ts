@@ -1,13 +1,14 @@
 /**
  * Cleans up what the steps of a job have left on this host. If a job is rolled back while this host is
- * unreachable, the rollback undoes nothing here. So this host undoes the steps by itself once the applied
- * state shows that the job has ended, and then drops the job's entries from its step journal.
+ * unreachable, the rollback undoes nothing here. So this host undoes the steps by itself once its copy of the
+ * cluster state shows that the job has ended. It then drops the job's entries from its step journal, the
+ * local file that records how to undo each step.
  *
  * A disk is removed only if a step of a finished job began to create it here, and the state has neither the
  * disk nor its path. The disk was in the configuration before that step began, and UUIDs are never reused. So
- * a disk that is missing from the state after its job has ended belongs to no instance and never will. The
- * state must have the same cluster generation as when the step began, because a recovered cluster may lack
- * instances that existed before.
+ * a disk that is missing from the state after its job has ended belongs to no instance and never will. No
+ * `cluster recover`, which raises the cluster's `generation`, may have run since the step began, because a
+ * recovered cluster may lack instances that existed before.
  *
  * A new replica of an existing disk is the exception: the state has that disk whether or not the job has
  * succeeded. The replica is removed if the current state lists no replica of any kind on this node, and no
@@ -150,8 +151,9 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
   }
 
   /**
-   * Returns whether the disk is mirrored but the state lists no replica on this node. Stale replicas count as
-   * listed. They include kept replicas, and mirror/stale-replicas.ts decides when to remove them.
+   * Returns whether the disk is mirrored but the state lists no replica on this node. A replica that was
+   * replaced but not yet deleted (`stale`) counts as listed, because it may be kept on purpose until its
+   * successor is in sync. mirror/stale-replicas.ts decides when to remove it.
    */
   function isUnlistedReplica(disk: string): boolean {
     const mirror = state.get('disks', disk)?.mirror;
@@ -189,7 +191,8 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
 
   async function tidyAfter(job: number): Promise<number | null> {
     try {
-      // `disk.settle` runs first, because a guest must close a volume before the volume is removed.
+      // `disk.settle`, which makes a guest close the volumes that it no longer needs, runs first. A volume
+      // must be closed before it is removed.
       const rank = ({ verb }: Undo): number => (verb === 'disk.settle' ? 0 : 1);
       for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b))) await undoStep(undo);
     } catch (error) {

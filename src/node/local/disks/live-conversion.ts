@@ -41,7 +41,8 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, { instance: uui
   for (;;) {
     const { done_bytes: done, total_bytes: total, ready } = await moves.progress(instance.name);
     ctx.signal.throwIfAborted();
-    // Without a lease the job may have been rolled back, and another node may be removing the new volumes.
+    // Finish only while this node has a valid lease from the leader. Without a lease the job may have been
+    // rolled back, and another node may be removing the new volumes.
     if (ready && world.mayStart() === null) break;
     ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null });
     await sleep(world.env, poll_ms);

@@ -14,7 +14,10 @@ import { diskSpecs } from '../guests/guest-spec.ts';
 import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
 import { lookAtVolumeGroups } from './volume-groups.ts';
 
-/** Asks a node whether it sees a marker file in the shared directory. */
+/**
+ * The name of the RPC method that asks another node whether it sees a temporary marker file in the shared
+ * directory. This tests that the directory is really shared.
+ */
 export const marker_method = 'storage.has-marker';
 const max_peers_asked = 2;
 
@@ -26,9 +29,9 @@ export function hasMarker({ state, measures }: ActionWorld, name: string): Promi
 }
 
 /**
- * Returns the other usable hosts of this node's group, in the order of their member numbers and starting
- * after this node. If each host sees the files of the next, all of them share the directory. That order is
- * used because neighbours in it are always connected.
+ * Returns the UUIDs of the other usable hosts of this node's group, in the order of their Raft member IDs and
+ * starting after this node. If each host sees the files of the next, all of them share the directory. That
+ * order is used because neighbours in it always have a network connection to each other.
  */
 function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
   const { group, member = 0 } = state.get('nodes', node_uuid) ?? {};
@@ -124,8 +127,8 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
   const free_mib: Record<string, number> = {};
   const storage: Record<string, StorageReport> = {};
   for (const { path, shared } of storageDirsOf(state, world.node_uuid)) {
-    // Start with 0 MiB free, which is the only way in which an older leader recognizes a directory that does
-    // not work.
+    // Start with 0 MiB free, which is the only way in which a leader that runs an earlier release recognizes
+    // a directory that does not work.
     free_mib[path] = 0;
     const problem = measures.storage && (await measures.storage.problemOf(path));
     if (problem) {

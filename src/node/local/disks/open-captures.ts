@@ -1,7 +1,9 @@
 /**
  * Tracks the disk captures that are in progress on this node, so that the start of a guest can wait for them.
- * A canceled job ends without waiting for its steps, so its capture may still be running. A capture of a
- * stopped guest reads the volumes directly and deactivates them afterwards.
+ * A capture is a read-only view of an instance's disks at one instant, for a backup, export or clone. A
+ * canceled job ends without waiting for its steps, so its capture may still be running. A capture of a
+ * stopped guest reads the volumes directly and deactivates them afterwards, which would disturb a guest that
+ * has started in between.
  */
 import type { Instance } from '../../../config/model.ts';
 import type { Env } from '../../../runtime/env.ts';

@@ -1,6 +1,7 @@
 /**
- * Overwrites the disks of a stopped instance as a fenced program (docs/internals/fencing.md, "Programs that
- * write to disks").
+ * Overwrites the disks of a stopped instance. If the disks are shared or mirrored, the writing process is
+ * fenced like a guest: it is killed if this node loses its lease, so it cannot write after a failover
+ * (docs/internals/fencing.md, "Programs that write to disks").
  */
 
 import type { Instance } from '../../../config/model.ts';
@@ -20,7 +21,7 @@ const block_bytes = 8 * chunk_bytes;
 const zeros = Buffer.alloc(block_bytes);
 
 /**
- * Ensures that no guest and no former owner can write to the instance's disks, and that the secondary
+ * Ensures that no guest and no former primary node can write to the instance's disks, and that the secondary
  * replicas are marked as out of sync.
  */
 export async function claimDisks(world: ActionWorld, instance: Instance, signal: AbortSignal): Promise<void> {
@@ -32,9 +33,9 @@ export async function claimDisks(world: ActionWorld, instance: Instance, signal:
 }
 
 /**
- * Runs `use` once no guest and no former owner can write to the instance's disks, and the secondary replicas
- * are marked as out of sync. The disks are active while `use` runs. The node action (verb) that calls this
- * function must be declared with `lease` and `writes`.
+ * Runs `use` once no guest and no former primary node can write to the instance's disks, and the secondary
+ * replicas are marked as out of sync. The disks are active while `use` runs. The definition of the node
+ * action (verb) that calls this function must set the flags `lease` and `writes`.
  */
 export async function withOverwrittenDisks<T>(
   world: ActionWorld,

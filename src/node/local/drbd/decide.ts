@@ -5,7 +5,9 @@
  * when a primary loses its peer. Writes may resume only after a `mirror-alone` entry in the Raft log has
  * marked the secondary replica as out of sync, so that the instance cannot fail over to it. The `record-`
  * steps propose Raft log entries: `record-alone` marks the secondary replica as out of sync, `record-in-sync`
- * marks it as in sync again, and `record-failed` marks the owner's volume as failed.
+ * marks it as in sync again, and `record-failed` marks the owner's volume as failed. Each entry names the
+ * epochs (change counters of the owner and of the disk) that it was based on, and is refused if they have
+ * changed.
  */
 
 import type { ReplicaLink, ReplicationStatus } from '../../../drivers/storage/replication.ts';
@@ -39,7 +41,7 @@ export interface ReplicaView {
   readonly status: ReplicationStatus | null;
   /** The last attempt to bring the device up found no volume, and no job has removed it. */
   readonly is_missing: boolean;
-  /** The node has a lease, so the record is recent. */
+  /** True if this node has a valid lease from the leader, which guarantees that `record` is recent. */
   readonly is_current: boolean;
   /** The device has the disk's current size and parameters. */
   readonly configured: boolean;
@@ -49,8 +51,8 @@ export interface ReplicaView {
    */
   readonly knows_peer: boolean;
   /**
-   * Whether `record-in-sync` is allowed: the Raft log has the disk, and no permission to write without the
-   * peer is still on its way to DRBD.
+   * Whether `record-in-sync` is allowed. That requires that the disk is recorded in the Raft log, and that
+   * DRBD is not about to receive an earlier permission to write without the peer.
    */
   readonly may_record_sync: boolean;
   /** The options that DRBD was last given; null if they are unknown. */
@@ -177,8 +179,8 @@ function ownerStep(
     const is_rival = status.peer_role === 'primary' && !record.migrating;
     if (is_equal && record.peer === 'out-of-sync' && may_record_sync && !is_rival)
       return { kind: 'record-in-sync' };
-    // A former owner that is cut off from the cluster does not know that it must step down, so the new owner
-    // disconnects.
+    // Both sides want to be primary. A former owner that is cut off from the cluster does not know that it
+    // must become secondary, so the new owner disconnects from it.
     const is_blocked = wanted === 'exclusive' && is_rival;
     return is_blocked && (status.role === 'secondary' || record.peer !== 'in-sync')
       ? { kind: 'disconnect' }

@@ -1,9 +1,11 @@
 /**
- * Keeps one DRBD device in line with the Raft log. Changes to the device run one at a time, each in its own
- * turn. A pass takes steps until the device is as the Raft log requires.
+ * Keeps one DRBD device in line with the Raft log. Changes to the device are queued and run one at a time,
+ * and a turn is one place in that queue. A pass repeatedly takes the step that decide.ts chooses, such as
+ * connecting or promoting, until the device is as the Raft log requires.
  *
- * DRBD calls its fence-peer handler to ask whether it may write without the other replica, the peer. A kept
- * replica is one that was replaced, but whose data has not been deleted yet.
+ * The owner is the node that runs the instance. DRBD calls its fence-peer handler to ask whether it may write
+ * without the other replica, the peer. A kept replica is one that was replaced, but whose data has not been
+ * deleted yet.
  */
 
 import { default_ha } from '../../../config/defaults.ts';
@@ -224,8 +226,8 @@ export class DrbdDevice {
     const status = await deps.replication.status(replica.spec);
     this.#note(replica, status);
     const pair = pairOf(deps, replica);
-    // If both replicas are in sync, a connection that an earlier agent made must be to the right peer, and
-    // can stay.
+    // If both replicas are in sync, a connection that was set up before this agent process started must lead
+    // to the right peer, and can stay.
     if (is_current && replica.mirror.in_sync.length > 1) memory.pair ??= pair;
     const view: ReplicaView = {
       record: replica.record,

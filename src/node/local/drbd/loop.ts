@@ -83,8 +83,8 @@ export function createDrbdLoop(given: DrbdLoopDeps): DrbdLoop {
     wake() {
       if (task.signal.aborted) return;
       if (task.isIdle()) task.wake();
-      // Migrating disks are checked without waiting for the next tick, because the target waits until the
-      // source allows two primaries.
+      // Disks of migrating instances are checked without waiting for the next tick, because the destination
+      // node waits until the source node allows two primaries.
       else
         for (const { uuid, instance } of localDisks())
           if (state.get('instances', instance)?.migration) deviceOf(uuid).check();

@@ -42,8 +42,9 @@ export function pairOf({ state, node_uuid }: ReplicaDeps, { mirror, peer_node }:
 }
 
 /**
- * Marks the secondary replica as out of sync in the Raft log. This raises the disk's epoch even if it was
- * marked already, so that a `mirror-in-sync` entry that is still in flight is refused.
+ * Marks the secondary replica as out of sync in the Raft log. This raises the disk's change counter (epoch)
+ * even if the replica was marked already, so that a `mirror-in-sync` entry that is still in flight is
+ * refused.
  */
 export async function recordAlone(
   { env, propose }: ReplicaDeps,
@@ -95,7 +96,8 @@ async function killGuest({ env, drivers }: ReplicaDeps, instance: Instance): Pro
   const driver = drivers.hypervisors.get(instance.hypervisor);
   const guests = (await driver?.list()) ?? [];
   const guest = guests.find(({ uuid }) => uuid === instance.uuid);
-  // A held (frozen) guest need not be killed, because it is thawed only on the node that owns the instance.
+  // A guest that has been frozen for fencing (`held`) need not be killed, because it is thawed only if this
+  // node still owns the instance.
   if (driver === undefined || guest === undefined || guest.held) return;
   // The process cannot exit before its frozen writes end, so this error is expected. It means that the guest
   // runs no more code.

@@ -27,7 +27,7 @@ export function readBackup(
 }
 
 /**
- * Serves {@link backup_read_method}, but only to a node that has an open job step to restore the disk from
+ * Serves {@link backup_read_method}, but only to a node on which a job is currently restoring that disk from
  * this node.
  */
 export function serveBackupReads(deps: {

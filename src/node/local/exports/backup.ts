@@ -1,6 +1,7 @@
 /**
- * The node actions that write and restore exports below feature level 3. From that level on, the export-*.ts
- * files are used instead.
+ * The node actions that write and restore exports (full copies of an instance) while the cluster's feature
+ * level, the version of its replicated state, is below 3. From that level on, the export-*.ts files are used
+ * instead.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,4 +1,7 @@
-/** Moves the chunks of disks and dumps between hosts, a few at a time. */
+/**
+ * Helpers that move the data of disks and of exported disk files (dumps) between hosts in chunks, a few
+ * chunks at a time.
+ */
 
 import { type ChunkReader, chunk_bytes, window_bytes } from '../../../drivers/export/types.ts';
 import type { Drivers } from '../../base/host/drivers.ts';

@@ -1,6 +1,6 @@
 /**
- * Fills a new disk from a dump on any node: with the raw image, or through the import script of an OS
- * definition.
+ * Fills a new disk from a dump, which is the file of one disk in an export and may be on any node. A raw
+ * image is copied, and the output of an export script is passed to the import script of an OS definition.
  */
 
 import type { ChunkReader } from '../../../drivers/export/types.ts';

@@ -35,7 +35,10 @@ class Upload {
     this.#ask = patientAsk(world, ctx);
   }
 
-  /** Sends all disks. Resolves to the size of each dump, once all dumps are durably stored. */
+  /**
+   * Sends all disks. Resolves to the size in bytes of the file (dump) written for each disk, once all these
+   * files are durably stored.
+   */
   async sendAll({ disks }: Capture): Promise<readonly number[]> {
     const { to, by_script } = this.#args;
     await this.#ask(to, 'export.open', this.#draft);

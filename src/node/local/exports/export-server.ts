@@ -1,6 +1,6 @@
 /**
  * Serves the calls with which other nodes write and read an export that is stored on this node. A call is
- * answered only if the calling node has an open job step for that export.
+ * answered only while a job is running a step for that export on the calling node.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,6 +1,7 @@
 /**
  * Node actions of the node that stores an export. They complete or discard an export, and describe an export
- * that Skein or Ganeti has written.
+ * that Skein or Ganeti has written. An export has one file (dump) for each disk, which is either a raw image
+ * or the output of an OS definition's export script.
  */
 
 import { join } from 'node:path';

@@ -14,8 +14,9 @@ import { networkConfigText, subnetDns } from '../images/network-config.ts';
 import { nameServersOf } from '../networks/name-servers.ts';
 
 /**
- * `network_mtu` is the MTU of the NIC's network. Unlike the MTU of a link, it can be set only from feature
- * level 4, so it is safe to include in the older format of the volume too.
+ * A NIC as the cloud-init volume describes it. `network_mtu` is the MTU of the NIC's network. Unlike the MTU
+ * of a link, it can be set only once all hosts have been upgraded to feature level 4. So including it in the
+ * older format of the volume cannot make old and new releases generate different volumes.
  */
 type SeedNic = NicSpec & GuestNic & { readonly network_mtu?: number };
 

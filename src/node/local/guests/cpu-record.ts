@@ -1,4 +1,7 @@
-/** Keeps this node's CPU models up to date in the configuration, where `cpu_type=common` finds them. */
+/**
+ * Records in the configuration which CPU models this node supports, and keeps that record up to date. A guest
+ * with `cpu_type=common` gets a model that all nodes of its group support.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { type Command, levelHasCommand } from '../../../config/commands.ts';
 import type { CpuSupport } from '../../../config/model.ts';
@@ -22,7 +25,10 @@ const retry_interval_ms = 30_000;
 const textOf = (all: readonly CpuSupport[] = []): string =>
   JSON.stringify(all.map(({ accel, vendor, models, flags }) => [accel, vendor, models, flags]));
 
-/** Returns a function to call after each lease renewal. It works in the background. */
+/**
+ * Returns a function to call whenever this node has renewed its lease with the leader. The function updates
+ * the record in the background if a check is due.
+ */
 export function createCpuRecord({ env, state, drivers, node_uuid, ...deps }: CpuRecordDeps): () => void {
   let next_ms = 0;
 

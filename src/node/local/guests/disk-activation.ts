@@ -55,7 +55,10 @@ export async function withActiveDisks<T>(
   }
 }
 
-/** The disks that a guest of the instance may have open, including those that it loses at its next start. */
+/**
+ * Returns the disks that a guest of the instance may have open. They include the disks that were removed from
+ * the instance while it ran (`retired`), which the guest keeps until its next start.
+ */
 export function heldDisks(
   state: Pick<StateView, 'get'>,
   { name, disks, retired }: Pick<Instance, 'name' | 'disks' | 'retired'>,

@@ -40,7 +40,9 @@ export async function checkArrival(world: ActionWorld, instance: Instance): Prom
 }
 
 /**
- * @param host Its `catchUp` waits until this node has applied the changes that the caller may just have made.
+ * Serves the requests of other nodes for a dry start on this node.
+ * @param host Its `catchUp` waits until this node has applied the configuration changes that the caller may
+ * just have made.
  */
 export function serveDryStarts(
   world: ActionWorld,

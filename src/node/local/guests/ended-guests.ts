@@ -110,8 +110,8 @@ export function createEndedGuests(): EndedGuests {
       powered_off.delete(uuid);
       const was_asked = asked.delete(uuid);
       const by_itself = !was_asked && ending?.cause === 'power-off';
-      // A job step may have killed the process of a guest whose cause of exit is already recorded. Keep that
-      // record.
+      // An exit by `fencing` does not replace a cause that is already recorded, because a job step may merely
+      // have killed the remaining process of a guest that had already ended.
       const is_news = !starting.has(uuid) && !(ending?.cause === 'fencing' && endings.has(uuid));
       if (was_asked || watchers.has(uuid)) endings.delete(uuid);
       else if (ending && is_news) endings.set(uuid, { uuid, epoch: Number(epoch), ...ending });

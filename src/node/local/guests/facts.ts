@@ -15,8 +15,8 @@ import type { EndedGuests } from './ended-guests.ts';
 import { hostAccelerator, hostResources } from './host-resources.ts';
 
 /**
- * The maximum age of the cached lists. Reading the OS definitions takes hundreds of calls, and jobs do not
- * use this cache.
+ * The maximum age of the cached lists of OS definitions and of exports. Reading the OS definitions takes
+ * hundreds of calls, and an outdated list is harmless because jobs do not use this cache.
  */
 const os_max_age_ms = 120_000;
 const backups_max_age_ms = 2_000;
@@ -98,8 +98,8 @@ export function createFacts(
       }
       const wrong = ailing();
       const accelerator = hostAccelerator(hypervisors);
-      // Automatic repair restarts a guest that is listed as powered off, unless the same report says that the
-      // guest shut itself down.
+      // Collect the guests that have powered off but whose process still exists, so that they are reported as
+      // shut down in this same report. Automatic repair would otherwise restart them.
       const lingering = [...hypervisors.values()]
         .flatMap((driver, at) => (driver.mirror ? lists[at]! : []))
         .filter(({ state }) => state === 'shutdown');

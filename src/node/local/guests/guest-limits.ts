@@ -23,7 +23,10 @@ export interface GuestLimitsDeps {
 type Seen = Pick<GuestInfo, 'name' | 'uuid' | 'epoch'> & { readonly state: string };
 
 interface Followed {
-  /** The epoch and the limits that the hypervisor last confirmed. */
+  /**
+   * The guest's epoch (which changes with its owner) and the limits that the hypervisor last confirmed, as
+   * JSON. They are compared with the wanted ones to skip needless calls.
+   */
   applied: string;
   /** The earliest time for the next attempt. It is infinite while a call is in progress. */
   next_ms: number;

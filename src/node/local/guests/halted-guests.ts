@@ -27,8 +27,9 @@ export interface HaltedGuestsDeps {
    */
   mayStart(): string | null;
   /**
-   * Returns whether the lease guard has paused the guest, or has told the keeper that the guest is paused,
-   * and has not undone that yet.
+   * Returns whether the guest is paused for fencing, or is reported to the host's supervisor process (the
+   * keeper) as paused. Skein pauses a guest in that way when this node's lease expires, and it must not be
+   * resumed here.
    */
   isFenced(name: string): boolean;
   /** Ends the process of a guest that has powered off or crashed, in the background. */
@@ -45,8 +46,8 @@ export function watchHaltedGuests(deps: HaltedGuestsDeps): (guests: readonly See
   const keyOf = ({ uuid, halt }: Seen): string => `${uuid}:${halt}`;
 
   /**
-   * Returns the guest's instance if this node owns it at the guest's epoch and it is not migrating. A
-   * migration manages its two processes by itself.
+   * Returns the guest's instance if this node owns it, its ownership counter (epoch) is still the one with
+   * which the guest was started, and it is not migrating. A migration manages its two processes by itself.
    */
   function settledInstance({ uuid, epoch }: Seen): Instance | undefined {
     const instance = state.get('instances', uuid);
@@ -71,7 +72,7 @@ export function watchHaltedGuests(deps: HaltedGuestsDeps): (guests: readonly See
     const instance = settledInstance(guest);
     const driver = deps.drivers.hypervisors.get(instance?.hypervisor ?? '');
     // Hypervisors without `endHalt` end the process of a halted guest themselves. The process of a guest with
-    // mirrored disks is ended by the mirror loop.
+    // mirrored disks is ended by the background task that maintains its mirrors.
     if (instance === undefined || driver?.endHalt === undefined) return;
     if (guest.state === 'shutdown' && !usesDiskGate(instance.disk_template))
       return deps.endProcess(driver, guest.uuid);

@@ -24,7 +24,10 @@ export interface HealthWatchDeps {
   leaseMs(): number;
 }
 
-/** The interval between checks, in lease lengths. That is one minute with the default lease. */
+/**
+ * The interval between checks, as a multiple of the duration of a node's lease. That is one minute with the
+ * default lease.
+ */
 const check_interval_leases = 6;
 const recheck_delay_leases = 1;
 const max_chars = 400;

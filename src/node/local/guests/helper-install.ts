@@ -1,7 +1,7 @@
 /**
- * Installs an instance's OS by means of a helper guest. The helper fetches the OS definition from the
- * metadata service, runs it and powers off. The host can only observe that the helper has fetched the
- * definition and has powered off.
+ * Installs an instance's OS by means of a helper guest, which is a temporary VM with the instance's disks.
+ * The helper fetches the OS definition (the installation scripts) from this host's metadata service, runs it
+ * and powers off. The host can only observe that the helper has fetched the definition and has powered off.
  */
 
 import { fillPrivateOsParams } from '../../../config/params.ts';

@@ -1,6 +1,6 @@
 /**
- * Gets the resources and the accelerator that a node reports. The node has a driver for each hypervisor, but
- * reports only one set of values.
+ * Gets the resources (memory and CPUs) and the accelerator (such as KVM) that a node reports. The node has a
+ * driver for each hypervisor, but reports only one set of values.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { HostAccelerator, HostResources, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -14,7 +14,8 @@ export function defaultHypervisor(state: Pick<StateView, 'get'>): string {
 
 /**
  * Returns the host's resources from the named hypervisor's driver. Falls back to another driver if this
- * release does not have that one, because a lease renewal must not fail for that reason.
+ * release does not have that one. The result is sent with the node's heartbeat (its lease renewal), which
+ * must not fail for that reason.
  */
 export function hostResources(hypervisors: Hypervisors, name: string): Promise<HostResources> {
   const [first] = hypervisors.values();

@@ -1,7 +1,8 @@
 /**
  * Node actions that add disks, NICs, vCPUs and memory to a running guest, or remove them. The guest gets the
- * devices that this node's applied state lists for it. If the guest does not run here at the epoch of the
- * call, nothing needs to be done, because its next start reads the current configuration.
+ * devices that this node's copy of the configuration lists for it. Each call names an epoch, a counter that
+ * rises when the instance is moved or restarted. If the guest does not run here with that epoch, nothing
+ * needs to be done, because its next start reads the current configuration.
  */
 
 import { fillIPolicy } from '../../../config/cluster/ipolicy.ts';
@@ -35,8 +36,8 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
   const wanted = (device: { readonly uuid: string }): boolean => devices.includes(device.uuid);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const mirrored = usesDiskGate(instance.disk_template);
-  // Skip the disks for which the guest already writes both replicas. Only those disks already match the
-  // configuration.
+  // Find the mirrored disks that the guest already has and writes to both replicas, for example from an
+  // earlier attempt. They are skipped, because they need no more work.
   const has = new Set(mirrored ? (await mirrorJobs(driver, instance.name)).map(({ disk }) => disk) : []);
   const disks = instance.disks.filter((disk) => wanted({ uuid: disk }) && !has.has(disk));
   const paths = await diskPaths(world, { ...instance, disks });

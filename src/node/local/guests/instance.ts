@@ -1,7 +1,8 @@
 /**
  * Node actions that start, stop and reset guests, and run the scripts of OS definitions. A start does not
- * trust the request, but checks this node's own applied state. It proceeds only if the configuration names
- * this node, its current boot and the epoch of the call as the owner, and the node has a valid lease
+ * trust the request, but checks this node's own copy of the configuration. The instance's owner record must
+ * name this node, its current `boot` (a counter of the node's boots), and the `epoch` of the call (a counter
+ * that rises when the instance changes its owner). The node must also have a valid lease from the leader
  * (docs/internals/fencing.md).
  */
 
@@ -129,7 +130,7 @@ export const resumeInCapture: Actions['instance.start'] = (world, args, ctx) =>
  * @param helper A helper image that is booted instead of the instance's own system. The helper gets no NICs
  * unless `with_nics` is true.
  * @param signal Aborts when the job step is over. The guest must not start after that, because a later stop
- * that found no guest may be used as the evidence for a failover.
+ * that found no guest may be taken as proof that the instance can safely start on another node.
  */
 export async function bootInstance(
   world: ActionWorld,
@@ -240,10 +241,11 @@ const stopFound = async (
   args: NodeVerbs['instance.stop']['args'],
 ): Promise<NodeVerbs['instance.stop']['result']> => {
   if (guest) world.stopping(args.instance);
-  // Call the driver even if there is no guest. The keeper may have ended the guest while the agent was down,
-  // and its tap devices and sockets are then still there.
+  // Call the driver even if there is no guest. The host's supervisor process (the keeper) may have ended the
+  // guest while the agent was down, and the guest's tap devices and sockets are then still there.
   const timeout_ms = guest ? args.timeout_ms : 0;
-  // Even a forced stop keeps the replicas in sync, because an instance cannot fail over during a resync.
+  // Pause the guest before it is ended, even in a forced stop, so that its writes reach both replicas and
+  // they stay in sync. Otherwise a resync would be needed, during which the instance cannot fail over.
   const pause_first =
     timeout_ms > 0 || ((guest?.state === 'running' || guest?.state === 'shutdown') && args.cleanup !== true);
   const replicas = await world.generations.aroundStop(args.instance, () =>
@@ -396,8 +398,8 @@ export function osRunOf(
   script: 'create' | 'rename' | 'export' | 'import',
 ): OsRun {
   const instance = instanceOf(world, args.instance);
-  // Leave out the state disks (those with a `role`). They are matched by position, because the disks may be
-  // new ones that replace the instance's disks in the same order.
+  // Leave out the disks for UEFI variables and TPM state, which have a `role`. They are matched by position,
+  // because the disks may be new ones that replace the instance's disks in the same order.
   const disks = all_disks.filter((_disk, at) => !world.state.get('disks', instance.disks[at] ?? '')?.role);
   const cluster = world.state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
@@ -443,8 +445,9 @@ export async function runOs(
   try {
     if (!args.disks && hasClients(instance)) await evictClients(world, instance, ctx.signal);
     const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
-    // A script that writes to local disks is not fenced. No other host can take those disks over, so fencing
-    // would risk a reset of the host for nothing.
+    // Fencing kills the script if this node loses its lease, and resets the host if that fails. A script that
+    // writes to local disks is not fenced: no other host can take those disks over, so fencing would risk a
+    // reset for nothing.
     const is_fenced = disks.length > 0 && !isLocal(instance.disk_template);
     let lines = 0;
     await act(

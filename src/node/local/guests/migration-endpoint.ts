@@ -1,9 +1,9 @@
 /**
  * Serves the calls that the source node of a live migration makes to this node, the target. The main call
  * returns the endpoint at which the incoming guest waits, and the migration key. Only the source node is
- * answered, and only while the applied state records the migration. The key is sent only over the mesh, which
- * is private. During a post-copy migration, the source can also ask the running guest to listen again, and
- * already has the key by then.
+ * answered, and only while the applied state records the migration. The key is sent only over the encrypted
+ * connections between the nodes (the mesh). During a post-copy migration, the source can also ask the running
+ * guest to listen again, and already has the key by then.
  */
 
 import type { StateView } from '../../../config/api.ts';

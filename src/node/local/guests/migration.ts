@@ -1,6 +1,7 @@
 /**
  * The node actions of a live migration (docs/internals/fencing.md). "The copy" is the guest process on the
- * target node. The Raft log determines what each side may do:
+ * target node. An `epoch` is a counter that rises when the instance changes its owner, and a `boot` counts
+ * the boots of a node. The Raft log determines what each side may do:
  * - While the migration is recorded, the copy may wait and receive the guest's state, and neither side may
  *   resume the guest.
  * - Once the instance has been handed over to the target node, the guest resumes there.
@@ -135,8 +136,8 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const refusal = await world.memory.launch(driver, copy, least_mib ?? guest.memory_mib, signal, (sized) =>
     featureOf(driver, 'migration').receive(sized, with_disks, address, port, postcopy, blank_disks),
   );
-  // It is safe to record the storage clients only now, because the incoming guest stays paused until after
-  // this step.
+  // The clients of storage such as Ceph must be recorded before they write, so that they can be fenced later.
+  // It is safe to record them this late, because the incoming guest stays paused until after this step.
   const opened = heldDisks(world.state, instance).filter(({ spec }) => paths.has(spec.uuid));
   if (hasClients(instance)) await clientRecorder(world, opened)?.();
   const result = refusal === null ? null : { no_postcopy: refusal };
@@ -234,8 +235,8 @@ export const sendInstance: Actions['instance.send'] = async (
     ctx.signal,
   );
   const [differs, problem] = await Promise.all([
-    // These two calls both need the guest's monitor. The check of the replicas is more important, so it runs
-    // first.
+    // These two calls both need the guest's QEMU monitor. The check that all writes have reached both
+    // replicas is more important than sending the dirty bitmaps for backups, so it runs first.
     proveDrained(world, instance, driver).then(async (found) => {
       await sendChanges(world, instance, migration.node, endpoint.key);
       return found;
@@ -263,8 +264,8 @@ export function ours(world: ActionWorld, uuid: string, epoch: number): Instance 
 
 export const stayInstance: Actions['instance.stay'] = async (world, { instance: uuid, epoch }) => {
   const instance = ours(world, uuid, epoch);
-  // The instance was assigned to another node in the meantime. The lease guard ends whatever is left of its
-  // guest here.
+  // The instance was assigned to another node in the meantime. This host's fencing code (the lease guard)
+  // ends whatever is left of its guest here.
   if (!instance) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const lives = async () =>

@@ -1,6 +1,6 @@
 /**
- * What this node reports to the leader with each lease renewal: resources, guests, health and storage
- * problems.
+ * Collects what this node reports to the leader with each heartbeat (lease renewal): resources, guests,
+ * health and storage problems.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,4 +1,7 @@
-/** Determines how far a guest that was just started has got with booting. */
+/**
+ * Determines how far a guest that was just started has got with booting: whether it has written to a disk,
+ * and whether its guest agent answers.
+ */
 
 import type { Instance } from '../../../config/model.ts';
 import type { GuestDetails } from '../../../drivers/hypervisor/types.ts';

@@ -1,7 +1,8 @@
 /**
- * Releases the resources that a guest held on this host if it ended without a job stopping it. For example,
- * the keeper, the OOM killer or a restart of the keeper may have ended it, possibly while the agent was down.
- * The resources are listed in docs/internals/fencing.md, "What a killed guest leaves".
+ * Releases the resources that a guest held on this host, such as its tap devices and active disks, if it
+ * ended without a job stopping it. For example, the OOM killer or the keeper (the host's supervisor process)
+ * may have ended it, or the keeper may have restarted, possibly while the agent was down. The resources are
+ * listed in docs/internals/fencing.md, "What a killed guest leaves".
  */
 import type { StateView } from '../../../config/api.ts';
 import type { GuestRemains, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -75,7 +76,8 @@ export function createRemainsLoop(deps: RemainsDeps): RemainsLoop {
   }
 
   function nextTask(entry: Entry): Task | null {
-    // This needs no lease: a host that is cut off must stop announcing the guest's routes.
+    // Disconnecting the guest's NICs does not wait for a lease, because a host that is cut off from the
+    // cluster must also stop announcing the guest's routes.
     if (!entry.is_disconnected) return 'disconnect';
     if (!deps.isCurrent()) return null;
     const instance = state.get('instances', entry.uuid);

@@ -1,4 +1,6 @@
-/** Follows the space of the shared pools that this node uses, such as its Ceph pool. */
+/**
+ * Monitors the total and free space of the shared storage pools that this node uses, such as its Ceph pool.
+ */
 
 import { sharedPoolTemplates } from '../../../config/disk-templates.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -6,7 +8,10 @@ import type { LiveNode, SharedPoolSpace } from '../../../ops/types.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { PoolDeps } from './pools.ts';
 
-/** The maximum length of a problem text. It is limited because the text is sent with every lease renewal. */
+/**
+ * The maximum length of a problem text. It is limited because the text is sent to the leader with every
+ * heartbeat.
+ */
 const problem_length = 300;
 
 /**

@@ -13,7 +13,7 @@ import { startTask } from '../../../runtime/task.ts';
 export type StorageProblem = ErrorInfo & { readonly text: string };
 
 export interface StorageWatch {
-  /** One sentence for each directory that does not work. */
+  /** Returns a problem, with a one-sentence description, for each directory that does not work. */
   problems(): readonly StorageProblem[];
   stop(): void;
 }
@@ -26,7 +26,10 @@ export interface StorageWatchDeps {
   onChange(text: string): void;
 }
 
-/** With the 30 s that a test may take, a directory that hangs is reported within a minute. */
+/**
+ * The interval between tests. A test times out after 30 s, so a directory that hangs is reported within a
+ * minute.
+ */
 const every_ms = 15_000;
 
 export function createStorageWatch({ env, probe, directories, onChange }: StorageWatchDeps): StorageWatch {

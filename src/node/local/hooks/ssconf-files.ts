@@ -1,7 +1,8 @@
 /**
- * Maintains Ganeti's `ssconf_*` files in `ssconf/` under the run directory. The files reflect this node's
- * state, and Skein itself never reads them. A reboot deletes them, so they never describe a cluster with
- * which this host has had no contact since it booted.
+ * Maintains Ganeti's `ssconf_*` files in `ssconf/` under the run directory. These text files give scripts
+ * facts about the cluster, such as its nodes and its master. The files reflect this node's state, and Skein
+ * itself never reads them. A reboot deletes them, so they never describe a cluster with which this host has
+ * had no contact since it booted.
  */
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

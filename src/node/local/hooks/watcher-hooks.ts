@@ -1,6 +1,7 @@
 /**
- * Periodically runs the `watcher` hook scripts on this node, as Ganeti's watcher does on each of its runs.
- * They do not run while the watcher is paused. Nothing waits for them.
+ * Periodically runs the `watcher` hook scripts on this node, as Ganeti's watcher (its periodic repair job)
+ * does on each of its runs. They do not run while an administrator has paused the watcher. Nothing waits for
+ * them.
  */
 import type { StateView } from '../../../config/api.ts';
 import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
@@ -11,7 +12,10 @@ import type { Env } from '../../../runtime/env.ts';
 const pause_ms = 5 * 60_000;
 const never = new AbortController().signal;
 
-/** Returns a function to call at every lease renewal. It runs the scripts if the interval has passed. */
+/**
+ * Returns a function to call at every heartbeat (lease renewal) of this node. It runs the scripts if the
+ * interval has passed.
+ */
 export function createWatcherHooks(
   env: Pick<Env, 'log' | 'now_ms' | 'wall_s'>,
   state: Pick<StateView, 'get'>,

@@ -1,7 +1,7 @@
 /**
- * The CD-ROMs that Skein provides: an ISO from the catalog in the first drive, and another or the cloud-init
- * volume in the second. Each host has its own files, so their paths are filled in at every start and
- * migration.
+ * Provides the CD-ROMs of a guest. The first drive holds an ISO from the image catalog, and the second holds
+ * another ISO or the cloud-init volume (`seed`). Each host has its own files, so their paths are filled in at
+ * every start and migration.
  */
 
 import {

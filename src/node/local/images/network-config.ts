@@ -19,7 +19,8 @@ const fallback_metric = 2000;
 const withPrefix = ({ ip, prefix_length }: GuestAddress): string => `${ip}/${prefix_length}`;
 
 /**
- * The DNS settings of a subnet in version 1. The instance's own name servers replace those of its network.
+ * Returns the DNS settings of a subnet in version 1 of the format. The instance's own name servers (`dns`)
+ * replace those of its network (`resolver`).
  */
 export function subnetDns(dns: readonly string[], resolver: Resolver | undefined): object {
   if (dns.length > 0) return { dns_nameservers: dns };

@@ -1,6 +1,6 @@
 /**
- * Writes an OS image to a disk of an instance whose guest is not running. The writing is fenced in the same
- * way as a restore.
+ * Writes an OS image to a disk of an instance whose guest is not running. Unless the disk is local, the
+ * writing process is fenced: it is killed if this node loses its lease, so it cannot write after a failover.
  */
 import { isLocal } from '../../../config/disk-templates.ts';
 import type { ImagePiece } from '../../../drivers/image/types.ts';
@@ -44,14 +44,16 @@ export const writeOsImage: Actions['os.image'] = async (world, { instance: uuid,
   await needNoGuest(world, instance);
   const task = imageTask(ctx);
   const source = isImageLocation(image) ? image : await cachedImage(world, image, task);
-  // The job does not lock the image, so another project may have taken its name since the job began.
+  // Check again that the image is shared or belongs to the instance's project. The job does not lock the
+  // image, so another project may have added an image under this name since the job began.
   const owner = typeof source === 'string' ? undefined : source.project;
   if (owner !== undefined && owner !== instance.project) throw new Error(`there is no image ${image}`);
   if (disk === undefined && hasClients(instance)) await evictClients(world, instance, ctx.signal);
   await imageDriver(world.drivers).open(source, spec.size * bytes_per_mib, task, (opened) =>
     withActiveDisks(world, [placed], async () => {
       ctx.signal.throwIfAborted();
-      // This comes after the checks, so that an image which is refused leaves the secondary replicas in sync.
+      // `ownDisks` marks the secondary replicas as out of sync. It comes after the checks of the image, so
+      // that a refused image leaves the replicas in sync.
       if (disk === undefined) await ownDisks(world, instance);
       if (opened.kind === 'stream') return writePieces(world, placed, opened.pieces, ctx);
       const record = clientRecorder(world, [placed]);

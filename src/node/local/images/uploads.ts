@@ -16,8 +16,8 @@ export const upload_statuses = ['incomplete', 'complete', 'adding', 'added', 'fa
 
 export interface UploadStatus extends Omit<Upload, 'mtime' | 'project_uuid'> {
   /**
-   * The name of the upload's project, or null if it has none. If the project was removed, this is its UUID,
-   * so that the image cannot become a shared image.
+   * The name of the upload's project, or null if it has none. If the project was removed, this is its UUID
+   * and not null, because null would make the image available to all projects.
    */
   readonly project: string | null;
   readonly node: string;

@@ -1,7 +1,8 @@
 /**
- * The interface through which the rest of the agent uses automatic ballooning. It does nothing if the
- * ballooning policy is off and no guest is shrunk. It stores nothing on disk: the hypervisor driver keeps
- * each guest's balloon target, and a restarted agent tests the balloons again.
+ * The interface through which the rest of the agent uses automatic ballooning. Ballooning works in rounds,
+ * each of which measures memory and adjusts the sizes of the guests. It does nothing if the ballooning policy
+ * is off and no guest is shrunk. It stores nothing on disk: the hypervisor driver keeps each guest's balloon
+ * target, and a restarted agent tests the balloons again.
  */
 import { fillBeParams } from '../../../config/params.ts';
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
@@ -15,7 +16,10 @@ import { watchShrinking } from './shrink-watch.ts';
 
 const round_interval_ms = 2_000;
 const poll_ms = 500;
-/** This is long enough for a previously started guest to boot and load its balloon driver. */
+/**
+ * How long a starting guest waits for memory while the other guests free none. This is long enough for a
+ * previously started guest to boot and load its balloon driver.
+ */
 const admit_timeout_ms = 180_000;
 const follow_timeout_ms = 60_000;
 const max_waiting = 1_000;

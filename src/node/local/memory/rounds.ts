@@ -23,7 +23,10 @@ export interface RoundsDeps extends SurveyDeps {
   propose(command: Command): Promise<void>;
 }
 
-/** A guest that waits for memory. If it is running already, the request replaces its claim. */
+/**
+ * A guest that waits for memory. If it is running already, the request is its new total size, and its present
+ * memory is not counted separately.
+ */
 export interface Waiting extends Request {
   readonly uuid: string;
   readonly name: string;

@@ -1,6 +1,6 @@
 /**
- * Measures the memory of this host and of its guests, and keeps what is known about each balloon between
- * rounds.
+ * Measures the memory of this host and of its guests for automatic ballooning. From one measurement to the
+ * next, it keeps track of whether each guest's balloon works.
  */
 import type { StateView } from '../../../config/api.ts';
 import { fillBeParams } from '../../../config/params.ts';

@@ -59,7 +59,8 @@ function proofOf(before: Track, now: Omit<Track, 'proof' | 'since_ms'>, reading:
     return 'stuck';
   if (before.proof !== 'silent' && now_ms - now.progress.at_ms > stall_ms) return 'stuck';
   if (size_mib <= target_mib && target_mib < most_mib) return 'working';
-  // A guest that grows beyond its target has rebooted, or has taken its memory back.
+  // A working balloon keeps that status unless the guest has grown beyond its target. Such a guest has
+  // rebooted or has taken its memory back, and must be tested again.
   if (before.proof === 'working' && size_mib <= Math.max(before.size_mib, target_mib)) return 'working';
   return before.proof === 'stuck' && now_ms - before.since_ms < retest_ms ? 'stuck' : 'untested';
 }

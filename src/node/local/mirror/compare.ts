@@ -100,7 +100,10 @@ export async function compareCopies(
 const agreeOrZero = (a: string, b: string | undefined): boolean =>
   a === b || zero_hashes.includes(a) || zero_hashes.includes(b);
 
-/** The value for {@link CompareOptions.discards}. */
+/**
+ * Returns whether the guest's discard (TRIM) requests reach its disks. This is the value for
+ * {@link CompareOptions.discards}.
+ */
 export const mayDiscard = (state: StateView, instance: Instance): boolean =>
   fillHvParams(state.get('cluster', 'cluster')!, instance)['disk_discard'] === 'unmap';
 

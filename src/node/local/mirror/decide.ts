@@ -37,7 +37,7 @@ export interface MirrorView {
    * former one.
    */
   readonly same_pair: boolean;
-  /** Whether this host's limit on concurrent resyncs lets this disk resync now. */
+  /** Whether this disk may resync now. The number of concurrent resyncs on a host is limited. */
   readonly may_copy: boolean;
   /** Whether the primary replica has returned an I/O error that the Raft log does not record yet. */
   readonly newly_failed: boolean;
@@ -107,7 +107,8 @@ export function decideMirror(view: MirrorView): MirrorAct {
   // The job is `none` if the agent that was creating it died halfway.
   const is_job_lost = view.job === 'none' || view.growth === 'overdue';
   const needs_new_job = is_job_lost || !view.same_pair;
-  // A new job shows the guest the new space, and the zeroing would erase what it wrote there.
+  // The disk has grown, and its new space may still be being zeroed. A new mirror job would show the guest
+  // that space, and the zeroing would erase what the guest wrote there.
   if (needs_new_job && view.growth === 'waiting') return null;
   if (needs_new_job && may_release) return 'renew';
   if (is_job_lost && !view.in_sync && !view.needs_second) return 'alone';

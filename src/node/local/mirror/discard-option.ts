@@ -5,11 +5,11 @@ import type { ActionWorld } from '../../base/steps/types.ts';
 import type { MirroredDisk } from './disks.ts';
 
 /**
- * Returns the part of a guest's mirror settings that allows discards. Two things must support discards. The
- * feature level shows that the secondary's host is upgraded, wherever the replica moves later. This host's
- * disk gate is checked separately, because a gate process can outlive an upgrade. The disk must already be
- * known to the gate. The gate sends discards as writes of zeros, which every version of the secondary's gate
- * can execute.
+ * Returns the part of a guest's mirror settings that allows discards (TRIM). Both hosts must support
+ * discards. The cluster's feature level shows that the secondary's host is upgraded, wherever the replica
+ * moves later. This host's disk gate, the process that forwards the writes to the secondary, is checked
+ * separately, because that process can outlive an upgrade. The disk must already be known to the gate. The
+ * gate sends discards as writes of zeros, which every version of the secondary's gate can execute.
  */
 export async function discardOption(
   { state, drivers }: Pick<ActionWorld, 'state' | 'drivers'>,

@@ -1,4 +1,8 @@
-/** Carries out what decide.ts has decided for one mirrored disk. */
+/**
+ * Carries out what decide.ts has decided for one mirrored disk. The disk gate is the process on this host
+ * that forwards the guest's writes to the secondary replica. A disk's epoch is a counter in the Raft log that
+ * rises when a replica goes out of sync.
+ */
 
 import { recordedGeneration } from '../../../config/disks/generations.ts';
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
@@ -20,7 +24,7 @@ import { follow_method } from './follow.ts';
 import { beginSwitch } from './growth.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 
-/** One disk of a guest that runs here. */
+/** A mirrored disk of a guest that runs on this host, with what is needed to act on it. */
 export interface MirrorTarget {
   readonly driver: HypervisorDriver;
   readonly mirrored: MirroredDisk;

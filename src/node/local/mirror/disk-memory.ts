@@ -1,6 +1,7 @@
 /**
- * The state that the mirror loop keeps about a disk between passes. It is only a cache, so losing it never
- * endangers data.
+ * The state that the mirror loop (loop.ts, which keeps the replicas of this host's guests in sync) keeps
+ * about a disk between passes. It is only a cache, so losing it never endangers data. A disk's epoch is a
+ * counter in the Raft log that rises when a replica goes out of sync.
  */
 
 import type { Disk } from '../../../config/model.ts';
@@ -49,8 +50,8 @@ export interface DiskMemory {
    */
   problem: string;
   /**
-   * The secondary replica's last series of storage errors while out of sync. A completed resync or a
-   * replacement clears it.
+   * The secondary replica's last series of storage errors while it was out of sync, or null. A completed
+   * resync or a replacement of the replica clears it.
    */
   failing: Failing | null;
   /** How long to wait before a retry after the next failure to write the secondary replica. */
@@ -61,8 +62,8 @@ export interface DiskMemory {
    */
   setbacks: Setbacks | null;
   /**
-   * The owner's epoch in which the primary replica returned an error to the guest, or 0 if it has returned
-   * none.
+   * The instance's ownership counter (`owner.epoch`) at the time when the primary replica returned an error
+   * to the guest, or 0 if it has returned none.
    */
   failed_in: number;
   /**
@@ -83,8 +84,8 @@ export interface MirrorLeft {
    */
   readonly problem?: string;
   /**
-   * This is set once the secondary replica has kept failing for as long as repair waits for a lost host. The
-   * value is `mirror.since`, which identifies the pair of replicas.
+   * Set once the secondary replica has kept failing for as long as automatic repair waits before it replaces
+   * the replica of a lost host. The value is `mirror.since`, which identifies the pair of replicas.
    */
   readonly keeps_failing?: number;
   readonly stalled?: true;

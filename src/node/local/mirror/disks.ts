@@ -24,8 +24,8 @@ export interface MirroredDisk {
 }
 
 /**
- * Returns the instance's disks in order if Skein's own disk gate replicates them, and otherwise an empty
- * list.
+ * Returns the instance's disks in order if Skein replicates them itself, through its disk gate process, and
+ * otherwise an empty list.
  */
 export function mirroredDisks(state: Pick<StateView, 'get'>, instance: Instance): readonly MirroredDisk[] {
   return usesDiskGate(instance.disk_template) ? replicatedDisks(state, instance) : [];
@@ -96,14 +96,17 @@ export function resyncRate(state: Pick<StateView, 'get'>, { disk }: MirroredDisk
   return Number(paramsOfDisk(state, disk, node_uuid)['resync-rate']) * 1024;
 }
 
-/** Whether the guest must stop writing to this disk's secondary replica, because of a planned shutdown. */
+/**
+ * Returns whether the guest must stop writing to this disk's secondary replica, because a planned shutdown is
+ * about to take away that replica's host or the cluster's quorum.
+ */
 export function isSecondaryLeaving(state: StateView, { instance, mirror }: MirroredDisk): boolean {
   return mirror.nodes.some((node) => node !== instance.owner.node && secondaryLeaves(state, node));
 }
 
 /**
- * Returns the part of a guest's mirror settings that makes it forward its flushes, if the feature level
- * allows that.
+ * Returns the part of a guest's mirror settings that makes it forward its flushes to the secondary replica.
+ * The result is empty until the cluster's feature level shows that all hosts support that.
  */
 export function flushOption(
   state: StateView,

@@ -14,7 +14,7 @@ import { hasGuest } from './guest-here.ts';
 
 /**
  * Maps a disk's UUID to the epoch that the current start has created while the secondary replica still had
- * every write.
+ * every write. A disk's epoch is a counter that rises whenever its secondary is marked as out of sync.
  */
 export type FreshEpochs = Map<string, number>;
 
@@ -35,7 +35,8 @@ export function isSecondaryComplete(
 /**
  * Marks the secondary replicas as in sync again. The caller must be sure that the hypervisor has not written
  * to the disks. It never rejects.
- * @param check Throws if the start's step is over, because another start may then have used the same epoch.
+ * @param check Throws if the job step that starts the guest is over, because another start may then have
+ * written in the same epoch.
  */
 export async function restoreSecondaries(
   world: ActionWorld,
@@ -53,8 +54,8 @@ export async function restoreSecondaries(
   );
   try {
     for (const { disk, mirror } of unwritten) {
-      // After this call, any writer must raise the disk's epoch first. The `mirror-in-sync` entry below would
-      // then be refused.
+      // Withdraw the permission to write without the secondary in this epoch. After that, any writer must
+      // raise the disk's epoch first, and the `mirror-in-sync` entry below would then be refused.
       await drivers.mirror.withdraw(disk.uuid, mirror.epoch);
       if (await hasGuest(world, uuid)) return;
       await drivers.mirror.close(disk.uuid, mirror.epoch);

@@ -5,8 +5,8 @@
 
 export interface Failing {
   /**
-   * Identifies the pair of replicas that failed, by the disk epoch in which they became a pair
-   * (`mirror.since`).
+   * Identifies the pair of replicas that failed. It is the disk's `mirror.since`, which changes when a
+   * replica is replaced.
    */
   readonly pair: number;
   readonly first_ms: number;

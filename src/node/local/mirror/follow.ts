@@ -1,8 +1,8 @@
 /**
  * The secondary node's side of a mirrored disk. To "follow" is to accept the primary node's writes into the
- * local replica. This node follows on request, if its own applied state agrees on the instance's owner and
- * the disk's epoch. It always refuses while a guest of the instance is left here from an earlier ownership,
- * because that guest has the replica open.
+ * local replica. This node follows on request, if its own applied state agrees on the instance's owner and on
+ * the disk's epoch, a counter that rises when a replica goes out of sync. It always refuses while a guest of
+ * the instance is left here from an earlier ownership, because that guest has the replica open.
  */
 
 import { faultOn, isAbsent } from '../../../config/disks/generations.ts';
@@ -24,15 +24,16 @@ const poll_ms = 20;
 export interface FollowDeps extends CheckDeps {
   readonly mesh: Pick<Mesh, 'handle'>;
   /**
-   * False while the data directory may be an old copy. Its state and its fenced epochs would then admit a
-   * former primary.
+   * Returns false while this node's data directory may have been restored from an old copy. Its state, and
+   * its record of the epochs that may no longer write, would then be outdated and would admit a former
+   * primary.
    */
   isVerified(): boolean;
 }
 
 /**
  * The checks that must pass before another host may write to a replica on this node. `from` is that host's
- * member number.
+ * Raft member ID.
  */
 export interface Follower {
   followed(from: number, ask: SyncAsk): MirroredDisk;
@@ -40,8 +41,8 @@ export interface Follower {
 }
 
 /**
- * Answers {@link follow_method} with the address and identity of this host's disk gate, which receives the
- * writes.
+ * Answers {@link follow_method} with the address and identity of this host's disk gate, the process that
+ * receives the writes.
  */
 export function serveFollow(deps: FollowDeps): Follower {
   const { env, state, drivers, mesh, node_uuid } = deps;
@@ -97,8 +98,9 @@ export function serveFollow(deps: FollowDeps): Follower {
   }
 
   /**
-   * Also checks the replica's generation. The primary skips the data that it has sent before, so this must
-   * still be the replica that received that data.
+   * Like `ready`, but also checks the replica's generation, a number stored with it that reveals a restored
+   * older copy. The primary skips the data that it has sent before, so this must still be the replica that
+   * received that data.
    */
   async function readyAndCurrent(
     from: number,

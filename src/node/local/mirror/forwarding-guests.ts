@@ -4,9 +4,10 @@ import { hypervisorOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 
 /**
- * Lists the guests on this host that would hang after a downgrade to an older release. That release's disk
- * gate would never answer their flushes, or its agent would not handle the disk errors that pause them. A
- * guest that cannot be queried is listed too.
+ * Lists the names of the guests with mirrored disks on this host that would hang after a downgrade to an
+ * older release. That release's disk gate (the process that replicates the writes) would never answer their
+ * flushes, or its agent would not handle the disk errors that pause them. A guest that cannot be queried is
+ * listed too.
  */
 export async function forwardingGuests(
   { state, drivers, node_uuid }: ActionWorld,

@@ -1,7 +1,7 @@
 /**
  * Gives a running guest the new size of a mirrored disk (docs/internals/mirror.md, "Growing, adding and
- * removing disks"). The old mirror job first brings the secondary up to date, and is then replaced without a
- * pass over the disk.
+ * removing disks"). QEMU's old mirror job first brings the secondary replica up to date, and is then replaced
+ * by a job for the new size, without copying or comparing the whole disk.
  */
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -30,8 +30,8 @@ const catch_up_ms = 30_000;
 const max_attempts = 3;
 
 /**
- * Returns the state of the disk's growth. It never waits for the storage, because the same pass of the mirror
- * loop may have to release stalled writes.
+ * Returns the state of the disk's growth. It never waits for the storage, because the caller (a pass of
+ * loop.ts) may also have to let stalled writes complete without the secondary.
  */
 export function observeGrowth(
   deps: MirrorLoopDeps,
@@ -77,7 +77,7 @@ async function checkVolume(
 
 /**
  * Replaces the mirror job with one for the new size. This runs in the background: if the secondary stalls,
- * pausing the guest has to wait until the mirror loop releases the writes.
+ * pausing the guest has to wait until loop.ts lets the pending writes complete without the secondary.
  */
 export function beginSwitch({ env }: MirrorLoopDeps, { driver, mirrored, memory }: MirrorTarget): void {
   const { instance, disk } = mirrored;

@@ -88,8 +88,8 @@ async function isIsolated(
 }
 
 /**
- * Stops the disk gate from relaying the guest's writes to the secondary. The sockets of the killed process
- * stay open, and may still contain writes.
+ * Stops the disk gate, the process that forwards writes, from relaying the guest's writes to the secondary.
+ * The sockets of the killed process stay open, and may still contain writes.
  */
 async function holdGates(world: ActionWorld, uuid: string): Promise<void> {
   const { state, drivers } = world;

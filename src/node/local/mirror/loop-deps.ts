@@ -1,4 +1,7 @@
-/** The dependencies that the parts of the mirror loop (loop.ts) share. */
+/**
+ * The dependencies that are shared by the parts of the mirror loop (loop.ts), which keeps the replicas of
+ * this host's mirrored disks in sync.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -16,8 +19,9 @@ export interface MirrorLoopDeps {
   readonly node_uuid: string;
   readonly boot: number;
   /**
-   * Returns null if this node has a recently renewed lease and has applied the Raft index of a recent grant,
-   * and otherwise the obstacle.
+   * Returns null if this node's lease from the leader was renewed recently, and the node has applied the Raft
+   * log up to the index that a recent renewal named. Its state is then up to date. Otherwise it returns the
+   * reason why not.
    */
   mayStart(): string | null;
   readonly ask: AskNode;

@@ -84,7 +84,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     within(env.after, drivers.mirror.status(), poll_timeout_ms, 'querying the disk gate');
 
   async function poll(): Promise<void> {
-    // The replica may be on a failed disk, which has its own problem.
+    // A failure to remove a replaced replica is only logged, and does not count as a failure of this task.
+    // The replica may be on a failed disk, which is reported separately.
     await removeStaleReplicas(deps).catch((error: Error) => {
       if (!signal.aborted) env.log('warn', 'cannot remove a stale replica yet', { error: error.message });
     });
@@ -128,7 +129,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       const { uuid } = mirrored.disk;
       // The guest does not have this disk yet. The step that plugs it sets up the gate.
       if (jobs?.some((job) => job.disk === uuid) === false) continue;
-      // The gate may have been released during the query, which makes the answer obsolete.
+      // Skip the disk if its epoch (a counter that rises when a replica goes out of sync) has changed during
+      // the query. The gate may then have been released, which makes the hypervisor's answer obsolete.
       if (state.get('disks', uuid)?.mirror?.epoch !== mirrored.mirror.epoch) continue;
       reconcileDisk(
         deps,
@@ -217,7 +219,10 @@ function ownMirrored({ state, node_uuid, boot }: MirrorLoopDeps): readonly Insta
     .filter(({ disk_template }) => usesDiskGate(disk_template));
 }
 
-/** Returns the guests of the `owned` instances that run on this host at their current epoch. */
+/**
+ * Returns the guests of the `owned` instances that run on this host, except those that are left over from an
+ * earlier ownership and so have an old `epoch`.
+ */
 async function runningGuests(
   { env, state, drivers, onPowerOff }: MirrorLoopDeps,
   owned: readonly Instance[],

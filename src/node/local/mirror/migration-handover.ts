@@ -60,8 +60,8 @@ export async function mirrorAfterMigration(world: ActionWorld, uuid: string): Pr
     await within(world.env.after, all(), mirror_patience_ms, 'connecting the secondary replicas');
     return sockets;
   } catch (error) {
-    // Calls that are still running are harmless. Their disk epoch ends when the Raft log lets this host
-    // continue alone.
+    // Calls that are still running after the timeout are harmless. They name the disk's current epoch, a
+    // counter that rises when the Raft log lets this host continue alone, and have no effect on later epochs.
     world.env.log('warn', 'a guest continues without its secondary replicas', {
       instance: instance.name,
       error: (error as Error).message,

@@ -1,8 +1,9 @@
 /**
  * Prepares mirrored disks before a guest starts or resumes here, or before one of Skein's programs writes
- * them. Afterwards the Raft log lists only this host's replicas as in sync, the disk's epoch allows writing
- * them without the secondary, and no other host can write them. The secondary replicas resync later, while
- * the guest runs (loop.ts) or while it is stopped (stopped-loop.ts).
+ * them. Afterwards the Raft log lists only this host's replicas as in sync, and no other host can write them.
+ * They may then be written without the secondary during the disk's current epoch, a counter that rises
+ * whenever the secondary is marked as out of sync. The secondary replicas resync later, while the guest runs
+ * (loop.ts) or while it is stopped (stopped-loop.ts).
  */
 import type { Command } from '../../../config/commands.ts';
 import { isUnwritten } from '../../../config/disks/generations.ts';
@@ -45,9 +46,9 @@ export async function prepareMirrors(
   const sockets = new Map<string, GuestMirror>();
   const { mirror } = world.drivers;
   const instance = world.state.get('instances', uuid);
-  // If the primary replica failed before a `cluster recover`, an administrator must choose a replica. The
-  // recovery has already marked the secondary out of sync, so no proposal follows that could be refused. The
-  // check must be made here.
+  // If the primary replica failed before a `cluster recover`, an administrator must choose which replica to
+  // keep. That must be checked here: the recovery has already marked the secondary out of sync, so this
+  // function proposes no Raft log entry that could be refused instead.
   const choice = instance && openChoice(world.state, instance);
   if (choice) throw new Error(choice);
   // `close` blocks writes from the previous primary, even if its process is still running. It can run

@@ -1,4 +1,7 @@
-/** One pass over one mirrored disk: observe it, decide, and carry out one action with a time limit. */
+/**
+ * Handles one mirrored disk in one pass of the mirror loop (loop.ts). It observes the disk, lets decide.ts
+ * choose an action, and carries out that action with a time limit.
+ */
 
 import { faultOn } from '../../../config/disks/generations.ts';
 import { soundNodeIn } from '../../../config/ha/good-replica.ts';
@@ -108,8 +111,9 @@ async function decideAndAct(
   const { uuid } = mirrored.disk;
   const job = jobs?.find((one) => one.disk === uuid);
   memory.job = job ?? memory.job;
-  // QEMU does not see a read error of the gate. If the error were not noted here, the stall would be blamed
-  // on the secondary, which has the good replica.
+  // The disk gate, which forwards writes to the secondary, has failed to read the primary replica. QEMU does
+  // not see that error. If it were not noted here, the stall would be blamed on the secondary, which has the
+  // good replica.
   if (gate?.read_failed && gate.epoch === mirrored.mirror.epoch)
     memory.failed_in = mirrored.instance.owner.epoch;
   if (gate?.mode === 'relay' && gate.waiting_ms > 0)

@@ -1,4 +1,7 @@
-/** Removes this host's replicas that were replaced by replicas on another host, and are not kept any more. */
+/**
+ * Removes this host's stale replicas. These are replicas of mirrored disks that were replaced by replicas on
+ * another host, and are no longer kept as a fallback.
+ */
 
 import { isReleasedOn } from '../../../config/disks/kept-replicas.ts';
 import type { Disk } from '../../../config/model.ts';

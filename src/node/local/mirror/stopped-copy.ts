@@ -31,9 +31,10 @@ export interface CopyPosition {
 }
 
 /**
- * The caller must ensure that any writer raises the disk's epoch first, so that the data cannot change
- * unnoticed.
- * @returns false if the copy stopped early because `mayGoOn` returned false.
+ * Copies the blocks that differ to the secondary replica, starting at `position`. The caller must ensure that
+ * any writer first raises the disk's epoch (its change counter in the Raft log), so that the data cannot
+ * change unnoticed.
+ * @returns False if the copy stopped early because `mayGoOn` returned false.
  */
 export async function copyToSecondary(
   { env, state, drivers, volumes, node_uuid, ask }: Omit<MirrorLoopDeps, 'boot'>,
@@ -96,7 +97,8 @@ export function serveStoppedCopies(
   mesh.handle('mirror.sync-begin', async (from, ask) => {
     await follower.ready(from, ask);
     const { disk, spec } = admitted(from, ask);
-    // Close the gate first, because a write of the last guest may still be on its way through it.
+    // First close this host's disk gate, the process that receives a guest's replicated writes, because a
+    // write of the last guest may still be on its way through it.
     await drivers.mirror.close(disk.uuid, ask.epoch);
     const storage = storageOf(drivers, disk.dev_type);
     const { exists, path, size } = await storage.info(spec);

@@ -24,7 +24,10 @@ import { isUsedByJob } from './used-by-job.ts';
 const tick_ms = 2_000;
 const retry_max_ms = 60_000;
 
-/** The state of copying one disk in one epoch. */
+/**
+ * The state of copying one disk. It is valid for one epoch of the disk, which is a counter that anyone who
+ * wants to write the disk must raise first.
+ */
 interface Attempt extends CopyPosition {
   readonly epoch: number;
   problem: string;
@@ -62,7 +65,8 @@ export function createStoppedLoop(deps: Omit<MirrorLoopDeps, 'boot'>): MirrorLoo
       return true;
     });
     if (!is_withdrawn || (await hasGuest(deps, instance.uuid)) || !mayGoOn()) return false;
-    // After a failover, the former primary may still be writing through the gate.
+    // Stop accepting replicated writes on this host, because after a failover the former primary may still be
+    // sending some.
     await drivers.mirror.close(disk.uuid, mirror.epoch);
     return true;
   }

@@ -3,8 +3,9 @@ import type { Instance } from '../../../config/model.ts';
 import { instanceAwaitSync } from '../../../ops/opcodes/disk/instance-await-sync.ts';
 
 /**
- * Whether a job has locked the instance, and so may write its disks without raising their epoch. A job that
- * is only waiting for the resync is ignored.
+ * Returns whether a job has locked the instance. Such a job may write the instance's mirrored disks without
+ * raising their change counter (epoch), so background work on them must pause. A job that is only waiting for
+ * the resync is ignored.
  */
 export function isUsedByJob(state: StateView, { name, uuid }: Instance): boolean {
   const own = [`instance/${name}`, `instance/${uuid}`];

@@ -1,7 +1,8 @@
 /**
- * Observes whether the writes to this host's primary disks take the disk gate's fast path, for
- * `instance info`. It also probes the hypervisor's capabilities for every instance with a replica here, so
- * that the result is already cached when a failover needs it.
+ * Observes, for `instance info`, whether the writes to this host's primary disks take the fast path of the
+ * disk gate, the process that forwards them to the secondary replicas. It also probes the hypervisor's
+ * capabilities for every instance with a replica here, so that the result is already cached when a failover
+ * needs it.
  */
 import { cluster_key } from '../../../config/keys.ts';
 import { fillHvParams } from '../../../config/params.ts';
@@ -30,8 +31,8 @@ export function watchWritePaths(deps: Deps): () => Readonly<Record<string, Write
   let paths: Readonly<Record<string, WritePath>> = {};
   if (![...drivers.hypervisors.values()].some(({ mirror }) => mirror?.probe)) return () => paths;
   /**
-   * The cached mirror jobs, by disk and epoch. Caching is safe because a job is replaced only in a new epoch,
-   * before the gate starts relaying in that epoch.
+   * The cached mirror jobs, by disk UUID and the disk's epoch (its change counter). Caching is safe because a
+   * job is replaced only in a new epoch, before the gate starts relaying in that epoch.
    */
   let jobs = new Map<string, MirrorJob>();
   let [due_ms, probe_due_ms] = [0, 0];

@@ -14,8 +14,8 @@ const errors: ReadonlyMap<number, string> = new Map([
 ]);
 
 /**
- * Returns the secondary's write error, given why the disk gate's last connection ended, or '' for any other
- * reason.
+ * Returns the secondary's write error, or '' if there was none.
+ * @param reason Why the last connection that forwarded writes to the secondary has ended.
  */
 export function writeProblem(reason: string): string {
   const code = nbdErrorIn(reason);

@@ -1,6 +1,6 @@
 /**
- * Copies a guest's tracked connections to the target of its migration, so that its security groups still know
- * them.
+ * Copies the firewall's connection-tracking entries of a guest to the destination node of its migration, so
+ * that the guest's security groups still allow its established connections there.
  */
 import { nicFilter } from '../../../config/firewall/nic-filter.ts';
 import { networkOfNic } from '../../../config/firewall/policy.ts';

@@ -1,4 +1,7 @@
-/** Keeps this host's packet filters and network services for guests in line with the replicated state. */
+/**
+ * Keeps this host's packet filters for guest NICs, and its network services for guests (such as DHCP, DNS and
+ * NAT), in line with the replicated state.
+ */
 import type { TableName } from '../../../config/model.ts';
 import type { ReplicaApi } from '../../../consensus/api.ts';
 import type { AttachedNic } from '../../../drivers/network/filter/types.ts';
@@ -12,7 +15,10 @@ import type { Machine } from '../../base/store/machine.ts';
 import { createPlans } from './plans.ts';
 
 const repair_ms = 2_000;
-/** The removal of leftovers is retried, because Open vSwitch may start later than the agent. */
+/**
+ * The removal of leftover switch ports is retried at this interval, because Open vSwitch may start later than
+ * the agent.
+ */
 const leftovers_retry_ms = 30_000;
 const inputs: ReadonlySet<TableName> = new Set([
   'instances',
@@ -85,8 +91,8 @@ export function startNetworkLoop(deps: NetworkLoopDeps, networks: GuestNetworks)
         await networks.adopt(await runningNics());
         is_adopted = true;
       });
-    // Wait for the first lease. Until then, the state may be older than the rules that the previous agent
-    // process loaded.
+    // Apply the state only once this node has had a lease from the leader. Until then, the state may be older
+    // than the rules that the previous agent process loaded.
     is_following ||= is_adopted && deps.isCurrent();
   });
   // Networks and filters are updated independently. A migrated guest must not wait for the rules of other

@@ -49,15 +49,19 @@ export function overlayPlan(host: HostView, network: Network, vni: number): Over
 }
 
 /**
- * Returns whether the node can take part in private networks. Nodes on loopback addresses share one machine,
- * as in a lab, and must not change its network.
+ * Returns whether the node can take part in private networks, which connect guests across hosts through a
+ * tunnel. Nodes on loopback addresses share one machine, as in a test cluster (`skein lab`), and must not
+ * change that machine's network.
  */
 export function canTunnel(state: State, node_uuid: string): boolean {
   const node = state.get('nodes', node_uuid);
   return node !== undefined && ![node.primary_ip, node.secondary_ip].some(isLoopback);
 }
 
-/** Returns null if the cluster has no private network, or if this node cannot take part in one. */
+/**
+ * Returns this host's tunnel endpoint, those of all nodes, and the NAT settings. Returns null if the cluster
+ * has no private network, or if this node cannot take part in one.
+ */
 export function hostPlan(state: State, node_uuid: string): HostPlan | null {
   const networks = state.list('networks').filter(({ vni }) => vni !== undefined);
   if (networks.length === 0 || !canTunnel(state, node_uuid)) return null;

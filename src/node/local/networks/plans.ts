@@ -1,6 +1,6 @@
 /**
- * Computes from the replicated state which packet filters this host must enforce and which network services
- * it must provide. This file does no I/O.
+ * Computes from the replicated state which packet filters this host must enforce for guest NICs, and which
+ * services (such as DHCP, DNS and tunnels) it must provide for guest networks. This file does no I/O.
  */
 
 import { isBlocked, needsFilter, nicFilter } from '../../../config/firewall/nic-filter.ts';
@@ -69,7 +69,10 @@ function filterPlan(
   };
 }
 
-/** An instance's entries in the plans of networks, by the network's uuid. */
+/**
+ * An instance's NICs, as entries for the member lists of their networks. The key is the network's UUID, or
+ * null for NICs without a network.
+ */
 type Memberships = ReadonlyMap<string | null, readonly NetworkMember[]>;
 
 function membershipsOf(
@@ -83,8 +86,8 @@ function membershipsOf(
     ...(retired && { has_pending_change: true as const }),
   };
   const memberships = new Map<string | null, readonly NetworkMember[]>();
-  // If a NIC has several versions because of pending changes, the running guest usually has the oldest. So
-  // the retired versions come first.
+  // If a NIC was changed while its guest ran, its earlier versions are kept in `retired` until the next
+  // start. The running guest usually has the oldest version, so the retired versions come first.
   for (const nic of [...(retired?.nics ?? []), ...nics]) {
     const earlier = memberships.get(nic.network) ?? [];
     if (earlier.some(({ mac }) => mac === nic.mac)) continue;

@@ -1,4 +1,4 @@
-/** Tells other nodes what the filters of this host have allowed and dropped. */
+/** Tells other nodes which packets the packet filters of this host's guest NICs have allowed and dropped. */
 import type { ActionWorld } from '../../base/steps/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 

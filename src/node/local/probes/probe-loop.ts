@@ -40,7 +40,7 @@ const while_failing_ms = 15_000;
 const after_change_ms = 2_000;
 const hangs_after_ms = 45_000;
 const refresh_ms = 6_000;
-/** These limits keep the lease renewal, which carries the problems, small. */
+/** These limits keep the heartbeat to the leader, which carries the problems, small. */
 export const most_problems = 32;
 const max_chars = 500;
 
@@ -71,7 +71,10 @@ class RepeatedProbe {
   #running: Promise<void> | null = null;
   #refreshing: Promise<void> | null = null;
   #pause_ms = after_change_ms;
-  /** It has no name, because a probe reports its own failure and the time of its last result. */
+  /**
+   * The task that repeats the probe. It has no name, so it is not monitored like other background tasks: a
+   * probe reports its own failure and the time of its last result.
+   */
   readonly #task: Task;
 
   constructor(probe: Probe, deps: ProbeLoopDeps) {
@@ -101,7 +104,8 @@ class RepeatedProbe {
     try {
       if (!this.#deps.mayRun() || !this.probe.isOutdated?.()) return;
     } catch {
-      // Run the probe, which then reports the error. The error must not propagate into a lease renewal.
+      // If the check throws, run the probe, which then reports the error. The error must not propagate to the
+      // caller, which may be building this node's heartbeat.
     }
     this.checked_s = null;
     void this.#run(false);

@@ -1,6 +1,7 @@
 /**
- * Implements the `exchange` call, in which two sites tell each other their role for each replicated instance.
- * The calling site and the answering site process the reports in the same way.
+ * Implements the `exchange` call, in which two paired clusters (sites) tell each other their role for each
+ * replicated instance, such as primary or standby. The calling site and the answering site process the
+ * reports in the same way.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -19,9 +20,10 @@ const replicasOf = (state: TableReader, site: string): readonly SiteReplica[] =>
   state.list('site_replicas').filter((replica) => replica.site === site);
 
 /**
- * Returns the report about one instance. While a switch job is running, the instance is still reported as
- * primary. Guests stop in the reverse of their start order, so the other site must learn of all handovers of
- * a switch at once.
+ * Returns the report about one instance. While a job is moving guests to the other site (a switch), the
+ * instance is still reported as primary, even if it has already been handed over. The other site must learn
+ * of all handovers at once, because the guests stop in the reverse of the order in which they must start
+ * there.
  */
 function announced(state: TableReader, replica: SiteReplica): ReplicaReport {
   const report = reportOf(replica);

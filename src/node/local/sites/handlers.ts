@@ -1,4 +1,4 @@
-/** The handler of each call in protocol.ts. */
+/** Maps each call that a paired cluster (site) can make, as defined in protocol.ts, to its handler. */
 
 import { answerCompare } from './compare/exchange-needs.ts';
 import { exchange } from './exchange.ts';

@@ -1,6 +1,7 @@
 /**
- * Answers the other site's checks before and after a planned switch: what would keep its instances from
- * running or failing over at this site.
+ * Answers the checks that a paired cluster (the other site) makes before and after a switch, which is a
+ * planned move of its guests to this site. The answers say what would keep those instances from running or
+ * failing over here. A standby is this site's stopped copy of such an instance.
  */
 
 import type { SiteReplica } from '../../../config/sites/replica.ts';

@@ -1,6 +1,10 @@
 /**
  * Defines all calls that one site can make to another. Both the parameters and the results are untrusted
  * input.
+ *
+ * Sites are two paired clusters. An instance runs at its primary site, and has a stopped copy (standby) at
+ * the other. The standby is written from recovery points, which are backups that the primary site sends. A
+ * switch is a planned move of the guests to the other site, and a rehearsal is a test boot of standbys.
  */
 
 import * as z from 'zod';

@@ -1,4 +1,7 @@
-/** The API methods that pair, change and list sites. They are not jobs, so no job record holds a token. */
+/**
+ * The API methods that pair, change and list sites, which are other clusters with which this one replicates
+ * instances. They are not jobs, so no job record holds a secret pairing token.
+ */
 
 import * as z from 'zod';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
@@ -30,7 +33,10 @@ async function readSite(member: Member, name: string): Promise<SiteRow> {
   throw new ApiFailure('not-found', `there is no site ${JSON.stringify(name)}`, 'skein site list');
 }
 
-/** Only root may pair clusters, because the data of every disk can be sent to a paired site. */
+/**
+ * Pairing clusters needs all rights and a credential that never expires (`ownsCluster`), because the data of
+ * every disk can be sent to a paired site.
+ */
 export const site_methods = {
   'site.add': clusterMethod({
     params: newSite.extend({ expires_s: z.int().min(1).max(604_800).default(3_600) }),

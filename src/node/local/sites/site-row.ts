@@ -1,4 +1,4 @@
-/** A site as the APIs show it, without its key. */
+/** A site (a paired cluster) as the APIs show it, without its secret key. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Site } from '../../../config/sites/site.ts';
@@ -6,7 +6,10 @@ import type { Site } from '../../../config/sites/site.ts';
 export interface SiteRow extends Omit<Site, 'key' | 'token_expires' | 'announced'> {
   readonly token_expires: number | null;
   readonly target_location: string;
-  /** The name of the node that has the target's directory, or null if the directory is shared. */
+  /**
+   * The name of the node that has the directory of the site's backup target, or null if the directory is
+   * shared.
+   */
   readonly target_node: string | null;
 }
 

@@ -1,4 +1,4 @@
-/** The types of the handlers that answer the calls of another site. */
+/** The types of the handlers that answer the calls of a paired cluster (site). */
 
 import type { Site } from '../../../config/sites/site.ts';
 import type { Member } from '../../base/member-types.ts';
@@ -8,7 +8,7 @@ import type { CallParams, CallResult, SiteCall } from './protocol.ts';
 export interface SiteWorld
   extends ActionWorld,
     Pick<Member, 'leader' | 'placement' | 'liveNodes' | 'readBarrier' | 'seal' | 'inspectStandbys'> {
-  /** A read barrier with a short timeout. */
+  /** Waits, with a short timeout, until this node has applied everything that the leader has committed. */
   catchUp(): Promise<void>;
   readonly requests: Pick<Member['requests'], 'run'>;
 }

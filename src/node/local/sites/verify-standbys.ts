@@ -1,6 +1,7 @@
 /**
- * Compares the disks of this site's standbys with their checksums before the other site switches its guests
- * over to them.
+ * Compares the disks of this cluster's standbys with their checksums before the paired cluster (the other
+ * site) moves its guests over to them, which is called a switch. A standby is the stopped copy of an instance
+ * that runs at the other site.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,6 +1,6 @@
 /**
- * Deletes the snapshot volumes that the Raft log marks as stale on this node, and records their deletion
- * there. It does nothing while there are no stale volumes.
+ * Deletes this node's copies of disk snapshots that the Raft log marks as stale, which means that they are no
+ * longer wanted here, and records their deletion in the log. It does nothing while there are no stale copies.
  */
 
 import type { StateView } from '../../../config/api.ts';

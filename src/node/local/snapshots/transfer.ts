@@ -28,7 +28,7 @@ import {
 const read_method = 'snapshot.read';
 const holes_method = 'snapshot.holes';
 const create_limit_ms = 15_000;
-/** This is enough for a busy disk to sync 128 MiB. */
+/** The time that a copy may go without progress. It is enough for a busy disk to sync 128 MiB. */
 const write_limit_ms = 60_000;
 /** The extra time allowed for creating a logical volume, which is zeroed without any progress report. */
 const zeroing_ms_per_mib = 50;
@@ -135,8 +135,8 @@ export const findSnapshot: Actions['snapshot.find'] = async (world, args) => {
 };
 
 /**
- * Serves reads of snapshot volumes, but only to a node that has an open job step that reads the snapshot from
- * this node.
+ * Serves reads of snapshot volumes, but only to a node on which a job is currently copying or restoring that
+ * snapshot from this node.
  */
 export function serveSnapshotReads(
   deps: VolumeDeps & {

@@ -88,8 +88,9 @@ export async function removeVolumes(
 }
 
 /**
- * Runs `write`, and removes the volumes if it fails or its step has ended. This cannot be left to
- * stale-copies.ts, which may already have handled the snapshot and would not do so again.
+ * Runs `write`, and removes the volumes if it fails or its job step has ended. This cannot be left to the
+ * background cleanup in stale-copies.ts, which may already have handled the snapshot and would not do so
+ * again.
  */
 export async function writeOrRemove<T>(
   deps: RemovalDeps,

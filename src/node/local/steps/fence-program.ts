@@ -1,8 +1,9 @@
 /**
- * Registers a job step's program with the keeper before the program begins to write, so that the keeper can
- * fence it (docs/internals/fencing.md, "Programs that write to disks"). An agent that was frozen after it
- * accepted the step may have a new lease without knowing yet that the step has ended. As when a guest is
- * started, there is therefore no `await` between checking the state and sending the request to the keeper.
+ * Registers a job step's program with the keeper, the host's supervisor process, before the program begins to
+ * write. The keeper can then fence it: kill it if this node loses its lease (docs/internals/fencing.md,
+ * "Programs that write to disks"). An agent that was frozen after it accepted the step may have a new lease
+ * without knowing yet that the step has ended. As when a guest is started, there is therefore no `await`
+ * between checking the state and sending the request to the keeper.
  */
 
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
@@ -14,7 +15,7 @@ import { withActiveDisks } from '../guests/disk-activation.ts';
 const poll_ms = 100;
 /**
  * How long to wait for a lease. A late renewal must not fail the step. If no renewal comes, the step fails,
- * unless HA is disarmed on the host.
+ * unless high availability is suspended (disarmed) on the host.
  */
 const timeout_ms = 60_000;
 

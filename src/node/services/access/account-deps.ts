@@ -1,4 +1,4 @@
-/** The dependencies of logins and sessions, and their implementation on a cluster member. */
+/** The dependencies of logins and sessions, and their implementation on a node of the cluster. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -11,7 +11,10 @@ import type { UsersFile } from './users-file.ts';
 
 export interface Reading {
   readonly state: StateView;
-  /** The age of the local replica. Null if a leader confirmed that it is current. */
+  /**
+   * How outdated this node's copy of the state may be, in milliseconds. Null if a leader has confirmed that
+   * it is current.
+   */
   readonly stale_ms: number | null;
 }
 
@@ -26,7 +29,10 @@ export interface AccountDeps extends Pick<Member, 'seal' | 'unseal'>, UsersFile 
   /** The local copy of the state, without a check that it is current. */
   readonly state: StateView;
   propose(command: Command): Promise<unknown>;
-  /** See {@link LoginLimits.note}. */
+  /**
+   * Counts a login attempt or its outcome, and resolves to the milliseconds until an attempt is allowed, or
+   * 0. See {@link LoginLimits.note}.
+   */
   noteLogin(event: LoginEvent): Promise<number>;
 }
 

@@ -170,7 +170,7 @@ export function removesToken<P extends Named>(who: Bearer, params: P, pass: Pass
 export const addsJoinToken = rule<object>((who) => needLastingRights(who, ['*:*'], 'create a join token'));
 
 /**
- * Managing realms requires all rights, because whoever controls a realm can log in with any right,
- * indefinitely.
+ * Managing realms (LDAP or OpenID Connect login sources) requires all rights, because whoever controls a
+ * realm can log in with any right, indefinitely.
  */
 export const managesRealms = rule<object>((who) => needLastingRights(who, ['*:*'], 'manage realms'));

@@ -1,4 +1,7 @@
-/** HTTP Basic authentication with the users file, within the limits on failed logins. */
+/**
+ * HTTP Basic authentication against the users file, a local file of names and passwords as in Ganeti. It
+ * applies the limits on failed logins.
+ */
 import { HttpError } from '../../base/api/http-error.ts';
 import type { AccountDeps } from './account-deps.ts';
 import { refuseIfWaiting } from './credentials.ts';

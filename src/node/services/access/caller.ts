@@ -9,7 +9,7 @@ export interface Caller {
   readonly name: string;
   readonly rights: readonly string[];
   readonly roles?: Roles;
-  /** Null unless the session cookie authenticated the request. */
+  /** The login session, or null unless the session cookie authenticated the request. */
   readonly login: Login | null;
 }
 

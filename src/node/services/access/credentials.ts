@@ -12,7 +12,7 @@ import { type User as FileUser, identifyByPassword } from './users.ts';
 export interface Credentials {
   readonly name: string;
   readonly password: string;
-  /** Empty if none was given. */
+  /** The one-time (TOTP) code, or an empty string if none was given. */
   readonly code: string;
   /** The client's IP address. */
   readonly address: string;

@@ -4,7 +4,7 @@ import { parentPort } from 'node:worker_threads';
 
 export interface HashTask {
   readonly password: string;
-  /** In base64url. */
+  /** The salt, in base64url. */
   readonly salt: string;
   readonly bytes: number;
   readonly options: ScryptOptions;

@@ -24,7 +24,10 @@ function endThread(): void {
   thread = null;
 }
 
-/** Only one call may be in progress. */
+/**
+ * Hashes a password on the thread, and starts the thread if necessary. Only one call may be in progress at a
+ * time.
+ */
 export async function hashOnThread(task: HashTask): Promise<Buffer> {
   clearTimeout(idle_timer);
   // Without an error handler, an error of the idle thread would crash the agent.

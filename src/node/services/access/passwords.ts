@@ -6,7 +6,10 @@ import { FairQueue } from '../../base/api/fair-queue.ts';
 import { clientNetwork } from './login-limits.ts';
 import { hashOnThread } from './password-worker.ts';
 
-/** One of the settings that OWASP recommends. It takes 32 MiB. */
+/**
+ * The scrypt parameters for new hashes. They are one of the settings that OWASP recommends, and need 32 MiB
+ * of memory.
+ */
 const settings = 'scrypt$15$8$3';
 const salt_bytes = 16;
 const hash_bytes = 32;
@@ -29,7 +32,7 @@ const queue = new FairQueue({
 function derive(password: string, stored: string, caller: string): Promise<Buffer> {
   const [, log2_n, r, p, salt = ''] = stored.split('$');
   const options = { N: 2 ** Number(log2_n), r: Number(r), p: Number(p), maxmem: max_memory_bytes };
-  // Keyboards differ in how they compose accented letters.
+  // Normalize the password, because keyboards differ in how they compose accented letters.
   const task = { password: password.normalize('NFC'), salt, bytes: hash_bytes, options };
   return queue.run(caller, () => hashOnThread(task));
 }

@@ -26,7 +26,7 @@ export const session_lifetime_s = 12 * 3600;
 const secret_bytes = 32;
 const max_pending = 200;
 
-/** A local user, or a user of a realm. */
+/** A local user, or a user of a realm (an LDAP or OpenID Connect login source). */
 export interface Account extends Omit<User, 'password_hash'> {
   readonly realm?: string;
   readonly roles: Roles;
@@ -50,8 +50,9 @@ const digest = (...parts: readonly string[]): string =>
 
 const idOf = (secret: string): string => digest('session', secret);
 /**
- * Returns the fingerprint of a users file entry that is stored with a session. It is keyed with the session's
- * cookie, so that nobody can use the state to test guesses of the password.
+ * Returns the fingerprint of an entry of the users file (a local file of names and passwords, as in Ganeti).
+ * It is stored with a session, so that the session ends when the entry changes. It is keyed with the
+ * session's cookie, so that nobody can use the state to test guesses of the password.
  */
 const entryOf = (secret: string, user: FileUser): string => digest('file', secret, ha1Of(user));
 export const csrfTokenOf = (secret: string): string => digest('csrf', secret);
@@ -59,7 +60,8 @@ export const csrfTokenOf = (secret: string): string => digest('csrf', secret);
 export const isDenied = (error: unknown): boolean => (error as { code?: string }).code === 'denied';
 
 /**
- * A session that is not stored yet has no lifetime in the state, so its beginning is computed from its end.
+ * Returns whether the session is valid at this time. A session that is not stored yet has no recorded
+ * beginning, so its beginning is computed from its end.
  */
 function isOpen(state: StateView, session: Session, wall_s: number): boolean {
   const has_begun = wall_s >= session.expires - session_lifetime_s - clock_tolerance_s;
@@ -180,7 +182,7 @@ export class Sessions {
     return { secret, session, pending, user: localAccount(state, user), file_user: null };
   }
 
-  /** Returns false if the credentials are no longer valid. */
+  /** Stores the session in the replicated state. Resolves to false if the credentials are no longer valid. */
   async #store(made: NewSession): Promise<boolean> {
     try {
       await this.deps.propose({ type: 'session-add', time: this.deps.env.wall_s(), ...made });

@@ -1,4 +1,7 @@
-/** Applies the `access` of each method that a route calls, so that rights do not depend on the route. */
+/**
+ * Applies the access rule (`access`) of each API method that an HTTP route calls, so that a caller's rights
+ * do not depend on the route.
+ */
 
 import { file_user_source } from '../../../config/jobs/reason-trail.ts';
 import type { AccessRule, Bearer, Pass } from '../../base/api/bearer.ts';
@@ -28,8 +31,8 @@ export function tokenGuard(bearer: () => Bearer): Guard {
 }
 
 /**
- * The guard for a user of the users file. The route checks that user's rights, so this guard only records who
- * submits a job.
+ * The guard for a user of the users file (a local file of names and passwords, as in Ganeti). The route
+ * checks that user's rights, so this guard only records who submits a job.
  */
 export function markJobs(name: string): Guard {
   return (method, params, pass) => {

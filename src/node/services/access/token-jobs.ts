@@ -1,4 +1,7 @@
-/** Which jobs a token may submit, and which are its own. Pure. */
+/**
+ * Decides which jobs the holder of an API token, or a user, may submit, read or cancel, and which jobs are
+ * their own. This file does no I/O.
+ */
 
 import { token_source, user_source } from '../../../config/jobs/reason-trail.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -33,11 +36,15 @@ export const hasJobRole = (who: Bearer, id: number, role: Role): boolean =>
 export function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
   if (hasJobRole(who, id, verb === 'read' ? 'viewer' : 'operator')) return;
   const job = findJob(who, id);
-  // A member who has lost their role also loses access to the jobs that they submitted with it.
+  // Having submitted a job gives access to it only if it belongs to no project. So a user who has lost their
+  // role in a project also loses access to the jobs that they submitted with that role.
   if (!job || job.project !== undefined || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
 }
 
-/** Either rights or a role must allow the whole job. */
+/**
+ * Checks the opcodes of one job. Either the caller's rights must allow all of them, or the caller's role in
+ * one project must.
+ */
 function permitOps(who: Bearer, ops: readonly OpInput[]): Pick<NewJob, 'ops' | 'project'> {
   try {
     return { ops: ops.map((op) => permitOp(who, op)) };

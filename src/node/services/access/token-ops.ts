@@ -1,6 +1,7 @@
 /**
- * Which opcodes a token may submit. An opcode or parameter that the opcode's `rights` do not cover needs
- * `cluster:modify`. Pure.
+ * Decides which opcodes (job operations) the holder of an API token, or a user, may submit. An opcode or
+ * parameter that the opcode's declared `rights` do not cover needs the right `cluster:modify`. This file does
+ * no I/O.
  */
 
 import { isAmong, namesAllowed } from '../../../config/access/api-token.ts';
@@ -42,7 +43,8 @@ function needParams(who: Bearer, op: OpInput, allowed: readonly string[]): void 
  */
 function needNics(who: Bearer, nics: unknown): void {
   for (const [key, value] of [nics].flat(2).filter(isObject).flatMap(Object.entries)) {
-    // Null normally means "not set". For a filter it means removal, so it must be checked.
+    // Null normally means "not set". For a packet filter setting, such as the NIC's security groups, it
+    // removes the setting, so it must be checked.
     if (value === null && !isFilterName(key)) continue;
     if (key === 'name' || key === 'ip' || (key === 'mac' && value === 'auto')) continue;
     if (key !== 'network') needAll(who, 'cluster', 'modify', `${shortened(key)} of a NIC`);
@@ -51,9 +53,9 @@ function needNics(who: Bearer, nics: unknown): void {
 }
 
 /**
- * Requires `cluster:modify` for NIC changes other than a rename if the instance has filters. A new or
- * replaced NIC would evade the filters that an administrator has set, and they would let a new address
- * through.
+ * Requires `cluster:modify` for NIC changes other than a rename if a NIC of the instance has packet filters,
+ * such as security groups. A new or replaced NIC would evade the filters that an administrator has set, and a
+ * changed address would be accepted by them.
  */
 function needFilteredNics(who: Bearer, op: OpInput): void {
   const changes = nic_changes.read(op['nics']) ?? [];
@@ -157,8 +159,8 @@ export function permitOp({ roles: _roles, ...who }: Bearer, op: OpInput): OpInpu
   }
   if (verb !== 'create') return { ...permitted, [key]: pinned(who, kind, verb, op[key]) };
   needName(who, kind, verb, op[key]);
-  // Creating a forthcoming instance also needs `modify`, because somebody else may have reserved it, with
-  // their NICs and private parameters.
+  // With `commit`, the opcode creates an instance that was reserved earlier (a forthcoming instance). That
+  // also needs `modify`, because somebody else may have reserved it, with their NICs and private parameters.
   if (op['commit']) needName(who, kind, 'modify', op[key]);
   if (!isEmpty(op['tags'])) needName(who, kind, 'tag', op[key]);
   if ((op['mode'] ?? 'create') !== 'create') needAll(who, 'cluster', 'modify', 'an import');

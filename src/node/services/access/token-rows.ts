@@ -1,4 +1,7 @@
-/** Limits a query to the rows that a token may read, as the resource's `access` declares. Pure. */
+/**
+ * Limits a query to the rows that the caller (a token or a user) may read, as the `access` of the queried
+ * resource declares. This file does no I/O.
+ */
 import { isAmong, namesAllowed, right_kinds } from '../../../config/access/api-token.ts';
 import type { Job } from '../../../config/model.ts';
 import { type Bearer, lacks, mayAll, needs, type Pass } from '../../base/api/bearer.ts';

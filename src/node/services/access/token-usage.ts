@@ -1,4 +1,7 @@
-/** Limits usage figures to the nodes and instances that a token may read. Pure. */
+/**
+ * Limits resource usage figures to the nodes and instances that the caller (a token or a user) may read. This
+ * file does no I/O.
+ */
 
 import { namesAllowed } from '../../../config/access/api-token.ts';
 import type { NamedKind } from '../../../ops/rights.ts';

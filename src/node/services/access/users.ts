@@ -17,8 +17,9 @@ export type Access = 'any' | 'read' | 'write';
 export interface RouteAccess {
   readonly access: Access;
   /**
-   * Without a leader, credentials are checked against the local replica. Only for metrics and the read-only
-   * overview.
+   * If set, the route also works without a leader, and credentials are then checked against this node's
+   * possibly outdated copy of the state. It is for routes that must work during an outage, such as the
+   * metrics and the health report.
    */
   readonly stale_ok?: true;
   /** The route concerns only the caller's own account, so it needs credentials but no right. */

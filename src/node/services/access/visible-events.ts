@@ -52,6 +52,7 @@ export function visibleEvents(who: Bearer, event: ClusterEvent, project?: string
   if (kind === 'node' || kind === 'leader') return mayRead(who, 'node')(name) ? [event] : [];
   const by_role = projectsOf(who).some(({ uuid }) => uuid === project);
   if (kind !== 'instance' || !(by_role || mayRead(who, 'instance')(name))) return [];
-  // Cut off the reason for ballooning or for a move, because it may name another instance or its job.
+  // Prefer the event's summary to its full text. The summary lacks the reason for ballooning or for a move,
+  // which may name another instance or its job.
   return [{ index, time, kind, name, text: summary ?? text }];
 }

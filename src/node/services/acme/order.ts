@@ -12,7 +12,10 @@ import { pemProblem } from '../../base/secrets/make-certificate.ts';
 import { openChallengePorts } from './http-challenge.ts';
 import { renewalTime, retryTime } from './schedule.ts';
 
-/** The CA's clock may be ahead by this much. */
+/**
+ * The clock of the certificate authority (CA) may be ahead by this much, so a new certificate may seem not to
+ * be valid yet.
+ */
 const clock_skew_s = 300;
 const max_error_chars = 1_000;
 

@@ -1,4 +1,7 @@
-/** Makes the leader place each order when it is due. While ACME is disabled, no timer runs here. */
+/**
+ * Makes the leader order a TLS certificate through ACME whenever one is due. While ACME is disabled, no timer
+ * runs here.
+ */
 
 import { acme_key } from '../../../config/acme/acme-schemas.ts';
 import { startTask } from '../../../runtime/task.ts';
@@ -17,7 +20,8 @@ export function startAcme(member: Member): () => void {
     const acme = state.get('acme', acme_key);
     const { role, established } = replica.status();
     if (!acme || role !== 'leader' || !established) return;
-    // This counts as a failure, so that leaders that keep dying do not exhaust the CA's rate limits.
+    // An order that is still open was begun by an earlier leader. It is recorded as a failure, with a delay
+    // before the retry, so that leaders that keep dying do not exhaust the CA's rate limits.
     if (acme.ordering) await recordFailure(member, acme, 'the order was interrupted by a change of leader');
     else if (isOrderDue(acme, env.wall_s())) await placeOrder(member, acme, signal);
   }

@@ -16,7 +16,10 @@ import { owedTo, type Sender, testMessage } from './message.ts';
 import { mailOf, needTarget, sealTarget, settingsOf } from './stored-target.ts';
 import { changedSettings, parseSettings, target_changes } from './target-settings.ts';
 
-/** Sends a message to a target. Resolves with the recipients that the server refused. */
+/**
+ * Sends a message to an alert target (a webhook or mail addresses). Resolves with the recipients that the
+ * server refused.
+ */
 type Post = (target: AlertTarget, write: (sender: Sender) => Message) => Promise<readonly string[]>;
 
 const leader_timeout_ms = 2_000;
@@ -115,7 +118,10 @@ export const alert_methods = {
       return null;
     },
   }),
-  /** Needs no leader. `raised` has the ids of the problems that have become alerts. */
+  /**
+   * Lists the current problems and the alert targets. It needs no leader. `raised` has the IDs of the
+   * problems that have lasted long enough to become alerts.
+   */
   'alert.list': clusterMethod({
     params: no_params,
     access: inspectsCluster,
@@ -143,7 +149,8 @@ export const alert_methods = {
     params: z.object({ names: z.array(z.string()).max(100) }),
     access: administers,
     async run({ member, collector, post }: AlertDeps, { names }) {
-      // This read catches up with a target that was just added, but also works without a leader.
+      // Reading the health facts also brings this node's state up to date, so that a target that was just
+      // added is known. Unlike an ordinary read, it also works without a leader.
       const { self } = await collector.read();
       for (const name of names) needTarget(member, name);
       const targets = member.state

@@ -1,4 +1,7 @@
-/** What the local API reports about alert targets. */
+/**
+ * What the local API reports about alert targets, which are the webhooks and mail addresses that alerts are
+ * sent to.
+ */
 import type { AlertTarget, WebhookFormat } from '../../../config/alerts/alert-schemas.ts';
 import type { MailSettings } from '../../../drivers/notify/types.ts';
 
@@ -11,11 +14,14 @@ export interface DeliveryFailure {
 
 export interface TargetStatus
   extends Pick<AlertTarget, 'name' | 'kind' | 'destination' | 'min_severity' | 'sent_at'> {
-  /** Null for mail. */
+  /** The format of a webhook's messages, or null for a mail target. */
   readonly format: WebhookFormat | null;
   /** The number of alerts that have not been sent to the target yet. */
   readonly pending: number;
-  /** Null if the leader's last attempt succeeded, or it has made none, or there is no leader. */
+  /**
+   * The leader's last failure to deliver to this target. Null if its last attempt succeeded, or it has made
+   * none, or there is no leader.
+   */
   readonly failure: DeliveryFailure | null;
 }
 

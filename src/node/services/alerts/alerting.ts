@@ -1,6 +1,7 @@
 /**
- * Starts the health report and alerting of a member. Both run beside the HA loop and share nothing with it,
- * so a slow target cannot delay a failover. While there is no target, no timer runs here.
+ * Starts the health report and the alerting on a node. Both are independent of the code that performs
+ * failovers, so a slow alert target (a webhook or mail server) cannot delay a failover. While there is no
+ * target, no timer runs here.
  */
 
 import type { AlertTarget } from '../../../config/alerts/alert-schemas.ts';

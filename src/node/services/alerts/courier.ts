@@ -1,7 +1,8 @@
 /**
- * Delivers alerts at least once. Each target has at most one message in flight and its own backoff, so a dead
- * target delays no other. There is no queue of messages: each attempt builds its message from the alerts that
- * the target has not received yet.
+ * Delivers alerts at least once to each alert target (a webhook or mail addresses). Each target has at most
+ * one message in flight and its own backoff, so a dead target delays no other. There is no queue of messages.
+ * Every change of an alert gets a rising number (`serial`), and each attempt builds its message from the
+ * alerts that the target has not received yet.
  */
 import type { Alert, AlertTarget } from '../../../config/alerts/alert-schemas.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
@@ -54,7 +55,9 @@ function toRepeat(target: AlertTarget, alerts: readonly Alert[]): readonly Alert
   return owedTo(target, 0, alerts).filter(({ resolved_at }) => resolved_at === null);
 }
 
-/** 5 s, doubling to 5 minutes. */
+/**
+ * Returns the delay before the next attempt. It is 5 s after the first failure, and doubles up to 5 minutes.
+ */
 export const retryMs = (attempts: number): number => backoffDelay(5_000, 300_000, attempts - 1);
 
 export class Courier {

@@ -1,6 +1,6 @@
 /**
- * The leader's part in alerting, for one term: it records changes of the problems in the Raft log, and
- * delivers them.
+ * The leader's part in alerting, for one Raft term. It records in the Raft log which problems have become
+ * alerts or have been resolved, and delivers these changes to the webhooks and mail addresses.
  */
 import type { Command } from '../../../config/commands.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';

@@ -15,8 +15,8 @@ import { nextOutage, reporters } from './outage.ts';
 interface Outage {
   readonly alert: Alert;
   /**
-   * The last serial that was delivered to each target, by the target's UUID. A target that was added after
-   * the alert has no entry.
+   * For each alert target (a webhook or mail addresses), by UUID, the serial number of the last version of
+   * the alert that was delivered to it. A target that was added after the alert has no entry.
    */
   readonly delivered: Readonly<Record<string, number>>;
 }
@@ -73,8 +73,8 @@ export function createOutageWatch(
       () => false,
     );
     if (contact?.led !== led) contact = { led, since_ms: env.now_ms() };
-    // Raise no alert if this host is a duplicate of a running node. It reaches no leader although the cluster
-    // has one.
+    // Raise no alert if this host is a copy of a node that is running elsewhere, such as a cloned machine.
+    // Such a copy reaches no leader although the cluster has one.
     if (!led && member.hasRival()) return;
     const alert = nextOutage(collector.basic(led), env.now_ms() - contact.since_ms, outage?.alert ?? null);
     if (alert === null) return;

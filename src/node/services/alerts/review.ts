@@ -1,6 +1,7 @@
 /**
- * Decides which problems become alerts, and which alerts are resolved. Pure: (memory, view) → (memory,
- * changes).
+ * Decides which problems have lasted long enough to become alerts, and which alerts are resolved. A review is
+ * a pure function of the previous review's memory and the current facts, and returns the new memory and the
+ * changes.
  */
 import type { Alert, NewAlert } from '../../../config/alerts/alert-schemas.ts';
 import { limits } from '../../../config/limits.ts';

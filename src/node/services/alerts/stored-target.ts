@@ -1,4 +1,7 @@
-/** Converts between the settings of an alert target and their encrypted form in the state. */
+/**
+ * Converts between the settings of an alert target (a webhook or mail addresses) and their encrypted form in
+ * the state.
+ */
 import type { AlertTarget } from '../../../config/alerts/alert-schemas.ts';
 import { most_secret_bytes } from '../../../config/limits.ts';
 import type { NotifySettings } from '../../../drivers/notify/types.ts';
@@ -7,7 +10,10 @@ import type { Member } from '../../base/member-types.ts';
 import type { TargetRow } from './alert-types.ts';
 import { destinationOf, formatOf } from './target-settings.ts';
 
-/** @throws ApiFailure `not-found` */
+/**
+ * Returns the alert target with this name.
+ * @throws ApiFailure `not-found` if there is none.
+ */
 export function needTarget({ state }: Member, name: string): AlertTarget {
   const target = state.get('alert_targets', name);
   if (target) return target;

@@ -1,6 +1,6 @@
 /**
- * Validates the settings of an alert target. No error message quotes a value, because any of them may be a
- * secret. Pure.
+ * Validates the settings of an alert target, which is a webhook or a list of mail addresses. No error message
+ * quotes a value, because any of them may be a secret. This file does no I/O.
  */
 import * as z from 'zod';
 import { type AlertTarget, severity, webhookFormat } from '../../../config/alerts/alert-schemas.ts';
@@ -100,7 +100,10 @@ export function parseSettings(given: unknown): NotifySettings {
   );
 }
 
-/** The default format is not stored, so that such a target needs only feature level 3. */
+/**
+ * Returns the webhook format to store with the target. The default format is not stored, so that such a
+ * target also works in a cluster whose feature level (the version of its state) is still 3.
+ */
 export function formatOf(settings: NotifySettings): Pick<AlertTarget, 'format'> {
   const format = settings.kind === 'webhook' ? settings.format : undefined;
   return format === undefined || format === 'json' ? {} : { format };

@@ -45,7 +45,8 @@ export interface StatusDeps {
   readonly runtime: Pick<AgentStatus, 'node_version' | 'pid' | 'keeper_pid'>;
   member(): Member | null;
   /**
-   * Returns the former membership of this host if its cluster was recovered without it, and otherwise null.
+   * Returns the former membership of this host if its cluster was rebuilt without it by `cluster recover`,
+   * and otherwise null.
    */
   stood(): MemberFile | null;
 }

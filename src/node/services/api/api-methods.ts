@@ -44,7 +44,10 @@ import { token_methods } from './methods/token-methods.ts';
 import { upload_methods } from './methods/upload-methods.ts';
 import { user_methods } from './methods/user-methods.ts';
 
-/** The groups of methods that depend only on the cluster member. */
+/**
+ * The groups of methods whose only dependency is the `Member` object, which is this node's part in its
+ * cluster.
+ */
 const member_methods = {
   ...query_methods,
   ...audit_methods,

@@ -15,8 +15,8 @@ interface Here {
 }
 
 /**
- * Resolves when the link to a member is up, or after a timeout. It never rejects, because the call that
- * follows reports the problem.
+ * Resolves when the link to the node with this Raft member ID is up, or after a timeout. It never rejects,
+ * because the call that follows reports the problem.
  */
 export function awaitLink({ mesh, env, file }: Here, member: number): Promise<void> {
   if (member === file.member || mesh.isUp(member) || mesh.relayTo(member) !== null) return Promise.resolve();

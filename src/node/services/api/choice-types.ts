@@ -1,4 +1,7 @@
-/** The answer of `GET /skein/v1/instance-choices`. The web interface uses its type. */
+/**
+ * The answer of `GET /skein/v1/instance-choices`, which lists the images, OS definitions, disk templates and
+ * networks that can be chosen for an instance. The web interface uses its type.
+ */
 import * as z from 'zod';
 
 const name = z.string();

@@ -60,7 +60,9 @@ function describeNode(node: Node, before: Node | undefined): string | null {
   return null;
 }
 
-/** Describes a manual fence confirmation. */
+/**
+ * Describes a manual fence confirmation, in which an administrator has confirmed that a node is powered off.
+ */
 export function fenceConfirmationText({ by, boot, text }: Word): string {
   return `was confirmed powered off by ${by} (boot ${boot})${text === '' ? '' : `: ${text}`}`;
 }

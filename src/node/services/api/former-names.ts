@@ -1,6 +1,7 @@
 /**
- * Recovers the name of a removed node from an instance's owner log. The configuration no longer has the name,
- * but the evidence text of an owner change mentions it.
+ * Recovers the name of a removed node from an instance's owner log, the history of the nodes that ran it. The
+ * configuration no longer has the name. But each change of owner has an `evidence` text, which says why the
+ * guest no longer ran on the previous node and names that node.
  */
 
 import type { OwnerChange } from '../../../config/model.ts';

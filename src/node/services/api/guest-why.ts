@@ -49,7 +49,7 @@ export function guestWhy(
 ): GuestWhy {
   const guest = report?.guests.find(({ uuid }) => uuid === instance.uuid);
   const { lines, has_last_words } = endingLine(state, instance, report);
-  // A full disk has a line of its own.
+  // Ignore a pause that is due to a full disk, because `instance why` reports that in a separate line.
   const halt = guest?.full_disks ? undefined : guest?.halt;
   return {
     lines: [

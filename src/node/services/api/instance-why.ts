@@ -45,7 +45,11 @@ const not_guarded =
 
 const max_named = 8;
 
-/** @param time The current time in Unix seconds, to check whether timed suspensions have ended. */
+/**
+ * Returns the lines of the explanation, some with a machine-readable reason.
+ * @param time The current time in Unix seconds, to check whether suspensions of automatic repair have
+ * expired.
+ */
 export function whyRemarks(state: StateView, instance: Instance, time: number): readonly Remark[] {
   const { owner } = instance;
   const node = state.get('nodes', owner.node);
@@ -57,7 +61,8 @@ export function whyRemarks(state: StateView, instance: Instance, time: number): 
     lines.push(
       'the watcher is paused: instances are not restarted automatically (to resume: gnt-cluster watcher continue)',
     );
-  // Neither a reboot nor a fence confirmation lets an instance with local disks fail over.
+  // Give this advice only if the disks are not local. With local disks, neither a restart of the instance nor
+  // a confirmation that its node is off lets it fail over.
   if (!instance.guarded && !isLocal(instance.disk_template)) {
     const away = node !== undefined && node.health === 'lost' && node.word === undefined;
     lines.push(
@@ -168,7 +173,8 @@ function staying(
     lines.push(...remaking(state, instance, cluster, time));
   if (policy !== null && !permitsFailover(policy))
     lines.push(
-      // No tag can set the policy `off`, so it means a suspension unless it is the cluster's own setting.
+      // No tag sets the repair policy to `off` directly. So unless `off` is the cluster's own setting, it
+      // means that automatic repair is suspended.
       policy === 'off' && cluster?.ha.autorepair !== 'off'
         ? 'automatic failover is not allowed while repair is suspended, and neither is a migration; see skein repair status'
         : 'automatic failover is not allowed by the autorepair policy (set by a tag or for the cluster)',

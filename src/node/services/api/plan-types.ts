@@ -103,8 +103,8 @@ export interface BackupTargetRow {
   /** The node that has the directory if the target is local, and otherwise null. */
   readonly node: string | null;
   /**
-   * `instances` counts the instances for which a backup to this target was attempted. `failing` counts those
-   * whose latest attempt failed.
+   * `instances` counts the instances for which a backup to this backup target was attempted. `failing` counts
+   * those whose latest attempt failed.
    */
   readonly instances: number;
   readonly failing: number;

@@ -106,7 +106,10 @@ export function shareArchive(
     ),
   );
 
-  /** The hosts to ask. The oldest members come first, because their archives are the most complete. */
+  /**
+   * Returns the Raft member IDs of the hosts to ask. The hosts that joined earliest come first, because their
+   * archives are the most complete.
+   */
   const others = (): readonly number[] =>
     state
       .list('nodes')

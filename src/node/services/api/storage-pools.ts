@@ -78,7 +78,9 @@ export function storagePools(
   ];
 }
 
-/** The credentials of a target are left out. */
+/**
+ * Returns a row for each backup target, with a summary of its backups. The target's credentials are left out.
+ */
 export function backupTargetRows(state: StateView): readonly BackupTargetRow[] {
   const by_target = Map.groupBy(state.list('backup_status'), ({ target }) => target);
   return state.list('backup_targets').map(({ name, kind, location, node }) => {

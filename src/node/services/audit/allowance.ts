@@ -1,7 +1,7 @@
 /**
- * Tracks how much of the audit trail each project member has filled today. Without a limit, one member could
- * push out all older records and then act unrecorded. The nodes that hold the trail count what they store,
- * and return the totals to the nodes that send them records.
+ * Tracks how much of the audit trail each member of a project (tenant) has filled today. Without a limit, one
+ * member could push out all older records and then act unrecorded. The nodes that hold the trail count what
+ * they store, and return the totals to the nodes that send them records.
  */
 import type { AuditRecord } from './record.ts';
 import { day_s, type Retention } from './retention.ts';
@@ -10,7 +10,10 @@ import { day_s, type Retention } from './retention.ts';
 const daily_share = 1 / 128;
 const max_accounts = 20_000;
 
-/** Bytes by account. */
+/**
+ * The bytes that have been stored for each account. An account is one user or one project's tokens, on one
+ * day.
+ */
 export type Spent = readonly (readonly [account: string, bytes: number])[];
 
 /** A project's tokens share one account, because its admins can create any number of them. */

@@ -11,7 +11,11 @@ import { projectByUuid } from '../../../ops/members/scope.ts';
 import { fieldOf } from './describe.ts';
 import type { AuditEvent } from './record.ts';
 
-/** The name of the project that an opcode or the parameters of a method refer to. */
+/**
+ * Returns the name of the project that an opcode or the parameters of a method refer to.
+ * @param member_of The caller's projects, if the caller has only roles in projects. The result is then one of
+ * them.
+ */
 function ownerOf(state: StateView, source: unknown, member_of?: readonly string[]): string | undefined {
   if (member_of?.length === 1) return member_of[0];
   const text = (...names: string[]): string =>
@@ -26,7 +30,10 @@ function ownerOf(state: StateView, source: unknown, member_of?: readonly string[
   return member_of.find((each) => each === name);
 }
 
-/** A member's short names are resolved within their projects, which needs a search. Full names do not. */
+/**
+ * Finds an instance among those of the given projects. An abbreviated name needs a search through these
+ * projects, but a full name can be looked up directly.
+ */
 function findOwnInstance(state: StateView, word: string, member_of: readonly string[]): Instance | undefined {
   const found = findNamedInstance(state, word);
   if (found?.name === word && member_of.includes(found.project ?? '')) return found;

@@ -28,7 +28,7 @@ import { aggregateRefusals, type Refusals } from './refusals.ts';
 import type { Retention } from './retention.ts';
 import { TrailFiles } from './trail-files.ts';
 
-/** How long an answer waits for its record to be stored. */
+/** How long the answer to an API call waits for the call's audit record to be stored. */
 const store_wait_ms = 500;
 const catch_up_ms = 2_000;
 const problem_ms = 3_600_000;
@@ -96,8 +96,9 @@ export class Audit {
   async record(given: AuditEvent): Promise<void> {
     const project = eventProject(this.#member.state, given);
     const event = { ...given, sources: [], project: project && { name: project.name, uuid: project.uuid } };
-    // Logins and changes to one's own account are allowed even after the daily allowance is used up. They are
-    // then aggregated like refusals.
+    // Each member of a project may fill only a share of the trail per day (allowance.ts). Logins and changes
+    // to one's own account are allowed even after that share is used up. They are then aggregated like
+    // refusals, into a few records a minute.
     const is_flood = given.sources === undefined && this.hasUsedAllowance(given);
     if (event.kind === 'refusal' || is_flood) return this.#refusals.add(event);
     const stored = this.#briefly(this.#publish(event));
@@ -232,8 +233,9 @@ export class Audit {
   }
 
   /**
-   * Records the tokens that were removed automatically because their creator lost rights. Only the
-   * established leader does this, so replayed entries are not recorded again.
+   * Records the API tokens that were removed automatically because their creator lost rights. Only a leader
+   * that has caught up with the Raft log (`established`) does this, so replayed entries are not recorded
+   * again.
    */
   #recordLostTokens(changes: readonly Change[]): void {
     if (!changes.some(({ table }) => ['external_users', 'realms', 'projects'].includes(table))) return;

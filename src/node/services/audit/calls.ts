@@ -1,4 +1,7 @@
-/** Records the calls of API methods, whether they come through the socket or through a route. */
+/**
+ * Records the calls of API methods in the audit trail, whether they come through the local socket or through
+ * an HTTP route.
+ */
 
 import { local_source } from '../../../config/jobs/reason-trail.ts';
 import { type ApiHandler, toApiError } from '../../base/api/api-server.ts';
@@ -49,8 +52,8 @@ export async function recordCall(
   const answer = await run().catch(async (error: unknown) => {
     const result = resultOf(error);
     const [subject = { action: method }] = subjectsOf(method, params, null);
-    // The parameters are not recorded for these errors, because they are what a secret causes if it is pasted
-    // in place of a name.
+    // The parameters are not recorded for these errors. A secret that is pasted in place of a name causes
+    // exactly these errors, and must not end up in the trail.
     const known = result === 'invalid' || result === 'not-found' ? { action: subject.action } : subject;
     await record({
       ...actor,

@@ -1,4 +1,7 @@
-/** Finds the old and new values of an action by reading its object before and after it. Pure. */
+/**
+ * Finds the old and new values of the settings that an action changes, for the audit trail, by reading the
+ * action's object before and after it. This file does no I/O.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { findNamed, findNamedInstance } from '../../../ops/engine/full-names.ts';

@@ -1,5 +1,5 @@
 /**
- * Keeps the whole trail on three nodes, called its holders, without the Raft log. A node sends each new
+ * Keeps the whole audit trail on three nodes, called its holders, without the Raft log. A node sends each new
  * record to them at once. After a failure or a change of holders, it compares its files with theirs and sends
  * those that differ.
  */
@@ -19,7 +19,7 @@ const last_retry_ms = 600_000;
 const compare_every_ms = 6 * 3_600_000;
 const timeout_ms = 30_000;
 
-/** The healthy nodes that have been members longest. */
+/** Returns the holders, which are the three healthy nodes that have been in the cluster longest. */
 export function holdersOf(nodes: readonly Node[]): readonly Node[] {
   return nodes
     .filter(({ health, offline }) => health === 'member' && !offline)

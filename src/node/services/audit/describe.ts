@@ -54,7 +54,8 @@ function allowedBy(rule: MethodRule, sources: readonly unknown[]): Pick<AuditRec
 }
 
 /**
- * Describes the actions: their allowed details, a readable summary of each, and the objects that they name.
+ * Describes the actions for the audit trail: the parameters whose values may be recorded, a readable summary
+ * of each action, and the objects that they name.
  */
 function described(
   rule: MethodRule,
@@ -97,7 +98,7 @@ export function* subjectsOf(method: string, params: unknown, result: unknown): G
   }
   for (const [index, job] of listOf(fieldOf(params, 'jobs')).entries())
     yield {
-      // A refused job may have any number of opcodes.
+      // Describe only as many opcodes as a valid job can have, because a refused job may have any number.
       ...describeOps(listOf(fieldOf(job, 'ops')).slice(0, limits.ops_per_job)),
       job: numberOf(listOf(fieldOf(result, 'jobs'))[index]),
     };

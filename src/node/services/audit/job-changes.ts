@@ -1,6 +1,6 @@
 /**
- * Collects the old and new values of a job. An opcode holds the lock of its object, so any change of that
- * object while it runs is attributed to it.
+ * Collects, for the audit trail, the old and new values of the settings that a job changes. An opcode holds
+ * the lock of its object, so any change of that object while the opcode runs is attributed to it.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Job } from '../../../config/model.ts';

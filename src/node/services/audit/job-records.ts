@@ -1,4 +1,4 @@
-/** The records of a job that has ended. Pure. */
+/** Builds the audit records of a job that has ended. This file does no I/O. */
 import type { StateView } from '../../../config/api.ts';
 import type { Job, OpInput, Project } from '../../../config/model.ts';
 import { findNamedInstance } from '../../../ops/engine/full-names.ts';
@@ -38,7 +38,8 @@ export function jobFacts(state: StateView, job: Job, known?: JobFacts): JobFacts
     const ref = input[instanceParam(input)] ?? input['instance_uuid'];
     const found = typeof ref === 'string' ? findNamedInstance(state, ref) : undefined;
     if (found === undefined) return undefined;
-    // A member's job refers to its instance by UUID, but people search the trail by name.
+    // A job that was submitted with a project role refers to its instance by UUID, but people search the
+    // audit trail by name.
     const name = ref === found.uuid ? found.name : String(ref);
     return { name, project: state.get('projects', found.project ?? '') };
   };

@@ -6,7 +6,9 @@
 
 export interface MethodRule {
   readonly kind?: 'console' | 'job';
-  /** The agent exits right after it answers, so the request is recorded before it is carried out. */
+  /**
+   * True if the agent may exit right after it answers. The request is then recorded before it is carried out.
+   */
   readonly ends_agent?: true;
   /** The parameters that name objects. */
   readonly objects?: readonly string[];

@@ -1,4 +1,7 @@
-/** A bounded queue of records for one destination, which gets one batch at a time. */
+/**
+ * A bounded queue of audit records for one destination (the local disk or another node), which gets one batch
+ * at a time.
+ */
 
 import { createQueue } from '../../../runtime/turns.ts';
 import type { AuditRecord } from './record.ts';

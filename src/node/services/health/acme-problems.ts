@@ -28,12 +28,14 @@ export function acmeProblems(facts: Facts): readonly Finding[] {
       text: certificate
         ? `The ACME certificate could not be renewed, and ${expiry(certificate.ends - facts.wall_s)}.`
         : 'The ACME certificate could not be obtained.',
-      // The error itself is left out. It may quote the operator's script, so only root may see it.
+      // The error itself is left out, because it may quote the output of the administrator's DNS script.
+      // `skein cluster acme status` shows it.
       detail: sentence('Failed orders', failure ? String(failure.count) : ''),
       next: 'Correct the error of the last order, and renew the certificate.',
       command: 'skein cluster acme status',
       since: failure?.since ?? null,
-      // A warning waits long enough for the first two retries.
+      // A warning becomes an alert only after a delay that is long enough for the first two retries of the
+      // order.
       alert_after_s: is_critical ? 60 : 10 * 60,
     },
   ];

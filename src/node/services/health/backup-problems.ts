@@ -30,8 +30,8 @@ function failed({ state }: Facts): readonly Finding[] {
 }
 
 /**
- * Returns one finding for each instance and target, although several schedules may find the same backup
- * overdue.
+ * Returns one finding for each instance and backup target, although several schedules may find the same
+ * backup overdue.
  */
 function overdue({ state, wall_s }: Facts): readonly Finding[] {
   const late = overdueBackups(state, wall_s).map(

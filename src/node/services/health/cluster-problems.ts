@@ -1,4 +1,7 @@
-/** Problems of the cluster as a whole: its quorum, a hold on failover, and N+1 redundancy. Pure. */
+/**
+ * Finds the problems of the cluster as a whole: a lost quorum, automatic failover being held back, and a lack
+ * of N+1 redundancy (the ability to survive the loss of any one node). This file does no I/O.
+ */
 import { isDisarmedForShutdown, isPlannedDown } from '../../../config/ha/planned-shutdown.ts';
 import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';

@@ -1,5 +1,5 @@
 /**
- * Collects the facts about the cluster's health on any member. It has no timer: the facts that are slow to
+ * Collects the facts about the cluster's health on any node. It has no timer: the facts that are slow to
  * compute are refreshed when they are requested.
  */
 
@@ -30,7 +30,7 @@ import { type Facts, isReachable } from './facts.ts';
 
 export interface FactCollector {
   /**
-   * Returns only the facts that this member has at hand.
+   * Returns only the facts that this node has at hand.
    * @param led Whether a leader has just answered.
    */
   basic(led: boolean): Facts;
@@ -41,7 +41,7 @@ export interface FactCollector {
    * state.
    */
   read(): Promise<Facts>;
-  /** The last answers of the other sites. */
+  /** Returns the last status reports of the paired clusters (sites), or null if there are none. */
   sites(): SiteSurveys | null;
 }
 
@@ -58,7 +58,10 @@ const certificates_age_ms = 5 * 60_000;
 const shared_directory_age_ms = 30_000;
 const sites_age_ms = 30_000;
 
-/** Keeps the N+1 redundancy result up to date. It is computed on a placement thread. */
+/**
+ * Keeps the result of the N+1 check (whether each node's instances would fit on the other nodes) up to date.
+ * It is computed on a worker thread.
+ */
 function watchRedundancy(member: Member) {
   const { state, env } = member;
   const viewer = createPlacementViewer(state);

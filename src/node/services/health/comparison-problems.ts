@@ -1,4 +1,7 @@
-/** Replicas that were found to differ, or that could not be read. Pure. */
+/**
+ * Reports the mirrored disks whose two replicas were found to differ, or could not be compared. This file
+ * does no I/O.
+ */
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import { type Facts, type Finding, sentence } from './facts.ts';
 import { aboutInstance } from './instance-problems.ts';

@@ -1,4 +1,7 @@
-/** Machines that have the key of a node, but are not the machine that the node runs on. Pure. */
+/**
+ * Reports machines that have the identity key of a node, but are not the machine that the node runs on, such
+ * as a clone of its disks. This file does no I/O.
+ */
 import type { Node } from '../../../config/model.ts';
 import type { NodeCopy } from '../../../ops/types.ts';
 import { type Facts, type Finding, isReachable } from './facts.ts';

@@ -18,7 +18,7 @@ export interface Facts {
   readonly wall_s: number;
   /** The node that has collected these facts. */
   readonly self: Node;
-  /** Null if no leader answered. There are no reports of nodes then. */
+  /** The leader, or null if no leader answered. There are no reports of nodes then. */
   readonly leader: Node | null;
   readonly voters: readonly Node[];
   /** UUIDs of the nodes that `self` is connected to, and its own. */
@@ -33,7 +33,10 @@ export interface Facts {
   readonly stranded: {
     readonly time: number;
     readonly nodes: readonly Stranded[];
-    /** The names of the instances without `auto_balance` that would find no place. They raise no alert. */
+    /**
+     * The names of the instances that would not fit elsewhere, but are exempt from the redundancy check
+     * because `auto_balance` is off. They raise no alert.
+     */
     readonly waived?: readonly string[];
   } | null;
   /**
@@ -43,7 +46,7 @@ export interface Facts {
   readonly certificates: ReadonlyMap<string, CertificateReport | null>;
   /** The space in the shared file storage directory, which the reports of the nodes do not include. */
   readonly shared_directory: SharedPoolSpace | null;
-  /** Null or absent until the other sites have been asked. */
+  /** The status of the paired clusters (sites). It is null or absent until they have been asked. */
   readonly sites?: SiteSurveys | null;
 }
 
@@ -65,8 +68,8 @@ export interface Finding extends Problem {
    */
   readonly causes?: readonly string[];
   /**
-   * How long the problem must last before it raises an alert. The value is for the default lease, and is
-   * scaled for others.
+   * How long the problem must last before it raises an alert. The value applies with the default length of
+   * the nodes' leases, and is scaled if the cluster uses another length.
    */
   readonly alert_after_s: number;
 }
@@ -122,8 +125,8 @@ export function instanceState(facts: Facts, instance: Instance): 'running' | 'st
     return 'running';
   if (!shouldRun(instance)) return 'stopped';
   if (report !== undefined) return 'down';
-  // The guest of a lost node is only known to have ended if it is HA-managed, so that its keeper stopped it
-  // when the lease expired, or if the node was fenced.
+  // The guest of a lost node is only known to have ended if the node was fenced, or if the guest is
+  // HA-managed (`guarded`). The host's supervisor process stops such a guest when the node's lease expires.
   const has_ended = node !== undefined && isLost(node) && (instance.guarded || node.health === 'fenced');
   return facts.leader !== null && has_ended ? 'down' : 'unknown';
 }

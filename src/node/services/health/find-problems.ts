@@ -55,7 +55,7 @@ export function findProblems(facts: Facts): readonly Finding[] {
 /** @param with_detail whether the reader may learn about every node and instance */
 export function toProblem(finding: Finding, with_detail: boolean): Problem {
   const { detail, restricted, alert_after_s: _, causes: _causes, ...problem } = finding;
-  // The reason says as much as the detail.
+  // Without the detail, leave out the machine-readable `reason` too, because it would reveal as much.
   const { reason: _reason, ...brief } = problem;
   if (!with_detail) return { ...brief, ...restricted };
   return detail !== '' ? { ...problem, text: `${problem.text} ${redactSecrets(detail)}` } : problem;

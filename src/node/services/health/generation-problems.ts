@@ -1,4 +1,7 @@
-/** Reports replicas that are outdated now, or were outdated a short time ago. Pure. */
+/**
+ * Reports replicas of mirrored disks that are missing or outdated, for example because an earlier copy was
+ * restored, or that were so a short time ago. This file does no I/O.
+ */
 import { faultText, outdatedReplicas } from '../../../config/disks/generations.ts';
 import { outdatedPrimary } from '../../../config/ha/good-replica.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';

@@ -35,7 +35,8 @@ export function groupProblems(
 ): Pick<Health, 'failures' | 'failures_omitted'> {
   const roots = new Map(findings.filter(({ causes }) => !causes?.length).map((one) => [one.id, one]));
   const isKnown = (id: string): boolean => roots.has(id) || (with_detail && id.startsWith(past_prefix));
-  // A group is ordered by its first member, which is also its worst.
+  // Group the findings by their cause. The groups keep the order of their first finding, which is also their
+  // worst.
   const groups = Map.groupBy(findings, (one) => one.causes?.find(isKnown) ?? one.id);
   let effects_left = most;
   const failures = [...groups].slice(0, most).map(([id, members]): GroupedProblem => {

@@ -33,8 +33,9 @@ export function causesOn(facts: Facts, node: Node, instance: Instance): readonly
 function formerNode({ state }: Facts, { owner_log }: Instance): Node | undefined {
   const change = owner_log.findLast(({ evidence }) => evidence.kind !== 'stopped') ?? owner_log.at(-1);
   const last = owner_log.at(-1);
-  // If the start failed on the first failover target, the owner log gets another entry within seconds. The
-  // cause is then the original node, not that target.
+  // If the start failed on the first node to which the instance failed over, its history of owners
+  // (`owner_log`) gets another entry within seconds. The cause is then the original node, not the one where
+  // the start failed.
   const is_same_repair = change?.from && last && last.time - change.time < retry_s;
   return state.get('nodes', (is_same_repair ? change : last)?.from?.node ?? '');
 }
@@ -47,7 +48,8 @@ export function formerCauses(facts: Facts, instance: Instance): readonly string[
 export function failoverCauses(facts: Facts, instance: Instance): readonly string[] {
   const node = formerNode(facts, instance);
   if (node === undefined) return [];
-  // A guest that left a dead host has nothing to do with the problems that the host has found since.
+  // If the guest moved because its host was dead (timed out, powered off or confirmed off), the problems that
+  // the host has found since are not the cause.
   const kind = instance.owner_log.at(-1)?.evidence.kind;
   const was_dead = kind === 'horizon' || kind === 'power' || kind === 'word';
   return [...(was_dead ? [absenceId(node)] : causesOn(facts, node, instance)), pastFailureId(node.name)];

@@ -31,7 +31,10 @@ export interface HealthDeps {
 }
 
 export const health_methods = {
-  /** Needs no leader. Without `readable`, it covers all nodes and instances. */
+  /**
+   * Returns the cluster's health. It needs no leader. `readable` limits it to the nodes and instances that
+   * the caller may read, and without it all are covered.
+   */
   health: clusterMethod({
     params: z.object({
       readable: z

@@ -62,10 +62,15 @@ export interface Subject {
 }
 
 export interface Problem {
-  /** It stays the same while the problem lasts, even if its kind or severity changes. */
+  /**
+   * The ID of the problem. It stays the same while the problem lasts, even if its kind or severity changes.
+   */
   readonly id: string;
   readonly kind: ProblemKind;
-  /** Only the kinds that have several causes, each with its own runbook, have it. */
+  /**
+   * The specific cause. It is set only for the kinds of problems that have several causes, each with its own
+   * runbook.
+   */
   readonly reason?: Reason;
   readonly severity: Severity;
   readonly subject: Subject;
@@ -73,7 +78,7 @@ export interface Problem {
   /** What to do, as a sentence. */
   readonly next: string;
   readonly command: string | null;
-  /** Unix seconds; null if it is not known. */
+  /** When the problem began, in Unix seconds, or null if that is not known. */
   readonly since: number | null;
 }
 
@@ -98,7 +103,10 @@ export interface Health {
   readonly status: 'ok' | Severity;
   /** Null if a leader confirmed the answer. Otherwise it is the age of this node's copy of the state. */
   readonly stale_s: number | null;
-  /** The cluster parameter. A node may also require authentication by an option of its own. */
+  /**
+   * The value of the cluster parameter `require_authentication`. A node may also require authentication by an
+   * option of its own.
+   */
   readonly require_authentication: boolean;
   readonly quorum: {
     readonly ok: boolean;
@@ -106,7 +114,7 @@ export interface Health {
     readonly needed: number;
     readonly voters: readonly { readonly name: string; readonly reachable: boolean }[];
   };
-  /** The worst first, then the oldest. */
+  /** The problems, with the worst first and then the oldest. */
   readonly problems: readonly Problem[];
   readonly problems_omitted: number;
   /** The same problems, each below the failure that explains it. */

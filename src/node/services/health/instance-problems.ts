@@ -43,8 +43,8 @@ function down(facts: Facts, instance: Instance): Finding | null {
   const on_purpose = effect !== 'none' && !is_repaired && !isLost(node);
   if (on_purpose && Math.abs(facts.wall_s - (job?.start_timestamp ?? facts.wall_s)) < short_job_s)
     return null;
-  // Waiting for its turn only applies to the first start after a cold start. A guest that has run since then
-  // is restarted by a repair job.
+  // A guest may be waiting for its turn in the start order, but only at its first start after the whole
+  // cluster was down (a cold start). A guest that has run since then is restarted by a repair job.
   const turn =
     is_repaired || isLost(node)
       ? null
@@ -132,8 +132,9 @@ function halted(facts: Facts): readonly Finding[] {
 }
 
 /**
- * Returns the IDs of the jobs that directly followed a shutdown with `no_remember` of the same instance, as a
- * host's shutdown uses it. Such a restart is planned, and is not a problem.
+ * Returns the IDs of the jobs that directly followed a shutdown of the same instance with `no_remember`. That
+ * option leaves the instance marked as up, and is used when a host shuts down. Such a restart is planned, and
+ * is not a problem.
  */
 function afterPlannedStop(succeeded: readonly Job[]): ReadonlySet<number> {
   const stopped = new Set<unknown>();

@@ -1,6 +1,7 @@
 /**
- * Tells members which of their instances the second site does not protect. The texts are fixed, so they name
- * nobody else. Pure.
+ * Tells the members of projects (tenants) which of their instances are not protected by the replication to a
+ * paired cluster (the second site). The texts are fixed, so they name no object of another project. This file
+ * does no I/O.
  */
 
 import { blockedText } from '../../../config/firewall/missing-groups.ts';

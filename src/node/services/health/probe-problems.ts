@@ -1,11 +1,17 @@
-/** Reports the problems that the health checks (probes) of the nodes have found. Pure. */
+/**
+ * Reports the problems that the background health checks (probes) of the nodes have found. This file does no
+ * I/O.
+ */
 import type { Node } from '../../../config/model.ts';
 import type { HostProblem, HostProblemKind } from '../../../ops/host-problems.ts';
 import { uplinkKey } from '../../../ops/planning/requirements.ts';
 import { type Facts, type Finding, reportOf } from './facts.ts';
 import { type NodeProblem, networkProblemId, networkProblems } from './network-problems.ts';
 
-/** The summaries name no other object, because some readers may only see the node. */
+/**
+ * The summary for each kind of problem. The summaries name no other object, because some readers may only see
+ * the node.
+ */
 export const probe_summaries: Readonly<Record<HostProblemKind, string>> = {
   'start-check-failing': 'lacks something that instances need',
   'path-failing': 'has a network or storage path that does not work',
@@ -27,7 +33,8 @@ function toFinding(node: Node, problem: HostProblem, at: number): Finding {
     kind,
     severity,
     subject: { type: 'node', name },
-    // A later release may report further kinds.
+    // Use a generic summary for an unknown kind, because a node that runs a later release may report further
+    // kinds.
     text: `Node ${name} ${probe_summaries[kind] ?? 'has a problem'}.`,
     detail: `It ${text}.`,
     next: remedy,

@@ -1,6 +1,6 @@
 /**
- * Problems of replication between sites. Each is reported once for a site, because one cause affects many
- * instances. Pure.
+ * Finds the problems of the replication between paired clusters (sites). Each is reported once for a site,
+ * because one cause affects many instances. This file does no I/O.
  */
 
 import { oneLine } from '../../../text/escape.ts';

@@ -32,7 +32,8 @@ const resync_s = 3600;
 function nearlyFull(facts: Facts, pool: Pool): Finding | null {
   const { kind, node, label, total_mib, free_mib } = pool;
   const percent = Math.floor((100 * (total_mib - free_mib)) / total_mib);
-  // Nodes warn of their thin pools themselves, because the metadata can fill up too.
+  // Thin pools are skipped here. Nodes report those themselves, because a thin pool's metadata can fill up
+  // too.
   if (percent < warning_percent || kind === 'thin-pool') return null;
   const free = `${(free_mib / 1024).toFixed(1)} GiB free`;
   return {
@@ -114,7 +115,10 @@ function replicaState(
   return [`The resync to ${name} has ${leftText([copy])}.`, resync_s];
 }
 
-/** A stopped instance needs no failover, so its replica raises no alert. */
+/**
+ * Returns the finding for a mirrored disk with a replica that is out of sync. It returns null for a stopped
+ * instance, which needs no failover.
+ */
 function outOfSync(facts: Facts, disk: Disk): Finding | null {
   const instance = facts.state.get('instances', disk.instance);
   const uuid = disk.mirror?.nodes.find((node) => !disk.mirror?.in_sync.includes(node));

@@ -13,8 +13,8 @@ const byName = (a: { readonly name: string }, b: { readonly name: string }): num
   a.name < b.name ? -1 : 1;
 
 /**
- * A node that is down, slow or of an older release counts as unreachable. The answers keep the order of
- * `nodes`.
+ * Calls a method on the nodes in parallel. A node that is down, slow or of an older release counts as
+ * unreachable. The answers keep the order of `nodes`.
  */
 export async function askNodes<M extends PeerMethod>(
   { mesh }: Pick<GatherDeps, 'mesh'>,
@@ -39,7 +39,8 @@ export async function gatherUsage(deps: GatherDeps): Promise<Usage> {
   const instances = answers.flatMap(([node, { instances: guests }]) =>
     guests.flatMap((guest) => {
       const instance = state.get('instances', guest.uuid);
-      // Around a migration, two nodes have a process for the guest.
+      // Use only the figures from the instance's primary node. Around a migration, two nodes have a process
+      // for the guest.
       return instance?.owner.node === node.uuid ? [{ name: instance.name, node: node.name, ...guest }] : [];
     }),
   );

@@ -4,8 +4,8 @@ import { createQueue } from '../../../runtime/turns.ts';
 import { within } from '../../../runtime/within.ts';
 
 /**
- * This is longer than a hypervisor waits for one guest, and shorter than a node waits for another node's
- * answer.
+ * The default timeout of a reading. It is longer than a hypervisor driver waits for one guest, and shorter
+ * than a node waits for another node's answer.
  */
 const default_timeout_ms = 1_000;
 

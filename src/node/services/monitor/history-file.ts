@@ -1,6 +1,6 @@
 /**
- * Keeps the history across restarts of the agent. The file is not synced, because a damaged one is simply
- * ignored.
+ * Keeps the history of the resource usage of this host and its guests in a file, across restarts of the
+ * agent. The file is not synced, because a damaged one is simply ignored.
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';

@@ -1,6 +1,6 @@
 /**
- * Starts the monitoring of a member: the sampler, its history, Ganeti's monitoring agent, and the methods
- * that serve them.
+ * Starts the monitoring on a node: the periodic sampling of resource usage, its history, a server with the
+ * API of Ganeti's monitoring agent, and the methods that serve the figures.
  */
 
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * The space in this node's storage pools. Most of it is taken from the last lease report, so no command runs
- * for it.
+ * Reports the space in this node's storage pools. Most of it is taken from the report that the node last sent
+ * to the leader with its heartbeat, so no command runs for it.
  */
 
 import { storageDirsOf, volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';

@@ -29,7 +29,7 @@ const ratio = (part: Figure, whole: Figure): Figure =>
   part === null || !whole ? null : Math.min(1, part / whole);
 
 export function nodeRates(before: HostCounters | undefined, now: HostCounters, seconds: number): NodeFigures {
-  // The kernel's count of iowait may go back a little.
+  // A CPU time that has decreased counts as 0, because the kernel's count of iowait may go back a little.
   const spent = (mode: (typeof cpu_modes)[number]): number => growth(before?.cpu[mode], now.cpu[mode]) ?? 0;
   const all = cpu_modes.reduce((sum, mode) => sum + spent(mode), 0);
   const pressure = (kind: keyof HostCounters['pressure_s']): Figure =>

@@ -49,7 +49,9 @@ export interface SamplerDeps {
   readHost(): HostCounters;
   /** A function for each hypervisor, by name, that reads the counters of its guests. */
   readonly readGuests: ReadonlyMap<string, () => Promise<readonly GuestCounters[]>>;
-  /** Is called at the end of each step of the history. `before` is the sample of the previous call. */
+  /**
+   * Is called at the end of each 15-second step of the history. `before` is the sample of the previous call.
+   */
   onStep(time_s: number, before: Sample | undefined, now: Sample): void;
 }
 

@@ -26,8 +26,8 @@ export function silentSince({ state, live, wall_s }: ReportView, node: Node): nu
 }
 
 /**
- * Returns the node's condition as comma-separated words.
- * @param health The health to show unless the node is `suspect`.
+ * Returns the node's condition as comma-separated words, such as `lost,repaired`.
+ * @param health The health to show unless the node's heartbeats are late, which is shown as `suspect`.
  */
 export function nodeCondition(context: QueryContext, node: Node, health: string): string {
   const is_suspect = !context.stale && !isLost(node) && silentSince(context, node) !== null;

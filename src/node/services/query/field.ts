@@ -13,8 +13,8 @@ export interface FieldTraits {
   /** Another field has the same information, so this one is left out when all fields are requested. */
   readonly part?: true;
   /**
-   * How filters compare the value. With `hostname`, the leading labels of a name match the full name. With
-   * `moment`, the pair [seconds, microseconds] is compared by its seconds.
+   * How a query's filter compares the value. With `hostname`, the leading labels of a name match the full
+   * name. With `moment`, the pair [seconds, microseconds] is compared by its seconds.
    */
   readonly compared?: 'hostname' | 'moment';
 }

@@ -1,6 +1,6 @@
 /**
- * Parses filters in Ganeti's text syntax, such as `status == "running" and "web" in tags`, into the wire
- * format. The grammar is:
+ * Parses query filters in Ganeti's text syntax, such as `status == "running" and "web" in tags`, into the
+ * wire format, which consists of nested lists that begin with an operator. The grammar is:
  *
  *     expression  and-part { "or" and-part }
  *     and-part    not-part { "and" not-part }

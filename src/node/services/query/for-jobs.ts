@@ -7,7 +7,10 @@ import { clusterInfo } from '../rapi/routes/cluster-info.ts';
 import { fieldsOf, runQuery } from './query.ts';
 import { QueryError, type QueryWorld } from './types.ts';
 
-/** @throws OpError `wrong_input` */
+/**
+ * Returns the result of one query opcode.
+ * @throws OpError `wrong_input` if the filter is invalid, or if a plain listing names an unknown field.
+ */
 export function answerJob(world: QueryWorld, question: Question): unknown {
   if (question.form === 'info') {
     const master = world.state.list('nodes').find((node) => node.member === world.leader);

@@ -1,6 +1,7 @@
 /**
- * Fields that only an instance's node knows. They are in neither the Raft log nor lease renewals, so a query
- * that reads one asks the nodes of its rows. A node answers from memory, without waiting for any guest.
+ * The query fields that only an instance's node knows. They are neither in the Raft log nor in the reports
+ * that the nodes send with their heartbeats, so a query that reads one asks the nodes of its rows. A node
+ * answers from memory, without waiting for any guest.
  */
 import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import type { GuestDetails } from '../../../drivers/hypervisor/types.ts';

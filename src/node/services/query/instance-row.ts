@@ -135,7 +135,10 @@ export class InstanceRow {
     return reported.filter(({ disk }) => this.disks.some(({ uuid }) => uuid === disk));
   }
 
-  /** The write path of each data disk. An entry is undefined unless the disk is being mirrored. */
+  /**
+   * For each data disk, whether its writes take the fast path to the secondary replica, and how they free
+   * space there. An entry is undefined unless the disk is being mirrored.
+   */
   get write_paths(): readonly (WritePath | undefined)[] {
     const reported = this.context.live.get(this.instance.primary_node)?.write_paths;
     return this.disks.map(({ uuid }) => reported?.[uuid]);

@@ -102,7 +102,10 @@ async function runInSlices(
   return runPaced(query.steps({ ...world, guestDetails: await surveyGuests(member, needed) }), pace);
 }
 
-/** For the resources `os` and `extstorage`, asks the nodes for their data and adds it to the world. */
+/**
+ * For the resources `os` and `extstorage`, asks the nodes for their data and adds it to `world`, the input
+ * from which the query is answered.
+ */
 async function surveyed(member: Member, what: QueryKind, world: QueryWorld): Promise<QueryWorld> {
   if (what === 'os' && !world.stale) return { ...world, definitions: await surveyOs(member, world) };
   if (what === 'extstorage' && !world.stale)

@@ -1,6 +1,6 @@
 /**
  * Asks the nodes for the full details of their OS definitions when a query needs them. The details are too
- * large to send with every lease renewal.
+ * large to send to the leader with every heartbeat.
  */
 import type { Cluster } from '../../../config/model.ts';
 import type { OsDefinition } from '../../../drivers/os/types.ts';

@@ -12,7 +12,10 @@ import { QueryError } from './types.ts';
  */
 export type Matcher = (text: string) => boolean;
 
-/** Parts that are slow to compile: a count, a Unicode class, and a range that may end far beyond ASCII. */
+/**
+ * Matches the parts of a regular expression that are slow to compile: a repetition count such as `{3,5}`, a
+ * Unicode class, and a character range that may end far beyond ASCII.
+ */
 const costly_part = /(\)|\\E)?\{(\d+)(?:,(\d*))?\}|\\[pP]|-(?:\\x\{|[^\0-\xff])/g;
 const sizes = { pattern: 20, unicode_class: 100, folded_range: 2_500 } as const;
 
@@ -63,7 +66,8 @@ export function compilePattern(pattern: string, budget: QueryBudget = new QueryB
       throw new QueryError(
         `a regular expression is too large to be matched with a text of ${text.length} characters: use a shorter one`,
       );
-    // Charge only a fraction, because most matches take far fewer steps than the worst case.
+    // Charge only a fraction of the steps to the query's budget, because most matches take far fewer steps
+    // than the worst case.
     budget.spend(8 + steps / 8);
     return compiled.matcher(text).find();
   };

@@ -9,7 +9,7 @@ export const query_limits = {
    */
   pattern_size: 10_000,
   /**
-   * The length of a text times the size of the expression that it is matched with. A match cannot be
+   * The limit for one match, on the length of the text times the size of the expression. A match cannot be
    * interrupted.
    */
   match_steps: 1_000_000,
@@ -17,7 +17,10 @@ export const query_limits = {
   comparisons: 100_000_000,
 } as const;
 
-/** The work between two chances to yield. It takes much less than one time slice of the request scheduler. */
+/**
+ * The number of comparisons between two chances to let other requests run. They take much less than one time
+ * slice of the request scheduler.
+ */
 const comparisons_per_step = 1_024;
 
 /** Counts what one query has used. */
@@ -26,7 +29,10 @@ export class QueryBudget {
   #comparisons = 0;
   #next_pause = comparisons_per_step;
 
-  /** @throws QueryError */
+  /**
+   * Counts the estimated size of a regular expression or glob.
+   * @throws QueryError if the total exceeds the limit.
+   */
   addPattern(size: number): void {
     this.#pattern_size += size;
     if (this.#pattern_size > query_limits.pattern_size)
@@ -35,7 +41,10 @@ export class QueryBudget {
       );
   }
 
-  /** @throws QueryError */
+  /**
+   * Counts comparisons.
+   * @throws QueryError if the total exceeds the limit.
+   */
   spend(comparisons: number): void {
     this.#comparisons += comparisons;
     if (this.#comparisons > query_limits.comparisons)

@@ -47,8 +47,8 @@ export function fieldsOf(what: QueryKind, names: readonly string[] | null): read
 
 function rowMaker(fields: QueryAnswer['fields']): (cells: readonly Cell[]) => Record<string, unknown> {
   const known = fields.flatMap(({ name, kind }, at) => (kind === 'unknown' ? [] : [{ name, at }]));
-  // Copies of one object share its layout. Adding hundreds of properties one by one takes seven times the
-  // memory.
+  // Each row is a copy of this blank object, so that V8 shares one layout among all rows. Adding hundreds of
+  // properties one by one takes seven times the memory.
   const blank: Record<string, unknown> = Object.fromEntries(known.map(({ name }) => [name, null]));
   return (cells) => {
     const row = { ...blank };

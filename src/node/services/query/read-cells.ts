@@ -8,7 +8,7 @@ import { cellOf, type Field } from './field.ts';
 import type { Cell } from './types.ts';
 
 const unknown_cell: Cell = [1, null];
-/** The memory of a cell, without its value. */
+/** The memory that a cell (the value of one field in one row, with its status) takes, without its value. */
 const cell_bytes = 64;
 /** The memory of a reference to a cell. */
 const slot_bytes = 8;

@@ -50,7 +50,8 @@ export interface PreparedQuery {
   /** Whether the query needs the latest reports of the nodes. */
   readonly live: boolean;
   /**
-   * Runs the query in steps. The state of the world must not change between them.
+   * Runs the query in short steps, between which other work may run. The state in `world` must not change
+   * between them.
    * @throws QueryError, UnknownNames
    */
   steps(world: QueryWorld): Steps<QueryAnswer>;

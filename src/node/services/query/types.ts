@@ -55,16 +55,19 @@ export class UnknownNames extends Error {
 
 export interface QueryWorld {
   readonly state: StateView;
-  /** The latest reports, by node UUID. A node from which the leader has no report has no entry. */
+  /**
+   * The latest reports that the nodes have sent to the leader about their guests and resources, by node UUID.
+   * A node from which the leader has no report has no entry.
+   */
   readonly live: ReadonlyMap<string, LiveNode>;
   /**
-   * The number of committed entries that each node lacks, by member ID. Undefined if the leader was not
-   * asked.
+   * The number of committed Raft log entries that each node lacks, by Raft member ID. Undefined if the leader
+   * was not asked.
    */
   readonly lags?: ReadonlyMap<number, number>;
-  /** The member ID of the leader, or 0 if it is unknown. */
+  /** The Raft member ID of the leader, or 0 if it is unknown. */
   readonly leader: number;
-  /** The member IDs of the voters. */
+  /** The Raft member IDs of the voting nodes. */
   readonly voters: readonly number[];
   readonly wall_s: number;
   /** True if the leader was not asked, so `live` may be of any age. */

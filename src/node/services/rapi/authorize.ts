@@ -1,6 +1,6 @@
 /**
- * Authenticates a request to the remote API. The caller is the bearer of a token, the owner of a session, a
- * user of the users file, or anonymous.
+ * Authenticates a request to the remote API. The caller is the bearer of a token, the owner of a login
+ * session, a user of the users file (a local file of names and passwords, as in Ganeti), or anonymous.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -29,8 +29,8 @@ export interface AuthorizeDeps {
   readonly cluster: ClusterApi;
   users(): Promise<ReadonlyMap<string, User>>;
   /**
-   * Returns the state with everything that was committed before the call. A node that is cut off therefore
-   * accepts no token.
+   * Returns the state with everything that was committed before the call. That needs the leader, so a node
+   * that is cut off accepts no token on the routes that use this function.
    */
   state(): Promise<StateView>;
   /** This node's own option. Either it or the cluster's parameter is enough to refuse anonymous clients. */
@@ -46,7 +46,10 @@ export interface Client {
   readonly name: string | null;
   /** The cluster API, restricted to what this caller may do. */
   readonly cluster: ClusterApi;
-  /** See {@link Reading}. */
+  /**
+   * How outdated the copy of the state may be against which the credentials were checked, in milliseconds.
+   * Null if it is not known to be outdated. See {@link Reading}.
+   */
   readonly stale_ms: number | null;
   /**
    * Checks the credentials again, against the local copy of the state.
@@ -180,7 +183,11 @@ async function clientOf(deps: AuthorizeDeps, route: RouteAccess, request: Incomi
   return ofBasic(deps, route, header, request.socket.remoteAddress ?? '');
 }
 
-/** @throws HttpError 401, 403, 429, 503 */
+/**
+ * Authenticates the request for a route, and returns the client with a cluster API that is restricted to its
+ * rights.
+ * @throws HttpError 401, 403, 429 or 503.
+ */
 export async function authorize(
   deps: AuthorizeDeps,
   route: RouteAccess,

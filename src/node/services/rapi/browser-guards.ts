@@ -1,4 +1,4 @@
-/** The session cookie, and the checks that keep other sites from using it. Pure. */
+/** The session cookie, and the checks that keep other websites from using it. This file does no I/O. */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { HttpError } from '../../base/api/http-error.ts';

@@ -52,8 +52,8 @@ export interface ClusterApi {
     names?: readonly string[],
   ): Promise<readonly Dict[]>;
   /**
-   * Returns the setting that decides what the template name `drbd` means. Every client may know that, so the
-   * guard is bypassed.
+   * Returns the setting that decides whether the template name `drbd` means real DRBD or Skein's own mirrored
+   * disks. Every client may know that, so the guard is bypassed.
    */
   drbdSetting(request: RapiRequest): Promise<DrbdSetting>;
   /** Submits one job with these opcodes, and resolves with its ID. */

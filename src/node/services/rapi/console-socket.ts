@@ -35,7 +35,10 @@ export const close_codes = {
 
 const path_pattern = /^\/skein\/v1\/instances\/([\w._-]+)\/console\/(serial|vnc)(?:\?|$)/;
 const max_consoles = 128;
-/** The limit for the members of one project, so that they cannot use up all consoles. */
+/**
+ * The limit on the consoles that the members of one project (tenant) may have open, so that they cannot use
+ * up all consoles.
+ */
 const max_consoles_of_project = 32;
 const max_frame_bytes = 64 * 1024;
 /** The guest's output is paused while this much is waiting to be sent to the browser. */
@@ -197,7 +200,8 @@ export function serveConsoleSockets(deps: ConsoleDeps): ConsoleSockets {
       gone.abort();
     });
     const accept = (use: (socket: WebSocket) => void) =>
-      // The socket closes itself after an error, such as a frame that is too large.
+      // Errors need no handling, because the socket closes itself after an error, such as a frame that is too
+      // large.
       server.handleUpgrade(request, connection, head, (socket) => use(socket.on('error', () => undefined)));
     try {
       if (connections.size > max_consoles)
@@ -206,7 +210,8 @@ export function serveConsoleSockets(deps: ConsoleDeps): ConsoleSockets {
       if (gone.signal.aborted) return opened.stream.close();
       // Close the guest's stream with the connection, because the WebSocket handshake may still fail.
       connection.once('close', () => opened.stream.close());
-      // The right may have ended while the guest's node was being reached.
+      // Check the caller's rights again, because they may have ended while the guest's node was being
+      // reached.
       opened.client.recheck();
       if (opened.project !== undefined) countFor(opened.project, connection);
       accept((socket) => relay(deps, socket, opened));

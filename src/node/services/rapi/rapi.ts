@@ -1,5 +1,5 @@
 /**
- * Runs the remote API on a cluster member. The server starts once it has a certificate and its port is free.
+ * Runs the remote (HTTP) API on a node. The server starts once it has a certificate and its port is free.
  * Both may take a while, for example if another program still has the port, so it keeps retrying while the
  * agent does its other work.
  */
@@ -77,8 +77,8 @@ export function runRapi(
   const inputs = (): string => [source(), ...namesOf(member)].join(' ');
   let seen_inputs = '';
   /**
-   * `seen` is the certificate source at the start of the last refresh, and `taken` is that of the last
-   * successful refresh.
+   * The certificate source is the cluster's configured certificate, or else its CA. `seen` is the source at
+   * the start of the last refresh, and `taken` is that of the last successful refresh.
    */
   let seen = '';
   let taken = '';

@@ -36,11 +36,13 @@ export function redactedMethods(methods: Methods): Methods {
   return {
     get(name: string): ApiHandler | undefined {
       const handler = methods.get(name);
-      // The admin of a project must get the secret of the token that they create.
+      // The answer of `api-token.add` is not redacted, because whoever creates a token, such as the admin of
+      // a project, must get its secret.
       if (handler === undefined || name === 'api-token.add') return handler;
       return async (params, context) => {
         if (name === 'submit') refusePlaceholders(params as ApiMethods['submit']['params']);
-        // A filter on the real values would reveal them by the rows that it selects.
+        // Apply a query's filter to the redacted values. A filter on the real values would reveal them by the
+        // rows that it selects.
         const given = name === 'query2' && params['filter'] ? { ...params, filter_redacted: true } : params;
         const event = (data: unknown): void => context.event(redactSecrets(data));
         return redactPaced(await handler(given, { ...context, event }), context.pace);

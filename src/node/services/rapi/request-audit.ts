@@ -130,7 +130,8 @@ export class RequestAudit {
    * recorded, because it may be a password that was typed into the wrong field.
    */
   async #claimedUser(): Promise<string> {
-    // A user name in a realm is unrelated to the local user of that name.
+    // A login through a realm (LDAP or OpenID Connect) is attributed to nobody, because its user name is
+    // unrelated to the local user of that name.
     if (this.route?.login && fieldOf(this.body, 'realm')) return '';
     const basic = /^basic +(\S+)/i.exec(this.#message.headers.authorization ?? '')?.[1] ?? '';
     const name = this.route?.login

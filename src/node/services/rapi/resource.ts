@@ -15,7 +15,7 @@ export type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
 export interface Resource extends RouteAccess {
   readonly method: Method;
-  /** `{name}` stands for a name or a UUID, `{#id}` for a number. */
+  /** The path pattern. `{name}` stands for a name or a UUID, and `{#id}` for a number. */
   readonly path: string;
   /** The summary in the OpenAPI description. */
   readonly about: string;
@@ -114,7 +114,10 @@ export function submits(method: Method, path: string, given: Submission): Resour
   };
 }
 
-/** Ganeti's name for the handler of a path: `/2/instances/{name}/startup` is `instances_name_startup`. */
+/**
+ * Returns Ganeti's name for the handler of a path, which is recorded in a job as its source. For example,
+ * `/2/instances/{name}/startup` is `instances_name_startup`.
+ */
 export function sourceOf(path: string): string {
   return path
     .replace(/^\/2\//, '')

@@ -186,7 +186,8 @@ export async function serve(
     const discard = streamed || (refusal.status === 413 && 'content-length' in message.headers);
     if (streamed) message.resume();
     if (!message.complete && !discard) headers['connection'] = 'close';
-    // Ganeti's clients expect exactly Ganeti's keys. The web interface needs the reason on any route.
+    // Add the machine-readable `reason` to the error only for Skein's own routes and for the web interface,
+    // which needs it on any route. Ganeti's clients expect exactly Ganeti's keys.
     const takes_reason = message.url?.startsWith('/skein/') || isFromPage(message);
     const body = takes_reason ? errorBodyWithReason(refusal) : errorBody(refusal);
     await sendJson(response, refusal.status, body, headers);

@@ -1,6 +1,6 @@
 /**
- * Converts between the realms and users in the replicated state and the types of the identity provider
- * driver.
+ * Converts between the realms (LDAP or OpenID Connect login sources) and users in the replicated state and
+ * the types of the identity provider driver.
  */
 
 import { hash } from 'node:crypto';
@@ -75,7 +75,7 @@ export async function userOf(
     ...shownLogin(state, login),
     id: hash('sha256', JSON.stringify([realm.uuid, subject])),
     realm: realm.name,
-    // If there are too many, those with rights or roles are kept.
+    // If the user has too many groups, those with rights or roles are kept.
     groups: [...new Set([...granted, ...valid])].slice(0, max_groups),
     refresh_token: refresh_token ? await seal(refresh_token) : null,
   };

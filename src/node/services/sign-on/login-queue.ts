@@ -1,4 +1,6 @@
-/** Bounds the number of processes that the logins of one realm start. */
+/**
+ * Bounds the number of processes that the logins of one realm (an LDAP or OpenID Connect login source) start.
+ */
 
 import type { Env } from '../../../runtime/env.ts';
 import { HttpError } from '../../base/api/http-error.ts';

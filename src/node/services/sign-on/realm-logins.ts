@@ -1,4 +1,7 @@
-/** Checks logins with the provider of a realm, within the limits on failed logins. */
+/**
+ * Checks logins with the identity provider of a realm, which is an LDAP or OpenID Connect login source. It
+ * applies the limits on failed logins.
+ */
 
 import { externalName } from '../../../config/access/external-users.ts';
 import type { ExternalUser, Realm } from '../../../config/access/realm-schemas.ts';

@@ -1,4 +1,6 @@
-/** API methods for realms. */
+/**
+ * API methods for realms, which are the LDAP directories and OpenID Connect providers whose users may log in.
+ */
 
 import * as z from 'zod';
 import { storedDn } from '../../../config/access/distinguished-names.ts';
@@ -33,7 +35,8 @@ const default_valid_s = 900;
 const named = z.object({ name: z.string() });
 const grant = named.extend({ group: z.string(), rights: z.array(z.string()) });
 /**
- * An empty secret, CA or optional setting removes the stored one. `settings` take precedence over the preset.
+ * The parameters for adding or changing a realm. An empty secret, CA or optional setting removes the stored
+ * one. `settings` take precedence over the preset, which is a predefined group of settings.
  */
 const changes = named.extend({
   preset: z.enum(preset_names).optional(),

@@ -1,6 +1,6 @@
 /**
- * Performs the steps of a login for `skein realm test`, using the same code as a real login. It stores no
- * user and no session.
+ * Performs the steps of a login through a realm (an LDAP or OpenID Connect login source) for
+ * `skein realm test`, using the same code as a real login. It stores no user and no session.
  */
 import * as z from 'zod';
 import { externalName, externalRights } from '../../../config/access/external-users.ts';
@@ -29,7 +29,7 @@ type Params = z.output<typeof test_params>;
 export interface RealmReport {
   readonly type: Realm['settings']['type'];
   readonly steps: readonly Step[];
-  /** Null if all steps have passed. */
+  /** The reason why a step has failed, or null if all steps have passed. */
   readonly problem: string | null;
   readonly user?: {
     readonly name: string;

@@ -1,6 +1,6 @@
 /**
  * The leader periodically asks the identity providers to confirm the groups of users who have a session or a
- * token. Each realm is handled independently.
+ * token. Each realm (an LDAP or OpenID Connect login source) is handled independently.
  */
 
 import { externalName } from '../../../config/access/external-users.ts';
@@ -23,7 +23,8 @@ const max_pause_s = 30;
  */
 function dueUsers({ state, env }: Member, realm: Realm): readonly ExternalUser[] {
   const now_s = env.wall_s();
-  // A confirmation from the future no longer counts, so it is renewed too.
+  // A confirmation that is dated in the future, because a clock was wrong, is not accepted, so it is renewed
+  // too.
   const isDue = (age_s: number): boolean => age_s >= realm.valid_s / 3 || age_s < -clock_tolerance_s;
   const credentials = [...state.list('sessions'), ...state.list('api_tokens')];
   const owners = new Set(
@@ -94,7 +95,8 @@ export function keepConfirmingUsers(member: Member): () => void {
     const fail = (error: Error): void => task.fail(error, { realm: name });
     const asked = new Set<string>();
     while (!task.signal.aborted && replica.status().leader === member.file.member) {
-      // A refresh token may be valid only once, so it must come from the current state.
+      // Catch up with the leader first. A refresh token may be valid only once, so it must come from the
+      // current state.
       await readState(member, false);
       const realm = state.get('realms', name);
       if (!realm) return;

@@ -1,8 +1,9 @@
 /**
- * Wraps the agent's core for use by one supervised service. Node.js passes an asynchronous context on to
- * every timer, promise and socket, and the supervisor uses that context to tell which service an error
- * belongs to. A call through this wrapper leaves the service's context, so that work which the core starts
- * for a service is never mistaken for the service's own. Callbacks run in the service's context again.
+ * Wraps the agent's core (Raft, leases and all else that guests depend on) for use by one supervised service,
+ * such as alerts or the remote API. Node.js passes an asynchronous context on to every timer, promise and
+ * socket, and the supervisor uses that context to tell which service an error belongs to. A call through this
+ * wrapper leaves the service's context, so that work which the core starts for a service is never mistaken
+ * for the service's own. Callbacks run in the service's context again.
  */
 
 export interface Border {

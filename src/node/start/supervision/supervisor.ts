@@ -51,7 +51,7 @@ export class Supervisor implements Services {
   readonly #failures = new Map<string, Failure>();
   /** The errors that services have reported through `setObstacle`, by service name. */
   readonly #obstacles = new Map<string, string>();
-  /** The current handler of each peer call, because the mesh accepts only one registration. */
+  /** The current handler of each call from other agents, because each method can be registered only once. */
   readonly #handlers = new Map<string, Callable>();
 
   constructor(env: Pick<Env, 'after' | 'now_ms' | 'log' | 'tasks'>) {
@@ -115,7 +115,8 @@ export class Supervisor implements Services {
       text: `has a failure in its service "${name}": ${message}`,
       effect: 'Guests are not affected, and the agent keeps trying.',
     }));
-    // Tasks share the kind of services, because a leader of an earlier release knows no other.
+    // Failing tasks are reported with the same problem kind as failing services, because a leader of an
+    // earlier release knows no other kind.
     for (const { name, problem } of this.#env.tasks?.reports() ?? [])
       if (problem !== null)
         found.push({
@@ -211,7 +212,7 @@ export class Supervisor implements Services {
         const key = `${method} ${name}`;
         if (!this.#handlers.has(key))
           register(name, (...values: readonly unknown[]) => this.#handlers.get(key)!(...values));
-        // The mesh sends the handler's error to the caller.
+        // The handler's error is sent to the calling agent, and does not count as a failure of the service.
         this.#handlers.set(key, (...values) => this.#context.run(scope, handler as Callable, ...values));
       };
     return {

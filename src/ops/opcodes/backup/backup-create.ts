@@ -1,6 +1,6 @@
 /**
- * Backs up an instance to a target without stopping it. The outcome is always recorded, even if the job fails
- * or is canceled.
+ * Backs up an instance to a backup target (a directory or an S3 bucket) without stopping it. The outcome is
+ * always recorded, even if the job fails or is canceled.
  */
 
 import { duplicateWarning } from '../../../config/backups/backups.ts';

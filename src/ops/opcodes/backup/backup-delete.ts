@@ -1,6 +1,6 @@
 /**
- * Deletes backups from a target. Files that other backups build on are kept until those backups are deleted
- * too.
+ * Deletes backups from a backup target (a directory or an S3 bucket). Files that other backups build on are
+ * kept until those backups are deleted too.
  */
 
 import { otherInstanceRefusal, ownerOf } from '../../../config/backups/backup-owner.ts';

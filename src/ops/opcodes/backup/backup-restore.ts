@@ -85,7 +85,8 @@ async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: Re
   await ctx.log(`verifying backup ${backup.id} before the disks are overwritten`);
   await ctx.step('verify', node, 'backup.verify', { ...backup, record: false });
   await commitIfAny(ctx, 'keep-point', () => {
-    // The other site may have promoted the instance during the verification.
+    // If the instance is replicated to a second cluster (site), that site may have taken it over during the
+    // verification.
     const inactive = inactiveReason(ctx.state, facts);
     if (inactive !== null) throw wrongInput(inactive);
     return remembersRemovals(ctx.state) && ctx.state.get('site_replicas', facts.uuid)
@@ -114,8 +115,8 @@ function locks(
 export const backupRestore: Opcode<RestoreParams> = {
   id: 'OP_BACKUP_RESTORE',
   version: 1,
-  // A new instance gets its networks and settings from the backup, so it needs cluster:modify, like an
-  // import.
+  // These rights cover only a restore in place. `new_name` is not listed, so it needs `cluster:modify`, like
+  // an import, because a new instance gets its networks and settings from the backup.
   rights: { kind: 'instance', verb: 'modify', params: ['target', 'id', 'former_name'] },
   parse(input) {
     const given = parse(input);

@@ -1,4 +1,7 @@
-/** Adds, modifies, takes over and removes backup targets. None of that deletes a backup. */
+/**
+ * Adds, modifies, takes over and removes backup targets, which are the directories and S3 buckets that hold
+ * backups. None of that deletes a backup.
+ */
 
 import {
   type BackupTarget,

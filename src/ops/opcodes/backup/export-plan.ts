@@ -32,7 +32,7 @@ export interface ExportMethod {
 
 type Exported = Pick<Instance, 'name' | 'os' | 'hypervisor' | 'admin_state'>;
 
-/** Whether every agent has the `export.*` verbs. */
+/** Returns whether the cluster's feature level guarantees that every node supports the `export.*` calls. */
 export const hasExportVerbs = (state: StateView): boolean => clusterOf(state).feature_level >= 3;
 
 function guestDuring(

@@ -15,7 +15,7 @@ import { planZeroing, type Zeroing, zeroFreeSpace } from './zero-free-space.ts';
 export interface ExportSource extends Zeroing {
   readonly instance: string;
   readonly shutdown: boolean;
-  /** Seconds. */
+  /** How long the guest may take to shut down, in seconds. */
   readonly shutdown_timeout: number;
   readonly compress: boolean;
   readonly remove_instance: boolean;
@@ -60,8 +60,8 @@ export async function readyForExport(
   await stopForExport(ctx, facts, given.shutdown_timeout);
   if (!zeroing) return facts;
   await zeroFreeSpace(ctx, facts, zeroing, given.shutdown_timeout);
-  // The facts are read again: the epoch may have changed, and a replica of a mirrored disk may have failed
-  // while the helper guest ran.
+  // The facts are read again: the instance's ownership counter (epoch) may have changed, and a replica of a
+  // mirrored disk may have failed while the temporary guest zeroed the free space.
   return await ctx.learn('zeroed', () => exportFacts(ctx, { ...given, instance: facts.uuid }));
 }
 

@@ -31,7 +31,7 @@ type Method = ExportMethod & { readonly os: string };
 interface Plan {
   readonly facts: InstanceFacts;
   readonly target: { readonly uuid: string; readonly name: string };
-  /** Undefined below feature level 3, and in jobs that an earlier release planned. */
+  /** How the export is made. Undefined below feature level 3, and in jobs that an earlier release planned. */
   readonly method?: Method;
 }
 

@@ -92,7 +92,10 @@ export function disksOf(asked: readonly DiskRequest[], backup: InstanceBackup): 
   return asked;
 }
 
-/** Adds the backup's state disks. They are stored where the first disk is. */
+/**
+ * Adds the backup's state disks, which hold firmware or TPM state instead of guest data. They are stored
+ * where the first disk is.
+ */
 export function withBackupState(
   disks: readonly DiskRequest[],
   backup: InstanceBackup,

@@ -22,7 +22,7 @@ const indexesOf = (disks: Sized, role: DiskRole | undefined): readonly number[] 
 
 /**
  * Returns, for each disk of the backup, the index of the instance's disk that it is restored to. State disks
- * that only the instance has are left unchanged.
+ * (for firmware or TPM state) that only the instance has are left unchanged.
  * @param pending The UUIDs of disks that were configured but not yet attached to the guest at the time of the
  * backup. They are left unchanged too.
  * @throws OpError if the number or the sizes of the disks do not fit.
@@ -50,8 +50,8 @@ export function matchDisks(saved: Sized, present: Sized, pending: readonly strin
 }
 
 /**
- * Returns the hypervisor parameters of a backup that can give its guest files, devices or privileges of the
- * host. Anyone with write access to the backup target could have set them.
+ * Returns the names of the hypervisor parameters in a backup that can give its guest files, devices or
+ * privileges of the host. Anyone with write access to the backup's storage could have set them.
  * @param trusted The parameters of the instance that was backed up, if it still exists.
  */
 export function hostSettings(

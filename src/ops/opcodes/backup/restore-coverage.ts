@@ -11,8 +11,8 @@ import type { StoredBackup } from '../../verbs/backup-verbs.ts';
 /**
  * Returns the tags of a re-created instance. The tags by which schedules and rules select instances come from
  * the newest backup, even if an older backup is restored.
- * @param is_member Whether a project member restores it. A member must not get back a tag that an
- * administrator has removed since.
+ * @param is_member Whether a member of a project (a tenant's user) restores it. A member must not get back a
+ * tag that an administrator has removed since.
  */
 export function recreatedTags(
   state: StateView,
@@ -25,8 +25,9 @@ export function recreatedTags(
 }
 
 /**
- * Returns a warning if no schedule of the target covers the restored instance, and otherwise null. This can
- * happen because a schedule may select by node group, which a backup does not record.
+ * Returns a warning if the backup target has schedules but none of them covers the restored instance, and
+ * otherwise null. This can happen because a schedule may select by node group, which a backup does not
+ * record.
  */
 export function unscheduledWarning(state: StateView, uuid: string, target: string): string | null {
   const instance = state.get('instances', uuid);

@@ -16,7 +16,10 @@ import type { DiskRequest } from '../instance/instance-spec.ts';
 
 export interface Trust {
   readonly trust_settings: boolean;
-  /** The parameters that select storage or credentials are dropped, so that the disks inherit them. */
+  /**
+   * If true, the backup's disk parameters that select storage or credentials are dropped, so that the disks
+   * inherit this cluster's defaults.
+   */
   readonly default_storage: boolean;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Adjusts the settings of a project's instance that is restored after the loss of its cluster. The restore
- * succeeds regardless of the project's quota, and of changes that members have made to its security groups.
+ * Adjusts the settings of an instance of a project (a tenant) that is restored after the loss of its cluster.
+ * The restore succeeds regardless of the project's quota, and of changes that the project's users have made
+ * to its security groups.
  */
 
 import { findByIdentity } from '../../../config/backups/backup-owner.ts';

@@ -1,4 +1,7 @@
-/** Creates an instance from a backup in a target, with the settings that it had. */
+/**
+ * Creates an instance from a backup in a backup target (a directory or an S3 bucket), with the settings that
+ * it had.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { findByIdentity } from '../../../config/backups/backup-owner.ts';
@@ -109,8 +112,8 @@ function isRecreation(
   { backup, owner, left_project }: LocatedBackup,
   { name }: CreateParams,
 ): boolean {
-  // The instance left the project after this backup. If it counted as re-created, its retention would prune
-  // the backups of the instance's later owner.
+  // The instance left the project (its tenant) after this backup. If the new instance counted as its
+  // replacement, the project's retention rules would delete backups that the later owner has made.
   if (left_project) return false;
   return name === backup.name && (owner === undefined || findByIdentity(state, owner) === undefined);
 }
@@ -129,8 +132,8 @@ function projectOfCopy(
 }
 
 /**
- * A replicated instance gets back its UUID and the serial numbers of its disks, so that it keeps its
- * replication role and its standby.
+ * An instance that is replicated to a second cluster (site) gets back its UUID and the serial numbers of its
+ * disks. It thus keeps its replication role and its standby, which is its stopped copy at the other site.
  */
 function continuingReplica(ctx: RunContext, given: CreateSettings, saved: InstanceBackup): CreateSettings {
   const replica = given.original_uuid && recordToContinue(ctx.state, given.original_uuid);

@@ -1,6 +1,6 @@
 /**
- * Helpers that the backup opcodes share. They find a backup target, a node that can use it, and a backup in
- * it.
+ * Helpers that the backup opcodes share. They find a backup target (a directory or an S3 bucket), a node that
+ * can use it, and a backup in it. A series is the set of backups that a target holds under one instance name.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -86,7 +86,11 @@ export function needSeriesLock({ state, job }: RunContext, target: string, name:
   );
 }
 
-/** @throws OpError if the folder of this name has configuration backups */
+/**
+ * Refuses an instance name whose folder in a backup target is reserved for backups of the cluster's
+ * configuration.
+ * @throws OpError if the name is reserved.
+ */
 export function needInstanceFolder(name: string): void {
   if (isConfigFolder(name)) throw wrongInput(`the name ${name} is reserved for configuration backups`);
 }
@@ -109,7 +113,10 @@ export function needTarget(state: StateView, name: string): BackupTarget {
   throw new OpError('OpPrereqError', `backup target ${name} is on ${why}`, 'wrong_state');
 }
 
-/** @throws OpError if the target belongs to a site or to a burn-in */
+/**
+ * @throws OpError if the target is reserved for the replication from another cluster (a site), or for a
+ * burn-in test.
+ */
 export function needUnreserved(state: StateView, target: string): void {
   const why = whyReserved(state.list('sites'), target);
   if (why !== null) throw wrongInput(why);
@@ -148,8 +155,8 @@ export interface SeriesRequest extends Pick<SeriesRef, 'pruning'> {
 
 /**
  * Determines the series of backups and the node that accesses it, in one recorded step. The job is limited to
- * the backups of the instance that has the name now. The limit is stored in the series, so that a leader of
- * an earlier release passes it on when it resumes the job.
+ * the backups of the instance that has the name now, unless `other_instance` is set. The limit is stored in
+ * the series, so that a leader with an earlier release passes it on when it resumes the job.
  */
 export function placeSeries(ctx: RunContext, step: string, request: SeriesRequest): Promise<PlacedSeries> {
   const { instance_name, target, pruning, former_name = null } = request;
@@ -157,7 +164,8 @@ export function placeSeries(ctx: RunContext, step: string, request: SeriesReques
     if (pruning) needUnreserved(ctx.state, target);
     const project = projectOfJob(ctx);
     const named = findInstance(ctx.state, instance_name);
-    // For a project member, an instance outside the project is treated as if it had been removed.
+    // If the job belongs to a project (a tenant), an instance outside that project is treated as if it had
+    // been removed.
     const instance = project === undefined || named?.project === project.name ? named : undefined;
     const former_names = instance?.former_names ?? [];
     if (former_name !== null && !former_names.includes(former_name))

@@ -1,7 +1,7 @@
 /**
  * Zeroes the free space of an instance's disks before an export, by booting the instance once from the
- * cluster's `zeroing_image`. This helper guest runs under the instance's epoch and HA guard, so fencing and
- * mirrored disks treat it like any other start.
+ * cluster's `zeroing_image`. This helper guest runs with the instance's own epoch (ownership counter) and
+ * high-availability setting, so fencing and mirrored disks treat it like any other start.
  */
 import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
 import { fillHvParams } from '../../../config/params.ts';

@@ -1,8 +1,8 @@
 /**
- * Makes a node leave the mesh for a little longer than the failover timeout. Nothing else is simulated: its
- * lease expires, its keeper fences its guests, and the leader fails them over. The host is not reset, because
- * it may run other services, and because a host that boots quickly would get its guests back without a
- * failover.
+ * A step of a burn-in (a test of the cluster) that makes a node drop its connections to the other nodes for a
+ * little longer than the failover timeout. Nothing else is simulated: its lease expires, its supervisor
+ * process stops (fences) its guests, and the leader fails them over. The host is not reset, because it may
+ * run other services, and because a host that boots quickly would get its guests back without a failover.
  */
 
 import { otherUse } from '../../../config/burnin/other-use.ts';

@@ -1,4 +1,4 @@
-/** Removes what burn-ins have created, and nothing else. */
+/** Removes what burn-ins (tests of the cluster with temporary guests) have created, and nothing else. */
 
 import type { StateView } from '../../../config/api.ts';
 import { runOfName } from '../../../config/burnin/names.ts';
@@ -9,7 +9,7 @@ import { troubleOf } from '../../maintenance/trouble.ts';
 import { OpError } from '../../types.ts';
 
 export interface Selection {
-  /** Null selects all runs. */
+  /** The UUID of the burn-in run, or null to select all runs. */
   readonly run: string | null;
   /** If true, the test instances and their network are not removed. */
   readonly keep_instances: boolean;

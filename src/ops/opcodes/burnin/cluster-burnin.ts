@@ -1,8 +1,8 @@
 /**
- * Supervises a burn-in. The command `skein cluster burnin` submits the steps as ordinary jobs, and talks to
- * the guests. This job waits until it is canceled, or until the command has stopped submitting jobs. It then
- * removes what the run has created. The clean-up therefore survives the death of the command, of its host and
- * of the leader.
+ * Supervises a burn-in, which tests the cluster with temporary guests. The command `skein cluster burnin`
+ * submits the steps as ordinary jobs, and talks to the guests. This job waits until it is canceled, or until
+ * the command has stopped submitting jobs. It then removes what the run has created. The clean-up therefore
+ * survives the death of the command, of its host and of the leader.
  */
 
 import { burnin_ready, burninName } from '../../../config/burnin/names.ts';

@@ -1,7 +1,8 @@
 /**
- * Keeps the test guests of a burn-in from using the N+1 reserve, with the same check as `cluster verify`. The
- * admission check is not sufficient: by default it only warns, and it never refuses a move, or any change in
- * a group that already lacks the reserve.
+ * Keeps the test guests of a burn-in (a test of the cluster) from using the N+1 reserve, which is the
+ * capacity needed to survive the failure of one node. It uses the same check as `cluster verify`. The usual
+ * admission check of placement is not sufficient: by default it only warns, and it never refuses a move, or
+ * any change in a group that already lacks the reserve.
  */
 
 import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';

@@ -1,4 +1,4 @@
-/** Finds the burn-ins that are in progress, and their jobs. */
+/** Finds the burn-ins (tests of the cluster with temporary guests) that are in progress, and their jobs. */
 
 import type { StateView } from '../../../config/api.ts';
 import { burnin_source, run_pattern } from '../../../config/burnin/names.ts';
@@ -27,7 +27,7 @@ export const supervisors = (state: StateView): readonly Job[] =>
     .find('jobs', 'open')
     .filter(({ ops }) => ops.some(({ input }) => input.OP_ID === 'OP_CLUSTER_BURNIN'));
 
-/** The open jobs that the command has submitted for this run. */
+/** Returns the unfinished jobs that `skein cluster burnin` has submitted for this run. */
 export const jobsOfRun = (state: StateView, run: string): readonly Job[] =>
   state
     .find('jobs', 'open')

@@ -73,8 +73,8 @@ async function repair(ctx: RunContext, uuid: string): Promise<readonly Change[]>
     const size = Math.ceil(found.size_mib);
     if (size === spec.size) continue;
     const differs = `${what} has ${size} MiB, not ${spec.size} MiB`;
-    // A mirrored disk is not adjusted, because its replicas count as in sync but would differ in the added
-    // part.
+    // A disk that is too small is only reported. So is a mirrored disk, because its replicas count as in sync
+    // but would differ in the added part.
     if (size < spec.size || isReplicated(template)) {
       const why =
         size < spec.size

@@ -262,7 +262,10 @@ export const clusterSetParams: Opcode<ClusterParams> = {
   },
 };
 
-/** The fields of the cluster that change. @throws OpError `wrong_input` */
+/**
+ * Returns the fields of the cluster that change, with their new values.
+ * @throws OpError `wrong_input` if a parameter is invalid.
+ */
 export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   const { hvparams, os_hvp, beparams, nicparams, ndparams, osparams, diskparams, ha, balancing, ...rest } =
     given;

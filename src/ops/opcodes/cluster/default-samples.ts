@@ -14,7 +14,10 @@ type Sample = Readonly<Record<'before' | 'after', DryStartArgs>>;
 /** The number of samples is limited, because each sample starts the hypervisor. */
 const max_samples = 8;
 
-/** For use inside `learn`. Chooses one instance for each set of parameters that changes. */
+/**
+ * Chooses a sample instance for each distinct set of hypervisor parameters that changes, up to `max_samples`.
+ * Call it inside `ctx.learn`, which records the choice for a leader that resumes the job.
+ */
 export function samplesOf({ state }: RunContext, after: Cluster): readonly Sample[] {
   if (!mayTrySettings(state)) return [];
   const samples = new Map<string, Sample>();

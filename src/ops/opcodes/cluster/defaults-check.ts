@@ -99,7 +99,10 @@ async function refuseOrWarn(ctx: RunContext, problems: readonly string[], force:
   await ctx.log(some(problems), 'warning');
 }
 
-/** For use inside `learn`. Refuses a default size with which an instance would be larger than its host. */
+/**
+ * Refuses a default memory size with which an instance would be larger than its host, or only warns with
+ * `force`. Call it inside `ctx.learn`, so that a leader that resumes the job does not repeat it.
+ */
 export async function checkDefaultMemory(ctx: RunContext, after: Cluster, force: boolean): Promise<void> {
   const supposed = { ports: ctx.ports, state: stateWithChanged(ctx.state, 'cluster', after) };
   const problems = ctx.state
@@ -109,7 +112,11 @@ export async function checkDefaultMemory(ctx: RunContext, after: Cluster, force:
   if (problems.length > 0) await refuseOrWarn(ctx, problems, force);
 }
 
-/** @param at the number of the question, which names the step */
+/**
+ * Has one node run a check. Returns messages about the problems that it found, and in `unasked` a message if
+ * the node could not be checked.
+ * @param at The number of the check, which makes the name of the job step unique.
+ */
 export function askNode(
   ctx: RunContext,
   at: number,

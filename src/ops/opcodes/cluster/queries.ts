@@ -38,7 +38,10 @@ async function ask(ctx: RunContext, question: Question): Promise<unknown> {
   );
 }
 
-/** A token can read the results of its own jobs, so a query also needs the right to read. */
+/**
+ * An API token can read the results of its own jobs, so a query needs the right to read the cluster in
+ * addition to the right to modify it.
+ */
 const reads_cluster: OpRights = {
   public: false,
   permit(check, op) {

@@ -113,7 +113,7 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
     rights: {
       public: true,
       permit(check, op) {
-        // The routes have checked the kind.
+        // The cast is safe, because the routes of the remote API have validated `kind`.
         const kind = op['kind'] as TagKind;
         if (kind !== 'cluster')
           return { ...op, name: check.pinned(kind === 'nodegroup' ? 'group' : kind, 'tag', op['name']) };

@@ -8,7 +8,10 @@ import { clusterOf, groupOfNode } from './lookup.ts';
 
 type Subject = Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'disk_template' | 'nics'>;
 
-/** @throws OpError `wrong_input` */
+/**
+ * Checks that the instance's hypervisor can use these disks and the instance's NICs.
+ * @throws OpError `wrong_input` if it cannot.
+ */
 export function checkDevices(
   cluster: Pick<Cluster, 'hvparams' | 'os_hvp' | 'diskparams' | 'nicparams'>,
   group: NodeGroup | null,

@@ -1,7 +1,7 @@
 /**
- * Refuses changes that would leave an instance with exclusive resources that it cannot have. Older releases
- * allowed such combinations and hosts still start them, so a problem that an instance has already does not
- * block other changes.
+ * Refuses changes that would leave an instance with exclusive resources (dedicated CPUs or memory, requested
+ * by tags) that it cannot have. Older releases allowed such combinations and hosts still start them, so a
+ * problem that an instance has already does not block other changes.
  */
 import { parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
@@ -17,7 +17,10 @@ import { clusterOf } from './lookup.ts';
 type Context = Pick<RunContext, 'state' | 'ports'>;
 type Configured = Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'beparams' | 'tags'>;
 
-/** Agents of lower levels ignore these tags on a group. */
+/**
+ * The cluster feature level from which a node group may have tags for exclusive resources. Nodes with an
+ * older release ignore them.
+ */
 const group_tags_level = 3;
 
 /** The text of each problem, by its kind. */

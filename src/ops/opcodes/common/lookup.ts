@@ -216,15 +216,15 @@ export function chosenLocks(
 /** Whether the node is lost or fenced, so that no request can reach it or the guests that it had. */
 export const isLost = ({ health }: Node): boolean => health === 'lost' || health === 'fenced';
 
-/** Why a node that is not a healthy member gets no work. It follows "is" in a message. */
+/** Describes why a node that is offline or not healthy gets no work. The text follows "is" in a message. */
 export const unavailableText = ({ offline, health }: Node): string =>
   !offline && health === 'returning'
     ? 'returning, and takes work again after about a minute'
     : 'offline or down';
 
 /**
- * The facts about an instance that an opcode needs, as plain data. They are recorded once, so that a replay
- * uses the same values.
+ * The facts about an instance that an opcode needs, as plain data. They are recorded once, so that a new
+ * leader that resumes the job uses the same values.
  */
 export interface InstanceFacts {
   readonly uuid: string;
@@ -242,11 +242,14 @@ export interface InstanceFacts {
    */
   readonly node_boot: number;
   readonly node_offline: boolean;
-  /** Only {@link factsOfAny} returns facts with this flag. */
+  /**
+   * Set if the instance is only a reservation and has not been created yet. Only {@link factsOfAny} returns
+   * facts with this flag.
+   */
   readonly forthcoming?: true;
   /**
-   * The reason why the node will never start the guest again under this epoch. Undefined if the node may
-   * start it.
+   * The reason why the node has given up the guest and will not start it again under the current
+   * `owner.epoch`, which counts ownership changes. Undefined if the node may start it.
    */
   readonly released?: string;
   readonly disks: readonly {
@@ -257,7 +260,10 @@ export interface InstanceFacts {
   }[];
   /** The uuids of its snapshots. Absent if it has none. */
   readonly snapshots?: readonly string[];
-  /** As in {@link Instance}. */
+  /**
+   * The disks and NICs that were removed from the configuration while the running guest still has them. See
+   * {@link Instance}.
+   */
   readonly retired?: {
     readonly disks: readonly { readonly template: string; readonly spec: DiskSpec; readonly keep: boolean }[];
     readonly nics: Instance['nics'];
@@ -318,8 +324,9 @@ export function factsOfAny(state: StateView, ref: string): InstanceFacts {
 }
 
 /**
- * Returns whether starting the instance under a new epoch would change its `guarded` (HA-managed) flag. Tags,
- * policies or the set of hosts may have changed since the flag was set.
+ * Returns whether the next assignment of the instance to a node would change its `guarded` flag, which says
+ * that its host stops the guest when cut off, so that it can fail over. Tags, policies or the set of hosts
+ * may have changed since the flag was set.
  * @param wall_s The current time in seconds.
  */
 export function guardWouldChange(state: StateView, uuid: string, wall_s: number): boolean {

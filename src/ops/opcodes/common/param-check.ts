@@ -224,7 +224,10 @@ export function checkBeParams(given: Params): Params {
 /** Ganeti's NIC modes, plus `user`, which is QEMU's user-mode network for hosts without root privileges. */
 export const nic_modes = ['bridged', 'routed', 'openvswitch', 'user'] as const;
 
-/** @throws OpError `wrong_input` */
+/**
+ * Checks the syntax of a NIC's `vlan` parameter.
+ * @throws OpError `wrong_input` if it is invalid.
+ */
 export function checkVlan(vlan: string): void {
   if (parseVlans(vlan) === null)
     throw wrongInput(
@@ -312,12 +315,15 @@ export function checkDiskRanges(what: string, template: string, checked: Params)
       );
 }
 
-/** By disk template. */
+/** Checks sets of disk parameters, which are keyed by disk template. */
 export function checkDiskParamSets(given: ParamSets): ParamSets {
   return mapValues(given, (set, template) => checkDiskParams(template, set));
 }
 
-/** Values under Ganeti's name for a template are merged with those under its own name. */
+/**
+ * Checks sets of disk parameters, and keys them by Skein's names of the disk templates. Values that were
+ * given under Ganeti's name for a template are merged with those under Skein's name.
+ */
 export function ownDiskParamSets(given: ParamSets, cluster: DrbdSetting): ParamSets {
   const sets: Record<string, Params> = {};
   for (const name of Object.keys(given)) {

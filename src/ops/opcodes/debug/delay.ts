@@ -20,7 +20,7 @@ const parse = parser({
 });
 
 interface DelayParams {
-  /** Seconds. */
+  /** How long to sleep, in seconds. */
   readonly duration: number;
   readonly on_master: boolean;
   readonly nodes: readonly string[];

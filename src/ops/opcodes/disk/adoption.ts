@@ -1,6 +1,7 @@
 /**
- * Adoption gives an instance a volume that exists already, with its data. No step of it has an undo that
- * removes a disk, so neither a rollback nor a node's clean-up of leftovers can delete the volume.
+ * Adoption gives an instance a volume that exists already, with its data. Unlike the creation of a disk, it
+ * registers no undo action that removes the disk. Neither the rollback of a failed job nor a node's clean-up
+ * after such jobs can therefore delete the volume.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,6 +1,7 @@
 /**
- * Has the primary node check the generations of its replicas before a job relies on them. This detects
- * outdated replicas, such as a volume that was replaced with an earlier copy.
+ * Has the primary node check its replicas of mirrored disks before a job relies on them. The node compares
+ * the generation marker on each replica with the recorded one. This detects outdated replicas, such as a
+ * volume that was replaced with an earlier copy.
  */
 
 import { recordedGeneration } from '../../../config/disks/generations.ts';
@@ -22,7 +23,8 @@ function canCheck({ state }: RunContext, ref: string): boolean {
 
 /**
  * After this call, the configuration records whether the primary's replicas are outdated. If no disk has a
- * recorded generation, no step is recorded, so that a leader of an earlier release can resume the job.
+ * recorded generation, the job records no step for the check, so that a leader with an earlier release can
+ * resume the job.
  */
 export async function checkPrimaryReplicas(ctx: RunContext, ref: string): Promise<void> {
   if (ctx.upcoming() === null ? !canCheck(ctx, ref) : ctx.upcoming() !== step) return;

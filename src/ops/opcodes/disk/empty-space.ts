@@ -1,6 +1,6 @@
 /**
- * New space needs no resync, because the storage drivers make it read as zeros on both replicas of a mirrored
- * disk (docs/internals/mirror.md, "Growing, adding and removing disks").
+ * Adds or grows mirrored disks without a resync. New space needs none, because the storage drivers make it
+ * read as zeros on both replicas (docs/internals/mirror.md, "Growing, adding and removing disks").
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -46,7 +46,10 @@ async function sizeOn(ctx: RunContext, node: string, disk: string): Promise<numb
   }
 }
 
-/** Records the growth of a mirrored disk from `before_mib`, and keeps what is known about its old data. */
+/**
+ * Records that a mirrored disk has grown from `before_mib`. Where possible, the record preserves which of its
+ * old data is in sync, so that the growth causes no resync.
+ */
 export async function commitMirrorGrowth(
   ctx: RunContext,
   facts: InstanceFacts,
@@ -58,7 +61,8 @@ export async function commitMirrorGrowth(
   const { disk } = grow;
   const sizes: (number | null)[] = [];
   for (const node of nodes) sizes.push(await sizeOn(ctx, node, disk));
-  // Nothing zeroes the space that an administrator has added to a volume by hand.
+  // Detect a volume that an administrator has enlarged by hand. Nothing has zeroed that space, so the
+  // replicas may differ there.
   const is_enlarged = sizes.some((size) => size !== null && size > before_mib);
   const guest =
     admin_state === 'up'

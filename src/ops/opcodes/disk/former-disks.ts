@@ -34,7 +34,10 @@ export async function announceRemoval(
   }
 }
 
-/** If the owner cannot delete disks on shared storage, at most this many other nodes are asked to do it. */
+/**
+ * If the instance's primary node cannot delete disks on shared storage, at most this many other nodes are
+ * asked to do it.
+ */
 const max_substitutes = 3;
 
 /**

@@ -90,7 +90,8 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   const { node } = facts.owner;
   const disks = facts.forthcoming ? plan.disks : await fitNewDisks(ctx, node, facts.name, plan.disks);
   if (!facts.forthcoming) {
-    // Only the nodes with old secondary replicas need this notice. Nodes that create new disks learn of the
+    // Announce the removal, so that a node that is unreachable later deletes the old disks by itself. Only
+    // the nodes with old secondary replicas need this notice. Nodes that create new disks learn of the
     // removal from those steps.
     await announceRemoval(ctx, former, others);
     await makeNewDisks(ctx, facts, placed(facts.name, disks), node, second, former);
@@ -199,9 +200,9 @@ function checkPolicy(
 }
 
 /**
- * Checks admission for the converted instance, because other nodes must keep failover capacity for it once it
- * runs again. Returns a warning, or '' if there is none. Throws if the secondary node cannot take the
- * instance, or if the cluster parameter `admission` refuses it.
+ * Checks that the converted instance does not break N+1 redundancy, because other nodes must keep failover
+ * capacity for it once it runs again. Returns a warning, or '' if there is none. Throws if the secondary node
+ * cannot take the instance, or if the cluster parameter `admission` refuses it.
  */
 async function admit(
   ctx: RunContext,

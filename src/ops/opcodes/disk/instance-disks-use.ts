@@ -95,7 +95,8 @@ async function markActivated(ctx: RunContext, uuid: string, activated: boolean):
     const instance = needInstance(state, uuid);
     if (instance.admin_state === 'up' || !usesDiskGate(instance.disk_template)) return null;
     if (!levelHas(clusterOf(state).feature_level, 'syncing a stopped instance')) return null;
-    // In these cases the secondary may have the only good replica, so it must stay marked as in sync.
+    // If the primary's disk has failed, or if it is undecided which replica is current, the secondary may
+    // have the only good replica. It must then stay marked as in sync.
     if (soundNodeIn(state, instance) !== null || openChoice(state, instance) !== null) return null;
     const disks = instance.disks.flatMap((disk) => {
       const mirror = state.get('disks', disk)?.mirror;

@@ -41,7 +41,7 @@ import { fitGrownDisk, hasWholeExtents } from './whole-volumes.ts';
 const parse = parser({
   ...instance_ref,
   disk: integer(0, 15),
-  /** MiB. */
+  /** The size to add in MiB, or the new size if `absolute` is set. */
   amount: integer(0, Number.MAX_SAFE_INTEGER),
   absolute: optional(flag, false),
   wait_for_sync: optional(flag, true),
@@ -82,8 +82,8 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     // The size is recorded before the volume grows, so the nodes are asked first whether it can.
     const size = await fitGrownDisk(ctx, nodes, { template, spec: { ...spec, size: plan.size } });
     const grow = { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size } as const;
-    // A provider can refuse, and a disk that is smaller than its recorded size would keep the guest from
-    // starting.
+    // An external storage provider grows the volume before the new size is recorded. It can refuse, and a
+    // disk that is smaller than its recorded size would keep the guest from starting.
     if (usesProviders(facts.disk_template) && !facts.forthcoming) {
       if (size > spec.size) await holdQuotaFor(ctx, uuid, [grow]);
       await ctx.step('extend', owner.node, 'disk.extend', {
@@ -92,8 +92,8 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
       });
     }
     const mirror = ctx.state.get('disks', disk)?.mirror;
-    // Replicas that are recorded as identical (`even`) grow in the same way and stay in sync, so they need no
-    // such check.
+    // Growing may leave only the primary replica in sync, so check that its node answers. Replicas that are
+    // recorded as identical (`even`) grow in the same way and stay in sync, so they need no such check.
     if (mirror !== undefined && mirror.even === undefined && !facts.forthcoming)
       await needLastReplica(ctx, facts, owner.node);
     if (size > spec.size && plan.skips_empty) await commitMirrorGrowth(ctx, facts, nodes, spec.size, grow);

@@ -80,9 +80,12 @@ interface Plan {
   readonly ignored?: string | null;
   /** Whether the former replicas are kept. Undefined in plans that an older version recorded. */
   readonly keeps?: boolean;
-  /** The UUIDs of the disks for which the node `to` has a kept replica that becomes the secondary again. */
+  /**
+   * The UUIDs of the disks for which the node `to` still keeps a former replica, which now becomes the
+   * secondary again.
+   */
   readonly reused?: readonly string[];
-  /** Whether the node `to` has a kept replica that must be deleted first. */
+  /** Whether the node `to` still keeps a former replica that must be deleted first. */
   readonly deletes_kept?: boolean;
 }
 

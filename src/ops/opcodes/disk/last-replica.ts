@@ -6,9 +6,9 @@ import { OpError } from '../../types.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
 
 /**
- * Probes the node with the last replica just before the change, because a dead host looks healthy until the
- * failover timeout has passed. The change must be the next recorded step, or a new leader would not probe
- * again.
+ * Checks that the node with the last replica answers, just before the change, because a dead host looks
+ * healthy until the failover timeout has passed. The change must be the next recorded step of the job, or a
+ * new leader that resumes the job would skip this check.
  * @throws OpError if the node is down.
  */
 export async function needLastReplica(ctx: RunContext, { name }: InstanceFacts, node: string): Promise<void> {

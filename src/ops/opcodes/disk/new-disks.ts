@@ -57,7 +57,8 @@ export function planNewDisks(
   sub_directory: string | null = null,
   params: Params = {},
 ): readonly NewDisk[] {
-  // Two sites recognize a disk by its serial number.
+  // If the instance is replicated to a second cluster, the new disks keep the old serial numbers, by which
+  // the two clusters match their disks.
   const has_replica = ctx.state.get('site_replicas', instance.uuid) !== undefined;
   const requests = requestsLike(ctx.state, instance, template, params).map((request, at) =>
     has_replica ? { ...request, serial: diskSerial(instance.disks[at]!) } : request,

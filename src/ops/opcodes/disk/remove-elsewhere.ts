@@ -3,8 +3,8 @@
  * of the same opcode. Otherwise the file would stay forever if the lost node were removed from the cluster
  * before it returns.
  *
- * This is safe because there is fencing evidence against the lost node, the same evidence that ended its
- * step:
+ * This is safe because the leader has proof that the lost node is fenced, the same proof on which it gave up
+ * waiting for that node:
  * - Its lease has expired, so it no longer begins to create disks or start guests. Its OS installers and
  *   HA-managed guests have ended or are paused.
  * - The path contains the disk's UUID, which is never reused. Whatever is at that path belongs to this job,
@@ -13,8 +13,7 @@
  *   killed when its host returns.
  *
  * An expired lease does not stop a file creation that is already under way. A host that froze during it
- * creates the file late, and removes it by itself once it is a healthy member again
- * (node/local/disks/leftovers.ts).
+ * creates the file late, and removes it by itself once it is healthy again (node/local/disks/leftovers.ts).
  *
  * Any leader can resume the removal. Each attempt is a separate recorded step, which is found again by its
  * name. A missing file is not an error.

@@ -1,6 +1,7 @@
 /**
- * Replaces the primary replica of DRBD disks. The owner's replica must always be in sync, so another job
- * moves the instance to its secondary node, rebuilds the replica that it has left, and moves it back.
+ * Replaces the primary replica of DRBD disks. The replica on the instance's primary node must always be in
+ * sync, so another job moves the instance to its secondary node, rebuilds the replica that it has left, and
+ * moves it back.
  */
 
 import { usesDrbd } from '../../../config/disk-templates.ts';

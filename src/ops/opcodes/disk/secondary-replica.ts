@@ -20,7 +20,10 @@ export interface Behind {
 /** The resync rate in MiB/s that the timeout assumes. A slower resync is not waited for. */
 const min_rate_mib_s = 4;
 const grace_ms = 600_000;
-/** This is long enough for a guest that has just been started to appear in its node's report. */
+/**
+ * How long a resync may be unable to proceed before `waitForSync` gives up. It gives a guest that has just
+ * been started time to appear in its node's report.
+ */
 const idle_ms = 5_000;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Plans the state disks that an instance's hypervisor parameters need (src/config/disks/state-disks.ts).
- * Pure.
+ * Pure functions that plan the state disks that an instance's hypervisor parameters need. These small disks
+ * hold UEFI variables or the state of a TPM (src/config/disks/state-disks.ts).
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -20,7 +20,10 @@ import { wrongInput } from '../../params.ts';
 import type { DiskRequest } from '../instance/instance-spec.ts';
 import type { DeviceChange } from '../instance/modify/device-changes.ts';
 
-/** The own parameters of a new instance, with the inherited values of `uefi`, `secure_boot` and `tpm`. */
+/**
+ * Returns the hypervisor parameters to store for a new instance: its own, plus those of `uefi`, `secure_boot`
+ * and `tpm` that it inherits as true.
+ */
 export function withFirmwareDefaults(
   cluster: Cluster,
   instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,

@@ -1,6 +1,6 @@
 /**
- * Lets a job wait until the hosts enforce its change to NIC filters. The hosts apply the configuration
- * whether or not a job waits.
+ * Lets a job wait until the hosts enforce its change to the packet filters of NICs. The hosts apply the
+ * configuration whether or not a job waits.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -32,7 +32,10 @@ export function enforcersOf(state: StateView, instances: readonly Instance[]): E
   return enforcers.length === 0 ? {} : { enforcers };
 }
 
-/** A change of a group's members also concerns the guests whose rules name that group. */
+/**
+ * Returns the nodes that must apply a change of packet filters. If NICs join or leave a security group, that
+ * includes the nodes of guests whose rules name that group.
+ */
 function enforcersOfChange(
   state: StateView,
   instances: readonly Instance[],
@@ -74,7 +77,8 @@ export async function awaitEnforcement(ctx: RunContext, { enforcers }: Enforcers
     some((await Promise.all(enforcers.map(ctx.filterProblems))).flat()),
   );
   if (problems === '') return;
-  // The details describe nodes and the guests of other projects.
+  // A job of a project (a tenant) gets no details, because they describe nodes and the guests of other
+  // projects.
   const details = projectOfJob(ctx) ? '' : `: ${problems}; see skein firewall status`;
   await ctx.log(`the change is saved, but may not be in force yet${details}`, 'warning');
 }

@@ -1,4 +1,7 @@
-/** Warns of filters and network services that may not work as the user expects. */
+/**
+ * Builds warnings about the packet filters of NICs (security groups and checks of source addresses), and
+ * about port forwards, DHCP and DNS for guests, where these may not work as the user expects.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { onlyFilters } from '../../../config/firewall/filter-params.ts';
@@ -101,8 +104,8 @@ export function replacedNicWarnings(
 }
 
 /**
- * Warns of the `extra_sources` that a clone, or a backup that is restored under another name, inherits from
- * its original.
+ * Warns of the `extra_sources` (further addresses from which a NIC may send) that a clone, or a backup that
+ * is restored under another name, inherits from its original.
  */
 export function copiedSourceWarnings(nics: readonly WithParams[]): readonly string[] {
   return nics.flatMap(({ nicparams: { extra_sources } }, index) =>

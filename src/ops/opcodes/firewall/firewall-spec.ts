@@ -10,7 +10,10 @@ import { asOpError } from '../common/refusals.ts';
 
 export const rules: Param<readonly string[] | null> = nullable(listOf(text, max_rules));
 
-/** Returns the rules in their stored spelling. @throws OpError */
+/**
+ * Returns the firewall rules in the canonical spelling in which they are stored.
+ * @throws OpError if a rule is invalid.
+ */
 export const readRules = (given: readonly string[] | null): readonly string[] =>
   asOpError(() => storedRules(given ?? []));
 

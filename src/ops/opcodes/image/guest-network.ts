@@ -92,8 +92,8 @@ const ipsOf = ({ ip, more_ips }: GuestNic): readonly string[] => [ip ?? [], more
 const mayUseDhcp = ({ mode }: GuestNic, index: number): boolean => index === 0 || mode === 'user';
 
 /**
- * Removes the gateways and name servers that private networks withhold from this guest, because they would
- * lead nowhere.
+ * Removes the gateways and name servers that private networks (tunnels between hosts) do not offer to this
+ * guest, because they would lead nowhere.
  */
 export function withoutDeadEnds<T extends GuestNic>(nics: readonly T[]): readonly T[] {
   // Collects the NICs through which the guest could reach other networks. A NIC that cloud-init leaves

@@ -34,8 +34,9 @@ export function planHelper(ctx: RunContext, { instance, nics, hvparams, reserved
   const { install_image: image, instance_communication_network } = clusterOf(ctx.state);
   const lacks = (what: string) =>
     wrongInput(`OS ${instance.os} is installed by a helper guest (create_untrusted), which ${what}`);
-  // If the job were rolled back after the helper had run, the next commit would start a second guest with
-  // this UUID under epoch 1.
+  // A reserved (forthcoming) instance is refused. If the job were rolled back after the helper had run, the
+  // next attempt would start a second guest with the same UUID and epoch (ownership counter), which fencing
+  // could not tell apart.
   if (reserved) throw lacks('cannot install a forthcoming instance; use --no-install');
   if (!image) throw lacks('needs an image; set one: gnt-cluster modify --install-image IMAGE');
   if (!instance_communication_network)

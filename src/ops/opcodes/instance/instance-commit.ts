@@ -1,7 +1,7 @@
 /**
- * Plans the creation of a forthcoming instance with the settings that were reserved. Each attempt uses new
- * disk UUIDs. Disks that a failed attempt left on a lost host are therefore ordinary leftovers, and are never
- * mistaken for the instance's disks.
+ * Plans the commit of a forthcoming instance, which turns a reservation of a name and of capacity into a real
+ * instance with the reserved settings. Each attempt uses new disk UUIDs. Disks that a failed attempt left on
+ * a lost host are therefore ordinary leftovers, and are never mistaken for the instance's disks.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -40,8 +40,9 @@ import { osParamTexts } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 
 /**
- * Call it inside `ctx.learn`. The request may specify the OS and its parameters even if the reservation did
- * not.
+ * Plans the instance that replaces the reservation. The request may specify the OS and its parameters even if
+ * the reservation did not. Call it inside `ctx.learn`, which records the plan for a leader that resumes the
+ * job.
  */
 export async function planCommit(ctx: RunContext, given: CreateParams): Promise<Plan> {
   const { state } = ctx;
@@ -135,7 +136,8 @@ export function intoReserved(state: StateView, asked: CreateParams, backup: Inst
  */
 export function refuseRecovered(found: Instance): void {
   // A forthcoming instance gets `last_epoch` only from a cluster recovery. The Raft log entries that were
-  // lost may have created the instance and started a guest under epoch 1.
+  // lost may have created the instance and started a guest with the first epoch (ownership counter), which a
+  // commit would use again.
   if (found.last_epoch !== undefined)
     throw new OpError(
       'OpPrereqError',

@@ -31,8 +31,8 @@ export const instanceConsole: Opcode<string> = {
       );
     const live = ports.live(owner.node);
     const guest = live?.guests.find((each) => each.uuid === uuid);
-    // A new leader may have no report from the node yet. In that case the request passes, and the node
-    // decides when the client connects.
+    // A new leader may have no report from the node yet. In that case the request passes, and the node checks
+    // whether the guest runs when the client connects.
     if (live !== undefined && guest === undefined) {
       const status = admin_state === 'up' ? 'ERROR_down' : `ADMIN_${admin_state}`;
       throw new OpError('OpExecError', `instance ${name} is not running (state ${status})`);

@@ -77,7 +77,10 @@ export interface DeviceChanges {
   readonly conflicts_check: boolean;
 }
 
-/** The planned device changes. The plan is recorded, so it is plain data. */
+/**
+ * The planned device changes. The plan is stored with the job, so that a new leader can resume it, and must
+ * therefore be plain data.
+ */
 export interface DevicePlan {
   readonly facts: InstanceFacts;
   /** All disks and NICs of the instance after the change. Each list is null if it does not change. */
@@ -136,7 +139,8 @@ export interface DevicePlan {
 
 /**
  * Plans the device changes, or returns null if nothing changes. Call it inside `ctx.learn`.
- * @param hvparams The instance's own hypervisor parameters after the change, which may need new state disks.
+ * @param hvparams The instance's own hypervisor parameters after the change. They may need new state disks,
+ * which hold UEFI variables or TPM state.
  */
 export function planDevices(
   ctx: RunContext,
@@ -147,8 +151,8 @@ export function planDevices(
 ): DevicePlan | null {
   const adds_state = needsStateDisk(ctx.state, instance, hvparams);
   if (given.disks.length + given.nics.length === 0 && !adds_state) return null;
-  // A forthcoming instance cannot attach or detach disks. It has no data to detach, and would lose an
-  // attached disk when it is created.
+  // An instance that is only reserved (forthcoming) cannot attach or detach disks. It has no data to detach,
+  // and would lose an attached disk when it is created.
   const hands = given.disks.some(({ verb }) => verb === 'attach' || verb === 'detach');
   const facts = (hands ? instanceFacts : factsOfAny)(ctx.state, instance.uuid);
   if (when === 'down' && !keepsDevices(given)) refuseUnlessDown(facts);
@@ -185,7 +189,8 @@ export function planDevices(
     'lose a disk',
     lost.map(({ spec }) => spec.uuid),
   );
-  // A state disk cannot be unplugged, and a running guest has it open even if it is not in use.
+  // A disk for UEFI or TPM state cannot be unplugged, and a running guest has it open even if that feature
+  // has been turned off.
   if (stateDisks(had).some(({ uuid }) => disks !== null && !kept.has(uuid))) refuseUnlessDown(facts);
   const isDetached = (disk: string): boolean => disks?.detach.some(({ uuid }) => uuid === disk) === true;
   const removed = later ? [] : lost.filter(({ spec }) => !isDetached(spec.uuid));

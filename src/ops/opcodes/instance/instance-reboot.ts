@@ -66,7 +66,8 @@ export const instanceReboot: Opcode<RebootParams> = {
           'wrong_state',
         );
       }
-      // The key includes the time, because job IDs may be reused after a cluster recovery.
+      // The node uses this key to recognize a repeated request for the same reset. It includes the time,
+      // because job IDs may be reused after a cluster recovery.
       const key = `${ctx.job}.${ctx.op}@${ctx.wall()}`;
       return { ...found, key, guard_changes: guardWouldChange(ctx.state, found.uuid, ctx.wall()) };
     });

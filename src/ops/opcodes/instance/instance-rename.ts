@@ -86,7 +86,8 @@ export function runRenameScript(
   node: string,
   old_name: string,
 ): Promise<void> {
-  // The script would mount, as root on the host, a file system that the project's members control.
+  // The script is skipped for an instance of a project (a tenant). It would mount, as root on the host, a
+  // file system that the project's users control.
   if (ctx.state.get('instances', uuid)?.project !== undefined)
     return ctx.log(
       'the OS rename script does not run for an instance of a project; set the host name in the guest',

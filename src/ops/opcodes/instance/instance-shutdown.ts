@@ -107,9 +107,10 @@ async function runs(ctx: RunContext, { owner, uuid, hypervisor }: InstanceFacts)
 }
 
 /**
- * A new epoch marks only the owner's replicas as in sync, so the instance could not leave its dead node. No
- * guest runs in that epoch, so these commands mark the other replicas as in sync again, in the same Raft log
- * entry.
+ * Returns commands that keep the secondary replicas in sync when the instance gets a new epoch (ownership
+ * counter). A new epoch marks only the primary's replicas as in sync, so the instance could not leave its
+ * dead node. No guest runs in that epoch, so the other replicas can be marked as in sync again in the same
+ * Raft log entry.
  */
 function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
   const instance = needInstance(ctx.state, uuid);
@@ -123,9 +124,10 @@ function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
 }
 
 /**
- * Ensures that a guest on a lost node stays stopped. If the node's keeper has only paused the guest, it would
- * resume it when the node returns and still owns the instance. A new epoch makes the node kill the guest
- * instead. This is not needed if the node has rebooted since it became the owner.
+ * Ensures that a guest on a lost node stays stopped. If the node's supervisor process has only paused the
+ * guest, it would resume it when the node returns and still owns the instance. Raising the instance's epoch
+ * (its ownership counter) makes the node kill the guest instead. This is not needed if the node has rebooted
+ * since it became the owner.
  */
 async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   const { uuid, owner, node_boot, proof } = await ctx.learn('after-loss', () => {

@@ -33,7 +33,10 @@ export interface DiskRequest {
   readonly adopt?: string;
   /** All other fields; {@link planDisks} checks them against the template. */
   readonly params?: Params;
-  /** Only state disks have it. Users cannot set it. */
+  /**
+   * The kind of firmware or TPM state that the disk holds. Undefined for an ordinary disk. Users cannot set
+   * it.
+   */
   readonly role?: DiskRole;
   /**
    * The prefix of the new disk's UUID. It keeps the serial number by which a guest recognizes the disk
@@ -55,7 +58,7 @@ export interface NicRequest {
    * instead.
    */
   readonly default_ips?: true;
-  /** Name or uuid. */
+  /** The name or UUID of the NIC's network, or null if it is in none. */
   readonly network: string | null;
   readonly name: string | null;
   readonly nicparams: Params;

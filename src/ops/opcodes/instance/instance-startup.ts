@@ -102,7 +102,8 @@ export const instanceStartup: Opcode<StartupParams> = {
       const incomplete = halfWritten(needInstance(ctx.state, found.uuid));
       if (incomplete !== null) throw new OpError('OpPrereqError', incomplete, 'wrong_state');
       checkTemporaryParams(ctx, found.uuid, given);
-      // An instance that is marked as up already has its capacity reserved, so it needs no admission.
+      // An instance that is marked as up already has its capacity reserved, so only a stopped one needs the
+      // capacity check.
       if (found.admin_state === 'down' && !found.node_offline)
         await admitStart(ctx, needInstance(ctx.state, found.uuid), !bringsBack(ctx));
       const guard_changes =
@@ -131,8 +132,8 @@ export const instanceStartup: Opcode<StartupParams> = {
 };
 
 /**
- * Whether the job restarts an existing guest for a repair, a promotion, an undrain or maintenance. A
- * rehearsal does not count, because its copies are new guests.
+ * Whether the job restarts an existing guest for a repair, a takeover from a second site, an undrain or
+ * maintenance. A rehearsal of such a takeover does not count, because its test copies are new guests.
  */
 function bringsBack({ state, job, op }: RunContext): boolean {
   const { ops = [], reason = [] } = state.get('jobs', jobKey(job)) ?? {};

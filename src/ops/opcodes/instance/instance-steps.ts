@@ -11,9 +11,10 @@ import type { InstanceFacts } from '../common/lookup.ts';
 import { releaseRetired, releaseUnused } from './retired-devices.ts';
 
 /**
- * Gives the instance a new epoch if it needs one before a start, and returns the current epoch. Ownership is
- * valid for one boot of the node, and whether the guest is HA-managed is fixed for one epoch. A new epoch is
- * therefore needed after the node has restarted or released the guest, or if the HA status changes.
+ * Gives the instance a new epoch (the counter of its ownership changes) if it needs one before a start, and
+ * returns the current epoch. Ownership is valid for one boot of the node, and whether the guest is HA-managed
+ * is fixed for one epoch. A new epoch is therefore needed after the node has restarted or given the guest up,
+ * or if the HA status changes.
  * @param guard_changes Whether the HA status changes. Pass true only for a stopped instance, because a guest
  * of the old epoch is killed.
  */
@@ -104,7 +105,10 @@ export async function stopGuest(
   return (await stopStep(ctx, facts, timeout_s, restart_epoch, stop_token ? { stop_token } : {})) !== null;
 }
 
-/** Resolves to null if the node was lost instead. */
+/**
+ * Has the instance's node stop the guest, and resolves to the node's answer. Resolves to null if the node was
+ * lost instead.
+ */
 export async function stopStep(
   ctx: RunContext,
   facts: InstanceFacts,

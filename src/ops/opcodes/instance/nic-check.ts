@@ -1,5 +1,5 @@
 /**
- * Validates the networks, addresses, filters and rate limits of an instance's NICs before anything is
+ * Validates the networks, addresses, packet filters and rate limits of an instance's NICs before anything is
  * changed.
  */
 

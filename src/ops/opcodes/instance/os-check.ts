@@ -40,8 +40,8 @@ export function osRefused(node_name: string, problem: string): OpError {
 }
 
 /**
- * The error for a reinstallation with an OS definition that has `create_untrusted`. Ganeti does not use a
- * helper guest for reinstallations either.
+ * The error for a reinstallation with an OS definition that has `create_untrusted`. That script must run in a
+ * temporary helper guest, which is used only for new instances, as in Ganeti.
  */
 export function onlyAtCreation(os: string): OpError {
   return wrongInput(

@@ -24,6 +24,7 @@ export const image_source: Param<string> = {
 };
 
 /**
+ * Checks the image from which a temporary helper guest boots.
  * @throws OpError if the image is a URL and QEMU runs in a chroot. Each new connection needs the host's DNS
  * configuration and CA certificates.
  */

@@ -1,7 +1,7 @@
 /**
  * Frees retired disks and NICs once no guest uses them. A device is retired if its removal was deferred until
- * the instance's next start (src/config/instances/apply-retired.ts). No step is recorded for an instance
- * without retired devices.
+ * the instance's next start (src/config/instances/apply-retired.ts). For an instance without retired devices,
+ * these functions add nothing to the job's recorded steps.
  */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance, Nic } from '../../../config/model.ts';

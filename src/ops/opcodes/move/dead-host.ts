@@ -1,7 +1,8 @@
 /**
  * Moves a stopped instance off a dead host, as the first part of its start or its removal. A start also moves
- * an instance whose primary replica is outdated. The plan and the change of owner are those of a failover
- * without options, so they need the same evidence and never use a replica that is out of sync.
+ * an instance whose primary replica is outdated. The plan and the change of primary node are those of a
+ * failover without options. They therefore need the same proof that the guest no longer runs, and never use a
+ * replica that is out of sync.
  */
 
 import type { StateView } from '../../../config/api.ts';

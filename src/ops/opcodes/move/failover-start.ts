@@ -2,10 +2,10 @@
  * Starts a guest after a failover, and on another node if that fails (docs/internals/fencing.md, "Failed
  * starts").
  *
- * Each further attempt is a failover of its own: a recorded stop on the node whose start failed is the
- * evidence, the owner changes under a new epoch, and the Raft log refuses a node whose copy of a mirrored
- * disk is not in sync. If that stop fails or the node is lost, the instance stays where it is and is left to
- * repair.
+ * Each further attempt is a failover of its own. A recorded stop on the node whose start failed proves that
+ * the guest does not run there. The instance then changes its owner under a new epoch (ownership counter),
+ * and the state machine refuses a node whose replica of a mirrored disk is not in sync. If that stop fails or
+ * the node is lost, the instance stays where it is and is left to automatic repair.
  */
 
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
@@ -35,7 +35,10 @@ import {
  */
 const max_starts = 3;
 
-/** Older agents may still launch a guest after its start step has failed, so their stop proves nothing. */
+/**
+ * The cluster feature level from which further nodes are tried. A node with an older release may still launch
+ * a guest after its start has failed, so a stop on that node proves nothing.
+ */
 const late_start_guard_level = 3;
 
 export interface Arrival {

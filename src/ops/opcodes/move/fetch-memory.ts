@@ -1,7 +1,7 @@
 /**
  * Finishes a post-copy migration. The guest already runs on its new node, and the rest of its memory is
  * fetched from its former process. If that memory is no longer available, the guest is lost. It is then
- * restarted from its disks under a new epoch, and the job fails to report this.
+ * restarted from its disks, and the job ends with an error that says so.
  */
 import type { Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -9,7 +9,10 @@ import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { startGuest } from '../instance/instance-steps.ts';
 
-/** One side of the migration: the owner record and the name of its node. */
+/**
+ * One side of the migration: the node, its boot counter and the instance's ownership counter (epoch) there,
+ * plus the node's name.
+ */
 export interface Side extends Owner {
   readonly name: string;
 }

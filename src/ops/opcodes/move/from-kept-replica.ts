@@ -1,6 +1,7 @@
 /**
- * The checks for `failover --from-kept-replica` (docs/runbooks/kept-replica.md). Automatic repair never uses
- * this option.
+ * The checks for `failover --from-kept-replica` (docs/runbooks/kept-replica.md). A kept replica is a former
+ * secondary replica of mirrored disks that stays on its node until its replacement is in sync, so it may lack
+ * writes. Automatic repair never uses this option.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -34,7 +35,11 @@ function isLastReplica(state: StateView, { disks, owner }: Instance, node: Node)
   );
 }
 
-/** @throws OpError unless `node` keeps a replica of the instance */
+/**
+ * Returns the warning about the data that the replica on `node` may lack, and the disks that it does not
+ * have.
+ * @throws OpError unless `node` has a replica of the instance that this option may use.
+ */
 export function keptSource(state: StateView, instance: Instance, node: Node): KeptSource {
   if (choosableNodes(state, instance).includes(node.uuid))
     return {

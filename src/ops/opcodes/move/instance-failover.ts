@@ -3,8 +3,8 @@
  * disks, with mirrored disks (to the node whose replica is in sync), or without disks. The target is first
  * asked whether it could start the guest.
  *
- * The owner never changes without evidence that the guest does not and will not run under the old epoch. One
- * of the following must hold:
+ * Each change of owner raises a counter, the epoch. The owner never changes without evidence (recorded proof)
+ * that the guest does not and will not run under the old epoch. One of the following must hold:
  * - The source node has stopped the guest in a recorded step (evidence `stopped`).
  * - The source node has rebooted (evidence `boot`).
  * - The source node is lost according to the evidence of *this* leader at the moment of the proposal, while
@@ -91,7 +91,10 @@ export interface FailoverParams {
    */
   readonly ignore_consistency: boolean;
   readonly cleanup?: boolean;
-  /** The target's kept replica becomes the primary one, and later writes are given up. */
+  /**
+   * If true, the guest continues from a former replica that the target node has kept since that replica was
+   * replaced. Later writes are given up.
+   */
   readonly skein_from_kept?: boolean;
   /** True if automatic repair submitted the job, and not a person. */
   readonly skein_repair: boolean;
@@ -223,7 +226,8 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   const needs_confirmation = doubted !== null && (named ?? doubted) === doubted;
   if (needs_confirmation && unseenNodes(state.get('meta', meta_key)?.recovery).has(facts.owner.node))
     return planOnConfirmation(ctx, given, facts, doubted);
-  // This handles the case that the owner is reachable, but its replica has failed.
+  // If the primary replica has failed and the other one may be out of date, an administrator must decide
+  // whether to use it. Without that confirmation, the failover is refused.
   const choice = kept ? null : openChoice(state, instance);
   const chosen = choice !== null && needs_confirmation && given.ignore_consistency;
   if (choice !== null && !chosen) throw new OpError('OpPrereqError', choice, 'wrong_state');

@@ -190,7 +190,8 @@ export const instanceMigrate: Opcode<MigrateParams> = {
       epoch: owner.epoch,
       disks: first.with_disks ? heldDisks(first.facts) : [],
     };
-    // This step is undone last. By then the receiving process has ended, and so has the recorded migration.
+    // The undo of this step lets the guest resume on the source. A rollback runs it last, when the receiving
+    // process has ended, and so has the recorded migration.
     const described = await ctx.step('describe', owner.node, 'instance.describe', named, {
       undo: { verb: 'instance.stay', args: stay },
     });

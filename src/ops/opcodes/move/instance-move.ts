@@ -155,8 +155,8 @@ async function checkTarget(ctx: RunContext, { facts, target }: Plan): Promise<vo
 
 async function endGuest(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {
   if (facts.admin_state !== 'up') return awaitDown(ctx, facts);
-  // If the host has rebooted, the guest no longer runs, and a rollback cannot restart it under the epoch of
-  // the former boot.
+  // If the host has rebooted, the guest no longer runs, and a rollback cannot restart it: the instance's
+  // epoch (its ownership counter) is valid for only one boot of the host.
   const restart_epoch = facts.owner.boot === facts.node_boot ? facts.owner.epoch : null;
   if (await stopGuest(ctx, facts, timeout_s, restart_epoch)) return;
   throw new OpError(
@@ -166,7 +166,9 @@ async function endGuest(ctx: RunContext, facts: InstanceFacts, timeout_s: number
   );
 }
 
-/** Copies the disks and changes the owner. Returns the new epoch. */
+/**
+ * Copies the disks and changes the owner. Returns the new value of the instance's ownership counter (epoch).
+ */
 async function copyDisks(
   ctx: RunContext,
   { facts, target }: Plan,

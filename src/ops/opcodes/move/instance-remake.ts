@@ -85,7 +85,7 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
 
 /**
  * Creates the new disks, empty or with the OS installed, and then gives the instance these disks and the new
- * node. There must be evidence that the former node is lost.
+ * node. The leader must have proof that the former node is lost and no longer runs the guest.
  */
 export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolean): Promise<Owner> {
   const { facts, target, second, disks } = plan;

@@ -1,7 +1,7 @@
 /**
- * Implements `modify --new-primary`. Ganeti only rewrites its configuration. In Skein an owner changes only
- * with evidence that the guest is stopped, so this runs a failover of the stopped instance. `force` does not
- * skip that requirement.
+ * Implements `modify --new-primary`. Ganeti only rewrites its configuration. In Skein the primary node
+ * changes only with proof that the guest is stopped, so this runs a failover of the stopped instance. `force`
+ * does not skip that requirement.
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';

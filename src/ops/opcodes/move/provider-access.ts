@@ -8,7 +8,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 
-/** Call it before the target node opens the disks. */
+/** Lets the provider's volumes be opened by two nodes. Call it before the target node opens the disks. */
 export async function shareVolumes(
   ctx: RunContext,
   { uuid, owner, disk_template }: InstanceFacts,
@@ -18,7 +18,10 @@ export async function shareVolumes(
   await ctx.step('share-volumes', owner.node, 'disk.reopen', { instance: uuid, use: 'migration' }, { undo });
 }
 
-/** Call it after the source node has closed the disks. The migration has succeeded whatever happens here. */
+/**
+ * Reopens the volumes for the target node alone. Call it after the source node has closed the disks. A
+ * failure is only a warning, because the migration has succeeded by then.
+ */
 export async function claimVolumes(ctx: RunContext, facts: InstanceFacts, target: string): Promise<void> {
   if (!usesProviders(facts.disk_template)) return;
   const args = { instance: facts.uuid, use: 'exclusive' } as const;
@@ -33,7 +36,10 @@ export async function claimVolumes(ctx: RunContext, facts: InstanceFacts, target
   }
 }
 
-/** For `activate-disks` and `deactivate-disks`. */
+/**
+ * Opens the volumes of a storage provider or of DRBD on the primary node for `activate-disks`, or closes them
+ * for `deactivate-disks`.
+ */
 export async function reopenVolumes(
   ctx: RunContext,
   facts: InstanceFacts,

@@ -9,7 +9,11 @@ import { OpError } from '../../types.ts';
 import { type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
 import type { PassedOver } from './target-check.ts';
 
-/** The parameter `skein_cause`. Leaders below feature level 6 refuse it. */
+/**
+ * The parameter `skein_cause`, which says why the guest is moved: it does not start on its node, or it has
+ * lost its network there. It may be used only from cluster feature level 6, because earlier releases refuse
+ * it.
+ */
 export const repair_cause = nullable(oneOf('does-not-start', 'cut-off'));
 
 export type RepairCause = 'does-not-start' | 'cut-off';
@@ -18,9 +22,10 @@ const notNeeded = (text: string): OpError =>
   new OpError('OpPrereqError', `${text}, so it stays there`, 'wrong_state');
 
 /**
- * Returns the nodes that the repair must not choose. For use inside `learn`.
- * @param restarts whether the guest would be restarted instead of migrated
- * @throws OpError if the guest has its network again
+ * Returns the nodes that the repair must not choose, because the guest would have no network there either.
+ * Call it inside `ctx.learn`.
+ * @param restarts Whether the guest would be restarted instead of migrated.
+ * @throws OpError if the guest has its network again.
  */
 export function unfitNodes(
   { state, ports }: RunContext,

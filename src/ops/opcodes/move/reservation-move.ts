@@ -1,6 +1,7 @@
 /**
- * Moves a forthcoming instance to other nodes. No host has any data of it, so it is removed and added again
- * in one Raft log entry. It thus has epoch 1 again, which its later creation relies on.
+ * Moves a forthcoming instance (a reservation of a name and of capacity) to other nodes. No host has any data
+ * of it, so it is removed and added again in one Raft log entry. Its epoch, the counter of ownership changes,
+ * thus stays at 1, which its later creation relies on.
  */
 
 import type { Instance } from '../../../config/model.ts';

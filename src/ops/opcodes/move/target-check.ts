@@ -1,6 +1,6 @@
 /**
  * Asks a node whether it could start a guest, before the guest is stopped or assigned to it, and finds
- * another node if it could not. It uses only verbs (node RPCs) that every agent version has.
+ * another node if it could not. It uses only node RPCs that every release of Skein supports.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -107,7 +107,7 @@ export async function problemsOn(
     .then(({ problem }) => (problem === null ? [] : [problem]), asProblem);
 }
 
-/** Returns the problems of an answer to `node.check` with their reasons. */
+/** Returns the problem messages in an answer to `node.check`, each with its machine-readable reason. */
 export function checkRemarks({ problems, reasons }: NodeVerbs['node.check']['result']): readonly Remark[] {
   return problems.map((text, at) => ({ text, reason: reasons?.[at] ?? releasedInfo(text).reason }));
 }

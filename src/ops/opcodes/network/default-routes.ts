@@ -1,6 +1,7 @@
 /**
- * Plans whether a private network gives its guests a default route. Such a network always has a gateway,
- * because the gateway also serves DHCP and DNS. Only the route through it can be removed.
+ * Plans whether a private network (which connects guests across hosts through a tunnel) gives its guests a
+ * default route. Such a network always has a gateway, because the gateway also serves DHCP and DNS. Only the
+ * route through it can be removed.
  */
 import { levelHas } from '../../../config/levels.ts';
 import type { Network } from '../../../config/model.ts';

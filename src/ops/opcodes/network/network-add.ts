@@ -74,7 +74,7 @@ export const networkAdd: Opcode<AddNetwork> = {
     if (wrong !== null) check(wrong.parameter, wrong.text);
     check('add_reserved_ips', checkRanges(network, reserved));
     for (const tag of given.tags) check('tags', checkTag(tag));
-    // Hosts are never part of a private network, so their addresses cannot conflict with it.
+    // Hosts are never part of a private (overlay) network, so their addresses cannot conflict with it.
     if (given.skein_overlay) return { network, conflicts_check: false, overlay: true };
     return { network, conflicts_check };
   },

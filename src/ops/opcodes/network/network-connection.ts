@@ -32,7 +32,8 @@ import { checkNicRates } from '../instance/nic-check.ts';
 const both = { group_name: name, network_name: name };
 const parseConnect = parser({
   ...both,
-  // The mode of a private network is accepted too, so that its connection can be repeated to set rate limits.
+  // The mode of a private (overlay) network is accepted too, so that its connection can be repeated to set
+  // rate limits.
   network_mode: { ...oneOf(...nic_modes, overlay_mode), expected: oneOf(...nic_modes).expected },
   network_link: name,
   network_vlan: optional(text, ''),

@@ -1,4 +1,6 @@
-/** Removes a network that no node group is connected to, or a private network that no instance uses. */
+/**
+ * Removes a network that no node group is connected to, or a private (overlay) network that no instance uses.
+ */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks } from '../../hooks/declare-hooks.ts';

@@ -1,6 +1,6 @@
 /**
- * Changes a network's gateways, IPv6 prefix, MAC prefix, reserved addresses and services. The IPv4 prefix
- * cannot be changed.
+ * Changes a network's gateways, IPv6 prefix, MAC prefix and reserved addresses, and its packet filters, DHCP,
+ * DNS, NAT and port forwards. The IPv4 prefix cannot be changed.
  */
 
 import type { Command } from '../../../config/commands.ts';

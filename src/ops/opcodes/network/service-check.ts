@@ -1,5 +1,6 @@
 /**
- * Asks the nodes whether they can give a network's instances a filter or DHCP that they did not need before.
+ * Before a network is changed, asks the nodes whether they can give its instances the packet filtering or
+ * DHCP service that they did not need before.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,6 +1,6 @@
 /**
- * The parameters for a network's filters, DHCP and NAT. They affect the hosts and other guests, so they need
- * `cluster:modify`.
+ * The opcode parameters for a network's packet filters, DHCP, DNS, MTU and NAT. They affect the hosts and
+ * other guests, so an API client needs the permission `cluster:modify` to set them.
  */
 
 import type { Network } from '../../../config/model.ts';

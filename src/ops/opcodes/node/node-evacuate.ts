@@ -171,7 +171,8 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
       ctx.progress({ text: what, done: at, total: moves.length, unit: '', eta_s: null });
       await ctx.log(`${at + 1} of ${moves.length}: moving ${what} (${move_descriptions[found]})`);
       if (move.warning !== null) await ctx.log(move.warning, 'warning');
-      // The home node is recorded before the instance leaves, so that a later undrain is sure to find it.
+      // This node is recorded as the instance's home, to which an undrain moves it back. That happens before
+      // the instance leaves, so that the undrain is sure to find it.
       if (given.drain)
         await ctx.commitNow(`home-${at}`, () =>
           rememberHome(ctx.state, instance.uuid, node.uuid, ctx.wall()),

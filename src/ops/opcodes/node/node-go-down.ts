@@ -263,7 +263,8 @@ async function shutDownRest(ctx: RunContext, node: Name, timeout_s: number): Pro
           .map(({ name, uuid }) => ({ name, uuid })),
   );
   if (rest.length === 0) return 0;
-  // Their home node is recorded first, so that nothing restarts them before the host is back.
+  // This node is first recorded as the `home` of these instances, so that nothing restarts them before the
+  // host is back.
   await ctx.commitNow('wait', () =>
     rest.flatMap(({ uuid }) => {
       const now = ctx.state.get('instances', uuid);

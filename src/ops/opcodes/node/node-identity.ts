@@ -1,4 +1,4 @@
-/** The checks and warnings of OP_NODE_SET_PARAMS for a new primary IP and for a new name. */
+/** The checks and warnings of OP_NODE_SET_PARAMS when a node gets a new primary IP address or a new name. */
 
 import type { StateView } from '../../../config/api.ts';
 import { levelHasCommand } from '../../../config/commands.ts';

@@ -111,7 +111,10 @@ function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number 
   return { uuid: node.uuid, member: node.member };
 }
 
-/** Removing a member that is already gone is not an error, so a new leader can safely repeat this. */
+/**
+ * Removes the node from the Raft group. It is not an error if it has already left, so a new leader can safely
+ * repeat this.
+ */
 async function removeMember(ctx: RunContext, member: number): Promise<null> {
   for (let attempt = 1; ; attempt++) {
     try {

@@ -1,7 +1,8 @@
 /**
- * Limits how many security groups and images projects can have, so that they cannot fill the tables that the
- * whole cluster shares. The limits are checked by jobs and not by the state machine, so that a configuration
- * with more objects can still be restored. Concurrent jobs can therefore each exceed a limit by one.
+ * Limits how many security groups and images projects (tenants) can have, so that they cannot fill the tables
+ * that the whole cluster shares. The limits are checked by jobs and not by the state machine, so that a
+ * configuration with more objects can still be restored. Concurrent jobs can therefore each exceed a limit by
+ * one.
  */
 
 import type { StateView } from '../../../config/api.ts';

@@ -1,4 +1,4 @@
-/** Moves an instance, with its disks and snapshots, into a project or out of one. */
+/** Moves an instance, with its disks and snapshots, into a project (a tenant) or out of one. */
 
 import { nicLink } from '../../../config/firewall/nic-link.ts';
 import { withSourceCheck } from '../../../config/projects/boundaries.ts';
@@ -31,7 +31,8 @@ export const instanceSetProject: Opcode<Parsed<typeof params>> = {
       const check = { hypervisor, disk_template, os: '', memory_mib: 0, hvparams: {}, nics: links };
       return { uuid, name, node: owner.node, check, ...nicEnforcers(ctx.state, instance, nics) };
     });
-    // The host must support NIC filters, because a guest with source checks could otherwise not start again.
+    // In a project, each NIC gets a source check: a packet filter that lets it send only from its own
+    // addresses. The host must support such filters, or the guest could not start again.
     if (plan.enforcers !== undefined) {
       const answer = await ctx.step('check', plan.node, 'node.check', plan.check, { tolerate_lost: true });
       if (answer?.problems.length)

@@ -1,4 +1,4 @@
-/** Creates a project. */
+/** Creates a project, which is a tenant with its own instances, users and quota. */
 
 import { projectName } from '../../../config/projects/project-schemas.ts';
 import { invalidParameter } from '../../../errors/error-info.ts';

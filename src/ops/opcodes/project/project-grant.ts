@@ -1,4 +1,4 @@
-/** Gives a user or a group a role in a project, or revokes it. */
+/** Gives a user or a group of users a role in a project (a tenant), or revokes it. */
 
 import { storedDn } from '../../../config/access/distinguished-names.ts';
 import { groupsWithRoles } from '../../../config/access/member-roles.ts';
@@ -15,8 +15,8 @@ import { commitPlanned, projectLocks } from './project-spec.ts';
 const params = { project_name: name, member: text, role: oneOf(...role.options, 'none') };
 
 /**
- * Adds the realm to a group name that has none, so that a group of the same name in a realm that is added
- * later does not gain the role.
+ * Adds the realm (the LDAP or OpenID Connect login source) to a group name that has none, so that a group of
+ * the same name in a realm that is added later does not gain the role.
  */
 function withRealm(state: StateView, member: string): string {
   const group = /^group:([^:]+)$/.exec(member)?.[1];

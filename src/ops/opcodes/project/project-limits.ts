@@ -1,6 +1,6 @@
 /**
- * The extra rules that instance opcodes apply to an instance of a project: its quota, its networks and its
- * node groups.
+ * The extra rules that instance opcodes apply to an instance of a project (a tenant): its quota, its networks
+ * and its node groups.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -33,7 +33,8 @@ export async function holdQuotaFor(
   commands: readonly Command[],
 ): Promise<void> {
   if (!isInProject(ctx, instance_uuid)) return;
-  // The times are set to 0, because a replay compares nested commands including their times.
+  // The times are set to 0, because a new leader that resumes the job compares its nested commands with the
+  // recorded ones, including their times.
   const timeless = commands.map((command) => ({ ...command, time: 0 }));
   await ctx.commit('hold-quota', [
     { type: 'quota-hold', time: ctx.wall(), job: ctx.job, op: ctx.op, commands: timeless },
@@ -41,8 +42,9 @@ export async function holdQuotaFor(
 }
 
 /**
- * Gives a NIC of a project's instance a source check, and the IP addresses that the check needs. A NIC
- * without a network gets the project's first network.
+ * Gives a NIC of a project's instance a source check (a packet filter that lets it send only from its own
+ * addresses), and the IP addresses that the check needs. A NIC without a network gets the project's first
+ * network.
  */
 export function nicInProject(
   state: StateView,

@@ -1,4 +1,4 @@
-/** Removes a project that owns nothing. */
+/** Removes a project (a tenant) that owns nothing. */
 
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';

@@ -1,6 +1,6 @@
 /**
- * Changes a project's description, its quota and the resources that it may use. Its existing instances are
- * not changed.
+ * Changes the description and the quota of a project (a tenant), and the resources that it may use. Its
+ * existing instances are not changed.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

@@ -1,4 +1,4 @@
-/** Parameters, locks and helpers that the project opcodes share. */
+/** Parameters, locks and helpers that the opcodes for projects (tenants) share. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';

@@ -1,6 +1,6 @@
 /**
- * Saves the cluster's configuration to an encrypted backup target. The node reads its own copy of the
- * configuration, so no secret is recorded in the job.
+ * Saves the cluster's configuration to an encrypted backup target (a directory or an S3 bucket). The node
+ * reads its own copy of the configuration, so no secret is recorded in the job.
  */
 
 import { configRetention } from '../../../config/backups/backup-coverage.ts';
@@ -13,7 +13,10 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { needTarget, needUnreserved, nodeForTarget, seriesLocks } from '../backup/target-lookup.ts';
 
-/** The retention is applied only if `schedule_name` is given, which a run of a schedule does. */
+/**
+ * Old configuration backups are pruned only if `schedule_name` is given, as it is when a backup schedule
+ * submits the job.
+ */
 const parse = parser({ target: name, schedule_name: nullable(name) });
 
 type Given = ReturnType<typeof parse>;

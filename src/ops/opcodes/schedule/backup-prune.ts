@@ -51,7 +51,10 @@ interface Folder {
   readonly backups: readonly BackupEntry[];
 }
 
-/** Returns a series for each current or former name of the instance. The current name comes first. */
+/**
+ * Returns a reference to the backups under each current or former name of the instance. The current name
+ * comes first.
+ */
 function underEachName(series: SeriesRef): readonly SeriesRef[] {
   const { other_names = [] } = series;
   const names = [series.name, ...other_names];
@@ -134,13 +137,13 @@ export const backupPrune: Opcode<Given> = {
           id,
           project,
           time,
-          // A node of an earlier release orders backups by date, and reports neither `log` nor
-          // `inferred_time`.
+          // `log` is a backup's position in the Raft log, by which backups are ordered. A node with an
+          // earlier release orders them by date instead, and reports neither `log` nor `inferred_time`.
           inferred_time: inferred_time ?? (log ? undefined : time),
           damaged: Boolean(problem ?? verified?.error),
         }));
-      // The retention is applied to each project's backups separately, because a project that the instance
-      // has left cannot use the newer backups.
+      // The retention is applied separately to the backups of each project (tenant) that has owned the
+      // instance, because a project that the instance has left cannot use the newer backups.
       const by_project = Map.groupBy(own, ({ project }) => project);
       return [...by_project.values()].flatMap((backups) => [
         ...rules

@@ -1,6 +1,6 @@
 /**
- * Enforces the limits that the cluster's administrator has set for a project's backup schedules and pruning.
- * The functions are pure.
+ * Enforces the limits that the cluster's administrator has set for the backup schedules of a project (a
+ * tenant), and for its pruning of old backups. The functions are pure.
  */
 
 import { isDeepStrictEqual } from 'node:util';

@@ -10,8 +10,8 @@ export interface DatedBackup {
   /** Whether the backup is incomplete, or has failed its verification. */
   readonly damaged: boolean;
   /**
-   * The date from which the backup's position in the order was inferred. Undefined if its position is known
-   * for certain.
+   * Backups are normally ordered without relying on clocks. If this backup's position in that order had to be
+   * inferred from a date, this is that date in Unix seconds. Undefined if its position is known for certain.
    */
   readonly inferred_time?: number | undefined;
 }
@@ -85,8 +85,8 @@ function doubtfulAmong(backups: readonly DatedBackup[], now_s: number): Readonly
 
 /**
  * Returns the IDs of the backups to delete. A damaged backup never displaces a good one. It is kept as long
- * as it would be if it were good, because the apparent damage may only have been a target that did not
- * answer. The same applies to a backup whose position in the order is doubtful.
+ * as it would be if it were good, because it may only seem damaged when the backup storage did not answer.
+ * The same applies to a backup whose position in the order is doubtful.
  * @param backups The backups, oldest first, regardless of their dates.
  * @param now_s The current time. It can only cause more backups to be kept.
  */

@@ -24,7 +24,8 @@ const parse = parser({ schedule_name: name });
 /** The maximum number of backup jobs that a run has in the queue at a time. */
 const batch_size = 100;
 /**
- * A project's batches are smaller, because its number of jobs is limited and its members need some of them.
+ * The batches of a schedule that belongs to a project (a tenant) are smaller, because a project may have only
+ * a limited number of jobs, and its users need some of them.
  */
 const project_batch_size = 16;
 const failures_named = 10;

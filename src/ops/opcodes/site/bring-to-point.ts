@@ -1,6 +1,7 @@
 /**
- * Brings a standby instance to the state of one of its recovery points, and creates the standby first if it
- * does not exist.
+ * Brings a standby to the state of one of its recovery points, and creates the standby first if it does not
+ * exist. A standby is the stopped copy of an instance that runs in a paired cluster (the other site). A
+ * recovery point is a backup of that instance which the other site has sent.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -37,7 +38,7 @@ import { type Point, standbySettings } from './standby/settings.ts';
 
 export interface PointPlace {
   readonly backup: BackupRef;
-  /** A node that can read the site's backup target. */
+  /** A node that can read the backup storage in which the recovery points are kept. */
   readonly node: string;
 }
 
@@ -189,7 +190,7 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
 
 /**
  * Retries giving the standby its original name and addresses, which may have become free since the point was
- * written. A failure is only a warning, because a promotion does not depend on this.
+ * written. A failure is only a warning, because the standby can take over from its original without them.
  */
 export async function claimAgain(ctx: RunContext, uuid: string, id: string): Promise<void> {
   const { state } = ctx;
@@ -216,8 +217,8 @@ export async function claimAgain(ctx: RunContext, uuid: string, id: string): Pro
 }
 
 /**
- * The job must hold `standbyLocks`. If the standby had to be created, the job is past its point of no return
- * afterwards.
+ * Writes the recovery point `id` to the standby's disks and settings. The job must hold `standbyLocks`. If
+ * the standby had to be created, the job can no longer be rolled back afterwards.
  */
 export async function bringToPoint(
   ctx: RunContext,

@@ -1,4 +1,8 @@
-/** Selects the instances that a site command applies to, by name, by tag or by replication role. */
+/**
+ * Selects the instances that a command for the replication between two clusters (sites) applies to. They are
+ * selected by name, by tag, or by their role here, such as `primary` (the original) or `standby` (its stopped
+ * copy).
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -76,15 +80,18 @@ export function chooseReplicas(
     .sort((a, b) => a.name.localeCompare(b.name));
 }
 
-/** Returns how many transfers may run at a time. The limit leaves most job slots to other work. */
+/**
+ * Returns how many jobs may send instances to another site at a time. The limit leaves most job slots to
+ * other work.
+ */
 export function transferSlots(state: StateView): number {
   const job_slots = state.get('cluster', cluster_key)?.max_running_jobs ?? 20;
   return Math.max(1, Math.floor(job_slots / 5));
 }
 
 /**
- * Returns the instances whose replication records do not match the replication rules. A locked instance gets
- * no new record yet, because it may be unfinished or a temporary copy.
+ * Returns the UUIDs of the instances whose replication records do not match the replication rules. An
+ * instance that a job has locked gets no new record yet, because it may be unfinished or a temporary copy.
  */
 export function toEnroll(state: StateView): readonly string[] {
   const rules = state.list('replication_rules');

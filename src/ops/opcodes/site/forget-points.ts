@@ -1,6 +1,7 @@
 /**
  * Keeps the recorded list of recovery points correct when an administrator deletes some of them as ordinary
- * backups.
+ * backups. A recovery point is a backup that a paired cluster (site) has sent, and from which the local
+ * stopped copy of the instance (the standby) is written.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -27,8 +28,8 @@ function holdersOf(state: StateView, site: string, ids: readonly string[]): read
 }
 
 /**
- * Removes the points from the records. Call it before their files are deleted, so that no promotion chooses
- * them in the meantime. It may pass the opcode's point of no return.
+ * Removes the points from the records. Call it before their files are deleted, so that no takeover from the
+ * other site chooses them in the meantime. Afterwards the opcode may no longer be rolled back.
  */
 export async function forgetPoints(
   ctx: RunContext,

@@ -1,6 +1,7 @@
 /**
- * Checks whether this site's standbys could start, before a promotion or a rehearsal. The check records no
- * step.
+ * Checks whether the standbys (stopped copies of another cluster's instances) could start in this cluster. It
+ * is used before they take over from their originals, or before a rehearsal of that. The check adds nothing
+ * to the job's recorded steps.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

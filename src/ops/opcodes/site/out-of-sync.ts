@@ -1,6 +1,6 @@
 /**
  * Warns of guests that run with an out-of-sync secondary replica. This can happen just after a guest has
- * moved to another site.
+ * moved to a paired cluster (another site).
  */
 import type { StateView } from '../../../config/api.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -23,8 +23,8 @@ export async function warnOutOfSync(
   const uuids = chosen.map(({ uuid }) => uuid);
   const found = await ctx.learn('out-of-sync', async (): Promise<readonly string[]> => {
     if (site === null) return uuids.filter((uuid) => runsOutOfSync(ctx.state, uuid));
-    // Errors are ignored, because a site with an earlier release cannot answer this, and the switch is
-    // complete in any case.
+    // Errors are ignored, because a site with an earlier release cannot answer this, and the guests have
+    // moved in any case.
     return uuids.length === 0 ? [] : await ctx.ports.sites!.outOfSync(site, uuids).catch(() => []);
   });
   const where = site === null ? '' : ` at site ${site}`;

@@ -1,7 +1,8 @@
 /**
- * Hands one instance over to the other site in a planned switch. It stops the guest, sends its last changes
- * and demotes it to a standby, all under the instance's lock. The instance stays marked as up until the
- * demotion, so that automatic repair interrupts this job and restarts the guest if its host fails.
+ * Hands one instance over to a paired cluster (the other site) in a planned move, which is called a switch.
+ * It stops the guest, sends its last changes and demotes it to a standby (a stopped copy), all under the
+ * instance's lock. The instance stays marked as up until the demotion, so that automatic repair interrupts
+ * this job and restarts the guest if its host fails.
  */
 
 import type { RunContext } from '../../engine/op-context.ts';

@@ -1,6 +1,7 @@
 /**
- * Makes this site the primary of one instance, without involving the other site. The instance's lock keeps
- * transfers from writing to its disks.
+ * Promotes one replicated instance: makes this cluster (site) its primary, where it runs, without involving
+ * the other site. The instance continues from a recovery point, which is a backup that the other site has
+ * sent. The instance's lock keeps incoming replication from writing to its disks.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -40,8 +41,8 @@ export function choosePoint(
     return point === null && before === null
       ? { point: null }
       : { problem: 'its disks have writes that no recovery point has; promote it without choosing a point' };
-  // The list of points is empty after a change of the site's target, but the disks still hold the applied
-  // point.
+  // The list of points is empty after the storage for the site's recovery points was changed, but the disks
+  // still hold the point that was last written to them (`applied`).
   const { applied, points } = replica;
   const known = points.length === 0 && applied !== null ? [{ id: applied, time: null }] : points;
   const found = known.findLast(

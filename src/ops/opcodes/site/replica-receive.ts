@@ -1,6 +1,7 @@
 /**
- * Accepts a recovery point that has arrived from the other site, and writes it to the standby. If no point
- * has arrived, it finishes the work that an earlier job has left.
+ * Accepts a recovery point (a backup of an instance) that has arrived from a paired cluster (the other site),
+ * and writes it to the standby, which is the stopped local copy of that instance. If no point has arrived, it
+ * finishes the work that an earlier job has left.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -44,15 +45,15 @@ interface Work {
   /** Set if the instance was removed, and only these points remain to be deleted. */
   readonly expired?: readonly string[];
   /**
-   * The disks are compared if the sender is waiting for the point and its guest is in this state. Undefined
-   * below feature level 5.
+   * The standby's disks are compared with their checksums if the sender is waiting for the point to be
+   * written and the original guest is in this state. Undefined below feature level 5.
    */
   readonly compare_if?: AcceptedPoint['awaited'] | null;
 }
 
 /**
- * A switch sends two points. Only the first is compared, because the guests are down while the second is
- * sent.
+ * Returns the value of `compare_if`. A planned move between the sites sends two points. The disks are
+ * compared only after the first, because the guests are down while the second is sent.
  */
 function comparedIf(replica: SiteReplica): Work['compare_if'] {
   if (!comparisonOf(replica).before_switch) return null;
@@ -100,8 +101,8 @@ async function seed(ctx: RunContext, instance: string, { standby }: Work): Promi
 }
 
 /**
- * Whether a rehearsal is copying this standby's points. Locks cannot tell: a rehearsal takes none on the
- * points, because it must delay neither a transfer nor a promotion.
+ * Whether a rehearsal (a test of disaster recovery) is copying this standby's points. Locks cannot tell: a
+ * rehearsal takes none on the points, because it must delay neither replication nor a real takeover.
  */
 function isBeingCopied(state: StateView, uuid: string): boolean {
   return state

@@ -1,4 +1,7 @@
-/** Sends one recovery point of an instance to the other site. */
+/**
+ * Sends one recovery point (a backup) of an instance to a paired cluster (the other site), which writes it to
+ * its standby, the stopped copy of the instance.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';

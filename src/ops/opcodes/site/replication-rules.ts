@@ -1,4 +1,6 @@
-/** Adds, changes and removes the rules that choose which instances are replicated. */
+/**
+ * Adds, changes and removes the rules that choose which instances are replicated to a paired cluster (site).
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { checkTargetName } from '../../../config/backups/backups.ts';

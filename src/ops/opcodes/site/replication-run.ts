@@ -1,4 +1,7 @@
-/** Sends a recovery point of several instances now, and waits until their standbys have it. */
+/**
+ * Replicates several instances to the paired cluster now, by sending a recovery point (a backup) of each, and
+ * waits until that cluster has written them to its stopped copies of the instances.
+ */
 
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -41,8 +44,8 @@ export const replicationRun: Opcode<Choice> = {
   summary: ({ site_name }) => summary('OP_REPLICATION_RUN', site_name),
   locks: () => [],
   async run(ctx: RunContext, given) {
-    // This waits for pending enrollments, because the leader records a new or newly tagged instance only a
-    // moment after its job has ended.
+    // Wait until every instance that a replication rule covers has its replication record. The leader creates
+    // that record only a moment after the job that has created or tagged the instance has ended.
     await ctx.until(() => toEnroll(ctx.state).length === 0, 5_000);
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
     await ctx.log(`instances to send: ${namesOf(chosen)}`);

@@ -1,6 +1,8 @@
 /**
- * Promotes standby instances by force after a disaster at the other site. This never happens automatically;
- * it is always an administrator's decision.
+ * Promotes standbys by force after a disaster at a paired cluster (the other site). A standby is the stopped
+ * local copy of an instance of that site, and is written from the backups that it sends (recovery points). A
+ * promotion makes it the primary instance. This never happens automatically; it is always an administrator's
+ * decision.
  */
 
 import { jobKey } from '../../../config/keys.ts';
@@ -57,7 +59,8 @@ function pointText(ctx: RunContext, point: ChosenPoint | null): string {
 async function choose(ctx: RunContext, given: Given): Promise<readonly Chosen[]> {
   const { state } = ctx;
   const site = given.site_name;
-  // The other site is contacted first, because that exchange may complete a planned switch.
+  // The other site is contacted first, because that exchange may complete a planned move of the instances,
+  // which makes a promotion unnecessary.
   const answers =
     !given.ignore_peer && state.get('sites', site) !== undefined && (await contactSite(ctx, site)) === null;
   const chosen = chooseReplicas(state, given, ['standby', 'diverged']);

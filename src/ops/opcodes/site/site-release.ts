@@ -1,4 +1,8 @@
-/** Turns diverged instances into standbys, so that the other site's data may replace their disks. */
+/**
+ * Turns diverged instances into standbys (stopped copies), so that the data of a paired cluster (the other
+ * site) may replace their disks. An instance has diverged if the other site took it over by force, so its
+ * disks here may have writes that exist nowhere else.
+ */
 
 import { isPromotedUncompared } from '../../../config/sites/comparison.ts';
 import { uncomparedWarning } from '../../../text/site-warnings.ts';

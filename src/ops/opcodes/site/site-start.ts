@@ -1,6 +1,6 @@
 /**
- * Starts the guests of instances for which this site has become the primary. The pending start is stored in
- * their replication records, so any leader can perform it.
+ * Starts the guests of replicated instances that this cluster (site) has taken over from a paired one. The
+ * pending start is stored in their replication records, so any leader can perform it.
  */
 
 import { waitForSite } from '../../../config/ha/cold-start.ts';
@@ -19,8 +19,8 @@ import { endRehearsals } from './rehearsal/clean-up.ts';
 
 /**
  * Whether a guest that failed to start can be left to automatic repair. Repair assumes that an instance
- * marked as up has its memory on its node. So the instance must pass admission, unless repair has to find
- * another node anyway.
+ * marked as up has its memory on its node. So the instance must pass the capacity check, unless repair has to
+ * find another node anyway.
  */
 async function suitsRepair(ctx: RunContext, uuid: string): Promise<boolean> {
   const instance = ctx.state.get('instances', uuid);

@@ -1,4 +1,7 @@
-/** Runs a planned switch: the guests stop here, and start at the other site without losing any write. */
+/**
+ * Runs a switch, which is a planned move of replicated instances to a paired cluster (the other site). The
+ * guests stop here, and their copies there (standbys) start without losing any write.
+ */
 
 import { startGroups } from '../../../config/ha/start-order.ts';
 import { jobKey } from '../../../config/keys.ts';
@@ -124,14 +127,16 @@ export const siteSwitch: Opcode<Given> = {
     const site = given.site_name;
     const chosen = await ctx.learn('instances', () => chooseReplicas(ctx.state, given, ['primary']));
     const [refuses, is_dry] = [!given.accept_differences, isDryRun(ctx)];
-    // In a real run, differences are not refused yet, because the first transfer may resolve them.
+    // In a real run, differences between a standby's settings and its original's are not refused yet, because
+    // the first transfer may resolve them.
     await preflight(ctx, 'check', site, chosen, { refuses: refuses && is_dry, warns: is_dry });
     await ctx.log(`instances to move to site ${site}: ${namesOf(chosen)}`);
     await warnOfErrors(ctx, chosen);
     ctx.pointOfNoReturn();
     await ctx.log('sending their changes while they are still running');
     await throwFailures(ctx, await sendEach(ctx, chosen), 'could not be sent, so no guest was stopped');
-    // The comparison may take hours, so any refusal should come before it.
+    // The comparison of the standbys' disks with their checksums may take hours, so any refusal should come
+    // before it.
     if (mayTakeStep(ctx, 'check-sent') && (ctx.upcoming() !== null || mayCompare(ctx.state)))
       await preflight(ctx, 'check-sent', site, chosen, { refuses, warns: false });
     await compareForSwitch(ctx, site, chosen);

@@ -1,4 +1,7 @@
-/** Before a switch stops a guest, it asks the other site whether that guest would work there. */
+/**
+ * Before a switch (a planned move of instances to a paired cluster, the other site) stops a guest, it asks
+ * that site whether the guest would work there.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import { guestSettings } from '../../../config/sites/guest-settings.ts';
@@ -73,7 +76,8 @@ async function findFailures(
   for (const [at, { name }] of chosen.entries()) {
     const { obstacle, warnings, is_pending } = checks[at]!;
     const all = [...warnings, ...(is_pending ? ['its node there has not finished the start checks'] : [])];
-    // Differences do not block a guest that is already stopped, because it loses nothing by the switch.
+    // Differences between the instance and its copy at the other site do not block a guest that is already
+    // stopped, because it loses nothing by the switch.
     const refused = on_differences.refuses && questions[at]!.start ? all.filter(isDifference) : [];
     if (obstacle) failures.push({ name, problem: oneLine([obstacle, ...refused].join('; ')) });
     else if (refused.length > 0)

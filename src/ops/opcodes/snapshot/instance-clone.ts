@@ -81,7 +81,8 @@ function nicLike(nic: Nic): NicRequest {
 }
 
 function diskLike(disk: Disk | undefined, size_mib: number, template: string): DiskRequest {
-  // The disk may no longer exist, because a snapshot outlives the disks that a standby loses.
+  // The disk may no longer exist. A replicated copy of another cluster's instance loses a disk when its
+  // original does, but keeps its snapshots.
   if (disk === undefined) return { size_mib, mode: 'rw', name: null };
   const { mode, role } = disk;
   return { size_mib, mode, name: disk.name, ...(role && { role }), params: carriedParams(disk, template) };
@@ -117,8 +118,8 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
 }
 
 /**
- * Returns the clone's disk for each copied disk. The clone may have an extra state disk, which the source got
- * after the snapshot.
+ * Returns the UUID of the clone's disk for each copied disk. The clone may have an extra disk for UEFI or TPM
+ * state, which the source got after the snapshot.
  */
 function targetDisks({ create }: Source, { disks }: FillTarget): readonly string[] {
   const data_disks = disks.filter(({ role }) => role === undefined);

@@ -84,7 +84,10 @@ function planSnapshot(ctx: RunContext, facts: InstanceFacts, request: SnapshotRe
   };
 }
 
-/** Resolves to the reason why the secondary node has no copy, or to null. */
+/**
+ * Copies the snapshot to the secondary node. Resolves to null if that succeeded, and otherwise to a message
+ * that says why it has no copy.
+ */
 async function copyToSecondary(ctx: RunContext, facts: InstanceFacts, uuid: string): Promise<string | null> {
   const { owner, disks } = facts;
   const unusable = 'no secondary node is reachable and has working storage';

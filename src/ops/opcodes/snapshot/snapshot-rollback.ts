@@ -12,12 +12,13 @@ import { findSource, needReadySnapshot, warnIfDamaged } from './snapshot-lookup.
 import { parseSnapshotRef, type SnapshotRef } from './snapshot-remove.ts';
 
 /**
- * Returns the target disk for each volume of the snapshot, or '' if the instance lost that disk while it was
- * a standby.
+ * Returns the UUID of the disk to overwrite for each volume of the snapshot. It is '' if the instance lost
+ * that disk while it was the replicated copy of another cluster's instance.
  */
 function targetDisks({ name, disks }: InstanceFacts, snapshot: Snapshot): readonly string[] {
   const present = disks.map(({ spec }) => spec.uuid);
-  // A disk that was re-created for a recovery point has the same serial number as the disk that it replaced.
+  // If replication from another cluster has re-created a disk, the new one has the same serial number as the
+  // disk that it replaced.
   const successorOf = (disk: string, size: number): string | undefined =>
     disks.find(
       ({ spec }) =>

@@ -26,10 +26,16 @@ export type Notice = readonly [
 
 export const isFinding = (one: Finding | Notice): one is Finding => one[0] !== 'NOTICE';
 
-/** The reasons are kept beside the findings, because Ganeti's form of a finding has no place for one. */
+/**
+ * The machine-readable reason of each finding. It is kept beside the finding, because Ganeti's form of a
+ * finding has no place for one.
+ */
 const finding_reasons = new WeakMap<Finding | Notice, Reason>();
 
-/** Returns the same finding, whose reason now chooses a runbook. */
+/**
+ * Attaches a machine-readable reason to the finding, and returns the finding. The reason selects the
+ * troubleshooting guide that the user is pointed to.
+ */
 export function withReason(reason: Reason, finding: Finding): Finding {
   finding_reasons.set(finding, reason);
   return finding;

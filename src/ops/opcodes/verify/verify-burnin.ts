@@ -1,4 +1,7 @@
-/** The part of `cluster verify` that reports test guests that a burn-in has left behind. It is pure. */
+/**
+ * The part of `cluster verify` that reports temporary guests that a burn-in (a test of the cluster) has left
+ * behind. It is pure.
+ */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';

@@ -1,4 +1,7 @@
-/** The part of `cluster verify` that reports the last comparison of an instance's replicas. Pure. */
+/**
+ * The part of `cluster verify` that reports if the last byte-by-byte comparison of the two replicas of an
+ * instance's mirrored disks found a problem. Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import type { Instance } from '../../../config/model.ts';

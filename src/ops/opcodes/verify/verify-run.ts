@@ -26,7 +26,10 @@ export const node_check_params = {
   verify_clutter: { ...optional(flag, false), unused: true },
 } as const;
 
-/** From this feature level on, every agent can return its report without a recorded step. */
+/**
+ * From this cluster feature level on, every node can return its report directly. Below it, the job must ask
+ * in a step that is recorded in the Raft log.
+ */
 const stepless_level = 3;
 /**
  * Hundreds of checks at once would compete with lease renewals on the leader, and with guests on shared
@@ -36,8 +39,9 @@ const nodes_at_once = 16;
 
 /**
  * Prepares to collect the reports of all nodes, or of the nodes in one group. Call the returned function
- * inside `ctx.learn`, or after the last step. The reports are not recorded, because every node would have to
- * store all of them. Only older agents need a recorded step each.
+ * inside `ctx.learn`, or after the job's last step. The reports are not recorded in the Raft log, because
+ * every node would have to store all of them. Only below `stepless_level` does each node need a recorded
+ * step.
  */
 export async function askNodes(
   ctx: RunContext,

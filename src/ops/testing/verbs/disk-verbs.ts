@@ -1,4 +1,4 @@
-/** What a fake node does for the verbs on disks, volumes and snapshots. */
+/** How a fake node in tests handles the remote calls (verbs) on disks, volumes and snapshots. */
 
 import { NodeCallError } from '../../types.ts';
 import { type FakeCall, type FakeVerbs, nodeOf } from '../fake-node.ts';

@@ -1,4 +1,7 @@
-/** What a fake node does for the verbs on exports, backups and transfers between clusters. */
+/**
+ * How a fake node in tests handles the remote calls (verbs) on exports, backups and transfers between
+ * clusters.
+ */
 
 import { NodeCallError } from '../../types.ts';
 import { type BackupVerb, fakeBackupAnswer } from '../fake-backups.ts';

@@ -1,4 +1,4 @@
-/** What a fake node does for the verbs on guests and their operating systems. */
+/** How a fake node in tests handles the remote calls (verbs) on guests and their operating systems. */
 
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
 import { NodeCallError } from '../../types.ts';

@@ -1,6 +1,6 @@
 /**
- * What a fake node answers to the verbs on replicated instances, unless the world's `backup_answers` say
- * otherwise.
+ * The default answers of a fake node in tests to the remote calls (verbs) that replicate instances between
+ * clusters. A test can override them with `backup_answers`.
  */
 
 import type { StoredBackup } from '../../verbs/backup-verbs.ts';

@@ -1,7 +1,7 @@
 /**
- * Copies dirty bitmaps out of QEMU and into it, through the NBD server of a capture. Raw disks cannot store a
- * bitmap, so the bitmap passes through the "carrier", a block node without data. No volume is opened, read or
- * activated for the copy.
+ * Copies dirty bitmaps out of QEMU and into it, through the NBD server that serves point-in-time views of a
+ * guest's disks ("captures"). Raw disks cannot store a bitmap, so the bitmap passes through the "carrier", a
+ * block node without data. No volume is opened, read or activated for the copy.
  */
 
 import { DiskReader } from '../../../nbd/disk-reader.ts';

@@ -1,4 +1,7 @@
-/** Creates the NBD exports of a capture whose instant has been fixed. */
+/**
+ * Creates the NBD exports of a capture, which is a view of a running guest's disks as they were at one
+ * instant. That instant must already have been fixed.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { cluster_bytes, dropped_bitmap } from '../../../nbd/disk-reader.ts';

@@ -1,8 +1,8 @@
 /**
- * The block graph of a capture (docs/internals/capture.md). A copy-before-write filter goes between each
- * disk's node and its volume, and saves the old content of a block to a scratch file before the guest
- * overwrites it. If that fails or takes too long, QEMU lets the guest's write through and fails all further
- * reads of the capture.
+ * The block graph of a capture, which is a view of a running guest's disks as they were at one instant
+ * (docs/internals/capture.md). A copy-before-write filter goes between each disk's node and its volume, and
+ * saves the old content of a block to a scratch file before the guest overwrites it. If that fails or takes
+ * too long, QEMU lets the guest's write through and fails all further reads of the capture.
  */
 
 import { steadyMs } from '../../../process/steady-clock.ts';
@@ -120,7 +120,8 @@ export async function removeFilters(client: QmpClient, guest: GuestSpec): Promis
   for (const index of guest.disks.keys()) {
     const { scratch, filter, view } = nodeNames(guest, index);
     await remove(view);
-    // A guest that switches to its secondary replicas has already deleted the disk's node.
+    // A guest that is switching to the other replicas of its mirrored disks has already deleted the disk's
+    // block node.
     if (nodes.has(filter) && nodes.has(diskName(guest.disks, index)))
       await client.execute('blockdev-reopen', { options: [diskNode(guest, index)] }, io_timeout_ms);
     await remove(filter);

@@ -15,7 +15,10 @@ import { action, recordingBitmaps, type TrackedVolume, volumeSuffix } from './ch
 import { removeServerFiles, startServer } from './nbd-server.ts';
 import { removeCapture } from './remove-capture.ts';
 
-/** The prefix of sequel bitmaps. It cannot collide with a series, whose name never contains `+`. */
+/**
+ * The name prefix of sequel bitmaps. It cannot collide with the bitmaps of backups, which are named after a
+ * backup series, because the name of a series never contains `+`.
+ */
 const sequel_prefix = '+sequel/';
 
 const sequelName = (token: string, volume: TrackedVolume): string =>
@@ -81,7 +84,8 @@ export async function collectBitmaps(
   const carried = await readCarried(files);
   const volumes: CarriedVolume[] = [];
   signal.throwIfAborted();
-  // Mark the record as for a capture, so that the next agent cleans up if this agent dies.
+  // Note a capture (a point-in-time view of the disks) in the guest's record. If this agent dies, the next
+  // agent then removes the NBD server and the block nodes that are created here.
   await writeGuestRecord(files, { ...record, capture: { scratch: [] } });
   try {
     await removeServerFiles(files);

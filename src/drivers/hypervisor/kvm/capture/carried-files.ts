@@ -1,6 +1,6 @@
 /**
- * The file in which a host keeps the bitmaps of a guest's earlier process. Losing it only makes one backup
- * slower.
+ * The file in which a host keeps the dirty bitmaps of a guest's earlier QEMU process. Losing the file only
+ * makes one backup slower.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -26,7 +26,10 @@ const carried = z.strictObject({
        * guest is stopped.
        */
       stamp: z.exactOptional(z.string()),
-      /** The changed ranges as [offset, length], keyed by `SERIES/ID`. */
+      /**
+       * The changed ranges as [offset, length] in bytes. The key is `SERIES/ID`: the name of a sequence of
+       * backups, and the ID of the backup since which the ranges have changed.
+       */
       bitmaps: z.record(z.string(), z.array(z.tuple([bytes, bytes]))),
     }),
   ),

@@ -54,8 +54,9 @@ export class ChangeCarrier implements CarriedChanges {
   readonly #guests: GuestProcesses;
   readonly #warn: (text: string) => void;
   /**
-   * The bitmaps of stopped guests whose disks have no stamps (file-stamps.ts), by guest name. They are kept
-   * only in memory, because after a crash of the agent it is unknown whether the guest ran again.
+   * The bitmaps of stopped guests, by guest name, if their disks have no stamps. A stamp is a value that
+   * changes with every write to a disk file (file-stamps.ts). These bitmaps are kept only in memory, because
+   * after a crash of the agent it is unknown whether the guest ran again.
    */
   readonly #held = new Map<string, Carried>();
 

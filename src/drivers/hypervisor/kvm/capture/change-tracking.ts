@@ -1,11 +1,12 @@
 /**
- * Plans the dirty bitmaps of a capture. This module does no I/O.
+ * Plans the dirty bitmaps of a capture, which is a view of a running guest's disks as they were at one
+ * instant. This module does no I/O.
  *
- * Each capture of a series starts a bitmap just before its instant. The next capture copies that bitmap just
- * after its own instant. The copy therefore covers at least every write between the two instants, without a
- * pause of the guest. Bitmaps reach another QEMU process only through carried-bitmaps.ts, and their names
- * include the disk's UUID and size. So if a bitmap with the expected name exists, it has recorded every
- * write.
+ * A series is a sequence of captures, such as the backups to one backup target. Each capture of a series
+ * starts a bitmap just before its instant. The next capture copies that bitmap just after its own instant.
+ * The copy therefore covers at least every write between the two instants, without a pause of the guest.
+ * Bitmaps reach another QEMU process only through carried-bitmaps.ts, and their names include the disk's UUID
+ * and size. So if a bitmap with the expected name exists, it has recorded every write.
  */
 
 import type { Tracking } from '../../capture-types.ts';

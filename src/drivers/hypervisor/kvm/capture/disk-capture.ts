@@ -39,7 +39,7 @@ const answer_timeout_ms = 120_000;
 interface OwnCapture {
   readonly disks: readonly string[];
   readonly watch: NodeJS.Timeout;
-  /** Set once the instant is fixed. */
+  /** The captured disks. Undefined until `begin` has fixed the instant that the capture shows. */
   volumes?: readonly CapturedVolume[];
   /** The reason why the driver ended the capture early, if it did. */
   failure?: DriverError;
@@ -260,7 +260,8 @@ export class KvmCapture implements DiskCapture {
       for (const disk of volumes)
         if (disk.guest.disks[disk.index]!.mode === 'rw') views.push(await exportView(client, files, disk));
     });
-    // This can take long for large disks, so it does not hold the monitor.
+    // Dropping the unneeded clusters can take long for large disks, so the QEMU monitor is left free for
+    // other callers meanwhile.
     if (!whole) for (const view of views) await dropUnneeded(view, { signal, timeout_ms: answer_timeout_ms });
     await monitor(async (client, files) => {
       // QEMU lets only one export use a bitmap.

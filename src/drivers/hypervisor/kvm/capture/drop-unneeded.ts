@@ -1,7 +1,8 @@
 /**
- * Drops the clusters of a view that its reader will not need, so that QEMU does not save them when the guest
- * overwrites them. This runs after the instant. The filter's own option `bitmap` would be fixed when the
- * filter is created, and would therefore miss the writes between then and the instant.
+ * Discards the clusters that a reader will not need from a view, which is a block node that shows a disk as
+ * it was at one instant. QEMU's copy-before-write filter then does not save them to its scratch file when the
+ * guest overwrites them. This runs after the instant. The filter's own option `bitmap` would be fixed when
+ * the filter is created, and would therefore miss the writes between then and the instant.
  */
 
 import { DiskReader, dropClusters } from '../../../nbd/disk-reader.ts';

@@ -1,6 +1,7 @@
 /**
- * Starts and stops QEMU's NBD server for a capture. QEMU has only one NBD server, so in a guest with a TPM
- * the capture shares the server that exports the TPM's disk.
+ * Starts and stops the NBD server in QEMU that serves a capture, which is a point-in-time view of a running
+ * guest's disks. QEMU has only one NBD server, so in a guest with a TPM the capture shares the server that
+ * exports the TPM's disk.
  */
 
 import { chmod, chown, link, lstat, mkdir, rm } from 'node:fs/promises';

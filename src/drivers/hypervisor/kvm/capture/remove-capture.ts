@@ -1,4 +1,7 @@
-/** Removes whatever parts of a capture QEMU has, and then the note in the guest's record. */
+/**
+ * Removes the exports, block nodes and bitmaps of a capture (a point-in-time view of the guest's disks), as
+ * far as they exist in QEMU. Then removes the entry `capture` from the guest's record.
+ */
 
 import { rm } from 'node:fs/promises';
 import { type GuestFiles, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';

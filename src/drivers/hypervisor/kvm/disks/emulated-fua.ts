@@ -1,10 +1,12 @@
 /**
- * Makes QEMU turn each FUA write to a guest's disk into a write and a flush (`withoutFua` has the reason).
+ * Makes QEMU turn each FUA (force unit access) write to a guest's disk into a write and a flush.
+ * storage/without-fua.ts has the reason.
  *
  * A `raw` node decides whether it passes FUA on when it is opened, and keeps that decision when its child
- * changes. The disk's node is therefore opened on a quorum, and is moved to its volume before the guest runs.
- * The quorum cannot stay, because it can neither discard nor grow. It opens the volume a second time, because
- * it allows no other writer on its child, and QEMU closes both when the disk's node has left them.
+ * changes. The disk's node is therefore opened on a node of QEMU's `quorum` driver, which does not support
+ * FUA, and is moved to its volume before the guest runs. The quorum node cannot stay, because it can neither
+ * discard nor grow. It opens the volume a second time, because it allows no other writer on its child, and
+ * QEMU closes both when the disk's node has left them.
  */
 import { isDiskUri } from '../../../storage/uri/disk-uri.ts';
 import { type BlockOptions, withoutFua } from '../../../storage/without-fua.ts';

@@ -38,7 +38,8 @@ function beginEven(
 /**
  * Grows a mirrored disk without a resync. QEMU cannot resize a disk that has a mirror job, so the job is
  * replaced. The caller keeps the guest paused, because neither job would see a write between the two. The new
- * job keeps the epoch of the old job, because it relies on that job having synced the replicas.
+ * job keeps the `epoch` that was recorded for the old job (the value of the disk's version counter when
+ * mirroring began), because it relies on that job having synced the replicas.
  */
 export async function growEven(
   client: QmpClient,

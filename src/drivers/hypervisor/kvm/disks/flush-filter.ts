@@ -1,8 +1,9 @@
 /**
- * Sends a guest's flushes to the disk gate, which QEMU's mirror job does not do (docs/internals/mirror.md,
- * "The fast path"). The filter `blklogwrites` passes every request on to the disk, and also flushes a second
- * node, its log. That node is a connection to the gate. The gate needs no log entries, so a `blkdebug` node
- * drops them on the way.
+ * Sends a guest's flushes to the disk gate, the local process that forwards the writes of mirrored disks to
+ * the other replica. QEMU's mirror job does not pass flushes on (docs/internals/mirror.md, "The fast path").
+ * The filter `blklogwrites` passes every request on to the disk, and also flushes a second node, its log.
+ * That node is a connection to the gate. The gate needs no log entries, so a `blkdebug` node drops them on
+ * the way.
  *
  *     device ── mirror job ── blklogwrites ── disk
  *                                  └── blkdebug ── gate

@@ -23,7 +23,8 @@ export async function growDisk(
   const index = disks.findIndex((disk) => disk.uuid === uuid);
   // The running guest does not have this disk yet. It gets the disk, with the new size, at its next start.
   if (index < 0) return;
-  // Only a fixed part of a state disk is used.
+  // A disk with a role holds UEFI variables or TPM state. Only a fixed part of it is used, so it is not
+  // resized.
   if (disks[index]?.role) return;
   const node = diskName(disks, index);
   const all = (await client.execute(

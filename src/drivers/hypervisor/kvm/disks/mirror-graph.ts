@@ -72,7 +72,8 @@ export class MirrorGraph {
     const [disk_node, { role, uuid }, mirror] = [this.#disk_node, this.#disk, this.#mirror];
     // After a migration the disk stays inactive until `cont`, and QEMU 10 refuses to mirror an inactive disk.
     if (this.#is_inactive) await execute('blockdev-set-active', { 'node-name': disk_node, active: true });
-    // State disks are rarely written, and have no device that could be moved to a filter.
+    // Disks with a role (UEFI variables or TPM state) are rarely written, and have no device that could be
+    // moved to a filter.
     const flush_socket = support.flushes && role === undefined ? mirror.flush_socket : undefined;
     const wants_discards = support.discards === true && mirror.may_discard === true && this.#frees_zeros;
     // Discards are enabled only while the guest is not running. A running guest could discard before the

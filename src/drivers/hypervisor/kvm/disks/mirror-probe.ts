@@ -1,7 +1,8 @@
 /**
- * Finds out which requests a QEMU's mirror job passes to the disk gate, by mirroring an empty disk to a mock
- * gate. QEMU's version number is not enough to know this, because the flush filter relies on undocumented
- * behaviour and distributions backport fixes.
+ * Finds out which requests a QEMU's mirror job passes to the disk gate, the NBD server that forwards writes
+ * to a disk's other replica. It does so by mirroring an empty disk to a mock gate. QEMU's version number is
+ * not enough to know this, because the filter that forwards flushes (flush-filter.ts) relies on undocumented
+ * behaviour, and distributions backport fixes.
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';

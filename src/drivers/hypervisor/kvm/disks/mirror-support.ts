@@ -15,7 +15,10 @@ import { nodesOf } from './replica-disks.ts';
 
 type Probed = MirrorSupport & { readonly version: string };
 
-/** A guest waits this long for a probe that is still running, and then does without the fast path. */
+/**
+ * How long a guest waits for a probe that is still running. After that, it mirrors its disks without
+ * forwarding flushes, which is slower because the secondary replica must then sync every write.
+ */
 const probe_timeout_ms = 5_000;
 /** The cached probes, keyed by the run directory of a driver. */
 const trials = new Map<string, ReturnType<typeof createTrials<Probed>>>();

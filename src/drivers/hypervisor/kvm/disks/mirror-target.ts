@@ -1,5 +1,6 @@
 /**
- * The block node to which a mirror job writes (docs/internals/mirror.md, "Space").
+ * The block node to which a mirror job writes (docs/internals/mirror.md, "Space"). It is an NBD connection to
+ * the disk gate, the local process that forwards the writes to the secondary replica.
  *
  * The node is always created without `discard=unmap`, because a job that starts with that option first zeroes
  * the whole secondary replica. The node gets the option once the job runs. QEMU then no longer counts holes

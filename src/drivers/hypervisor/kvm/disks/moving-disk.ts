@@ -1,8 +1,8 @@
 /**
  * The block graph of one disk that moves to a new volume (docs/internals/live-conversion.md). The node that
- * the guest's device uses stays, and only its child changes: from the old volume to a quorum of both, and
- * then to one of them. Every function reads its starting point from QEMU, so that another agent can repeat
- * it.
+ * the guest's device uses stays, and only its child changes: from the old volume to a quorum (a QEMU block
+ * node that writes to both volumes), and then to one of the volumes. Every function reads its starting point
+ * from QEMU, so that another agent can repeat it.
  *
  * A quorum allows no other writer on its children, even while nothing uses it. It therefore reaches each
  * volume through a link node, which points to an empty node whenever the guest uses that volume directly.
@@ -15,7 +15,7 @@ import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import { diskName, diskNode, diskParts, fileName } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 
-/** For commands that wait for storage. */
+/** The timeout for QEMU commands that wait for storage. */
 export const io_timeout_ms = 60_000;
 const poll_ms = 5;
 

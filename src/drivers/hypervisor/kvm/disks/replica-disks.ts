@@ -115,7 +115,8 @@ export async function beginReplicas(
 /**
  * Returns the disks as they must be recorded for a guest that may have run. The flag `even` is cleared on all
  * of them, so that no mirror job that starts later assumes that the two replicas are identical.
- * @param uuid The disk whose mirror restarts. It gets the new `epoch`.
+ * @param uuid The disk whose mirror job restarts. Its mirror is recorded with `epoch`, the current value of
+ * the disk's version counter.
  */
 export function withRenewed(disks: readonly GuestDisk[], uuid = '', epoch = 0): readonly GuestDisk[] {
   return disks.map((disk) => {
@@ -166,7 +167,8 @@ export async function replicasOf(
       ...(disk.mirror?.flush_socket && { forwards_flushes: true as const }),
       ...(disk.pauses_on_error && { pauses_on_error: true as const }),
     };
-    // After a switch (switch-replicas.ts), the guest writes the secondary replica directly.
+    // After its local replica has failed, a guest is switched to the secondary replica (switch-replicas.ts),
+    // and writes to it directly, without a mirror job.
     if (job === undefined && has(jobName(disks, index)) && !has(diskName(disks, index)))
       return [{ ...base, state: 'in-sync', left_bytes: 0, since: 0, own_failed: true }];
     if (job === undefined) return [{ ...base, state: 'none', left_bytes: 0, since: 0 }];

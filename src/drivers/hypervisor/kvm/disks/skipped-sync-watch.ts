@@ -1,6 +1,6 @@
 /**
- * Finds the guests that were started without emulated-fua.ts, and that send FUA writes which their QEMU may
- * not sync.
+ * Finds the running guests that may lose writes in a power failure: they send FUA (force unit access) writes,
+ * which QEMU 10 may not sync, and they were started without the workaround in emulated-fua.ts.
  */
 import type { KeptProcess } from '../../../process/types.ts';
 import { DriverError } from '../../../types.ts';
@@ -19,12 +19,18 @@ interface BlockDevice {
   readonly inserted?: { readonly ro: boolean; readonly cache: { readonly writeback: boolean } };
 }
 
-/** A pause for fencing would wait behind these queries. */
+/**
+ * The timeout is short, because an urgent pause of the guest (fencing) would wait behind these queries on
+ * QEMU's monitor.
+ */
 const query_timeout_ms = 1_000;
 const poll_ms = 50;
 const max_polls = 40;
 
-/** The filter of a mirror job takes no FUA flag, so a mirrored disk is safe. */
+/**
+ * Returns whether FUA writes to this disk may go unsynced. A mirrored disk is safe, because the filter of its
+ * mirror job takes no FUA flag, so that QEMU flushes instead.
+ */
 const isExposed = (disk: GuestDisk): boolean => isWritableFile(disk) && disk.mirror === undefined;
 
 async function skipsSyncs(client: QmpClient, { disks, hvparams }: GuestSpec): Promise<boolean> {
@@ -40,7 +46,10 @@ async function skipsSyncs(client: QmpClient, { disks, hvparams }: GuestSpec): Pr
 
 export class SkippedSyncWatch {
   readonly #guests: GuestProcesses;
-  /** The PIDs that the last check found. A guest whose monitor is busy keeps its last result. */
+  /**
+   * The PIDs of the guests that the last check found to be affected. A guest whose QEMU monitor is busy keeps
+   * its last result.
+   */
   #found: ReadonlySet<number> = new Set();
 
   constructor(guests: GuestProcesses) {

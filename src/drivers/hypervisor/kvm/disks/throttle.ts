@@ -25,7 +25,8 @@ interface BlockDevice {
 export const unreachable_bps = 10 ** 15;
 
 /**
- * QEMU refuses a total together with a limit for one direction, so the total then applies to each direction.
+ * Returns QEMU's total, read and write limits for one kind of limit (IOPS or bandwidth). QEMU refuses a total
+ * together with a limit for one direction, so the total then applies to each direction.
  */
 function threeLimits(prefix: string, unit: number, total = 0, read = 0, write = 0): Throttle {
   const split = read > 0 || write > 0;

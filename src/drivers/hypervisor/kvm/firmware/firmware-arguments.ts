@@ -1,4 +1,7 @@
-/** QEMU's arguments for UEFI, the TPM and their state disks. Pure. */
+/**
+ * Builds QEMU's arguments for UEFI, the TPM and their state disks, which are the small disks that hold the
+ * UEFI variables and the TPM's state. This module does no I/O.
+ */
 import { type DiskRole, rolesInUse } from '../../../../config/hypervisors/kvm-firmware.ts';
 import type { GuestSpec } from '../../types.ts';
 import { openingNode } from '../disks/emulated-fua.ts';

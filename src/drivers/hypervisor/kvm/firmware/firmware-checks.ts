@@ -24,8 +24,8 @@ export async function checkFirmwarePackages(hvparams: GuestSpec['hvparams']): Pr
 }
 
 /**
- * Throws if UEFI or the TPM is enabled without its state disk. That happens if the parameter is given for
- * only one start, which creates no state disk.
+ * Throws if UEFI or the TPM is enabled without its state disk, the small disk that holds the UEFI variables
+ * or the TPM's state. That happens if the parameter is given for only one start, which creates no state disk.
  */
 export function checkStateDisks({ name, hvparams, disks }: GuestSpec): void {
   const role = rolesInUse(hvparams).find((each) => !disks.some((disk) => disk.role === each));

@@ -24,6 +24,9 @@ export async function variableTemplate(role: DiskRole): Promise<Uint8Array> {
   throw new DriverError('unsupported', `${path} has ${bytes.length} bytes: expected ${variable_store_bytes}`);
 }
 
-/** The options that limit a raw block node to the part of its disk that is used. */
+/**
+ * Returns the options that limit the raw block node of a disk with UEFI variables to the size of the variable
+ * store. Other disks get no limit.
+ */
 export const sizeLimit = (disk: { readonly role?: DiskRole } | undefined): { readonly size?: number } =>
   disk?.role === undefined || disk.role === 'tpm' ? {} : { size: variable_store_bytes };

@@ -1,4 +1,7 @@
-/** The files that the agent, QEMU, the relay and swtpm share while a guest with a TPM runs. */
+/**
+ * The files that the agent, QEMU, swtpm (the TPM emulator) and the relay between QEMU and swtpm
+ * (tpm-relay.ts) share while a guest with a TPM runs.
+ */
 import { join } from 'node:path';
 
 export interface TpmFiles {
@@ -9,7 +12,7 @@ export interface TpmFiles {
   readonly directory: string;
   /** QEMU's socket for swtpm's control protocol. */
   readonly control: string;
-  /** QEMU's NBD export of the state disk. */
+  /** The socket of QEMU's NBD export of the disk that stores the TPM's state. */
   readonly disk: string;
   /** The permanent state. swtpm chooses this name. */
   readonly state: string;

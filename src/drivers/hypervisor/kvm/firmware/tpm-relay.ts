@@ -1,7 +1,7 @@
 /**
- * The program between QEMU and swtpm. If a TPM command has changed the permanent state, the relay writes that
- * state to the state disk through QEMU before the guest gets the response. The write is thus replicated and
- * fenced like any other.
+ * The relay, a program that passes messages between QEMU and swtpm, the TPM emulator. If a TPM command has
+ * changed the permanent state, the relay writes that state through QEMU to the guest's small TPM state disk,
+ * before the guest gets the response. The write is thus replicated and fenced like any other.
  *
  * swtpm cannot be given the disk itself: it maps the file into memory, overwrites its only copy in place, and
  * truncates the file. Its writes would also bypass QEMU's mirror and stay in the host's page cache.
@@ -18,16 +18,24 @@ import { type TpmFiles, tpmFiles } from './tpm-files.ts';
 import { newestState, slotFor, tpm_store_bytes } from './tpm-store.ts';
 
 const qemu_timeout_ms = 30_000;
-/** The agent exports the disk just after a guest has resumed from a migration. */
+/**
+ * How long to wait for QEMU's NBD export of the state disk. After a migration, the agent creates that export
+ * only just after the guest has resumed.
+ */
 const export_timeout_ms = 5_000;
 const retry_ms = 10;
 const header_bytes = 10;
 const max_message_bytes = 4096;
 const get_capability = Buffer.from([0, 0, 0, 1]);
 const control_success = Buffer.alloc(4);
-/** TPM_RC_NV_UNAVAILABLE */
+/**
+ * The TPM response with the error TPM_RC_NV_UNAVAILABLE, which the guest gets if the state cannot be saved.
+ */
 const not_saved = Buffer.from('80010000000a00000923', 'hex');
-/** TPM_RC_COMMAND_SIZE */
+/**
+ * The TPM response with the error TPM_RC_COMMAND_SIZE, which the guest gets for a command of the wrong
+ * length.
+ */
 const wrong_size = Buffer.from('80010000000a00000142', 'hex');
 
 interface PipeHandle {

@@ -22,16 +22,16 @@ import { tpmFiles } from './tpm-files.ts';
 import { newestState, tpm_store_bytes } from './tpm-store.ts';
 
 const read_timeout_ms = 60_000;
-/** Generating an RSA key can take seconds. */
+/** How long to wait for a running TPM command to end. Generating an RSA key can take seconds. */
 const idle_timeout_ms = 5_000;
 const idle_poll_ms = 5;
 
 const from_source = import.meta.url.endsWith('.ts');
 const beside = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-/** The relay's bundle is beside the agent's. */
+/** The path of the relay program. In a build, its bundle is in the same directory as the agent's bundle. */
 const relay_program = beside(from_source ? './tpm-relay.ts' : './tpm-relay.cjs');
 
-/** What a sandbox needs to run the relay. */
+/** Returns the paths that QEMU's sandbox must be able to read to run the relay: Node and the relay's code. */
 export function tpmGrants({ hvparams }: GuestSpec): readonly Grant[] {
   const code = from_source ? resolve(beside('../../../..')) : relay_program;
   return hvparams['tpm'] === true ? [process.execPath, code].map((path) => ({ path, access: 'read' })) : [];
@@ -39,7 +39,8 @@ export function tpmGrants({ hvparams }: GuestSpec): readonly Grant[] {
 
 /**
  * A shell script that starts the relay and then executes QEMU. The relay is thus QEMU's child, is in its
- * cgroup, and dies with it. The script's first line makes the keeper wait for that exec.
+ * cgroup, and dies with it. The script's first line is a marker that makes the keeper, the supervisor that
+ * starts guests, wait until the shell has executed QEMU.
  */
 const launch_script = `${launch_marker}setpriv --pdeathsig KILL -- /bin/sh -c '[ "$PPID" = "$0" ] && exec "$@"' $$ "$1" "$2" "$3" "$4" &
 shift 4

@@ -14,9 +14,15 @@ import { Freezer } from './freezer.ts';
 const poll_interval_ms = 10_000;
 const thaw_interval_ms = 1_000;
 const answer_timeout_ms = 2_000;
-/** A busy guest keeps its addresses although it misses a poll or two. */
+/**
+ * The number of unanswered polls after which a guest's IP addresses are forgotten. A busy guest thus keeps
+ * them although it misses a poll or two.
+ */
 const max_missed_polls = 3;
-/** `guest-shutdown` has a reply only if it fails. */
+/**
+ * How long to wait for the guest agent to refuse `guest-shutdown`. That command has a reply only if it fails,
+ * so silence counts as success.
+ */
 const refusal_timeout_ms = 1_000;
 
 export class GuestAgent {

@@ -40,7 +40,8 @@ export class GuestAgents implements FileSystemFreeze {
   }
 
   /**
-   * Call it whenever a guest is seen running. It returns at once, and talks to the agent in the background.
+   * Polls the guest's agent for IP addresses, or retries a pending thaw, if that is due. Call it whenever a
+   * guest is seen running. It returns at once, and does the work in the background.
    */
   follow(process: KeptProcess, record: GuestRecord | null): void {
     const macs = record?.guest.nics.map(({ mac }) => mac) ?? [];

@@ -1,4 +1,7 @@
-/** The CD-ROM drives of a guest. A drive whose medium was ejected stays until the guest stops. Pure. */
+/**
+ * Lists the CD-ROM drives of a guest. A drive whose medium was ejected stays until the guest stops. This
+ * module does no I/O.
+ */
 
 import { cdrom_images, isUrl } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../../types.ts';

@@ -1,4 +1,4 @@
-/** The value of QEMU's `-cpu`. Pure. */
+/** Builds the value of QEMU's option `-cpu`. This module does no I/O. */
 
 import type { GuestSpec } from '../../types.ts';
 import { flag, str } from './guest-devices.ts';

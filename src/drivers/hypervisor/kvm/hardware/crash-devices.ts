@@ -27,8 +27,9 @@ export function withPanicDevice({ pvpanic, ...params }: Params): Params {
 export const hasWatchdog = (params: Params): boolean => flag(params, 'watchdog', false);
 
 /**
- * These must be the last arguments: QEMU creates JSON devices last and in order, so no other device changes
- * its slot. The trace is for watchdog-log.ts.
+ * Returns QEMU's arguments for the guest's watchdog device. They must be the last arguments: QEMU creates
+ * JSON devices last and in order, so no other device changes its slot. The trace logs QEMU's changes of run
+ * state, which watchdog-log.ts reads.
  */
 export function watchdogArguments(params: Params): readonly string[] {
   if (!hasWatchdog(params)) return [];

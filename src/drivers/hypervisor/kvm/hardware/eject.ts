@@ -1,6 +1,6 @@
 /**
- * Empties the first CD-ROM drive of a running guest, and the second if it holds an ISO from the catalog. The
- * empty drives remain, also after a migration.
+ * Empties the first CD-ROM drive of a running guest, and the second if it holds an ISO from the cluster's
+ * image catalog. The empty drives remain, also after a migration.
  */
 
 import { DriverError } from '../../../types.ts';

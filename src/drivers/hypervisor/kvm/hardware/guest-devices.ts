@@ -39,7 +39,8 @@ export const escaped = (value: string): string => value.replaceAll(',', ',,');
 type Options = Readonly<Record<string, unknown>>;
 
 /**
- * The first device kind in boot_order boots first; with a kernel given, QEMU boots that before any device.
+ * Returns a device's `bootindex`, or null if its kind is not in `boot_order`. The first kind in `boot_order`
+ * boots first. If a kernel is given, QEMU boots that before any device.
  */
 export function bootIndex(
   params: Params,
@@ -53,8 +54,9 @@ export function bootIndex(
 export const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test(path);
 
 /**
- * Whether a migration that copies the disk keeps its holes. A block device reports none, and QEMU would zero
- * all of the target before it copies. The guest may see only a part of a state disk's file.
+ * Returns whether a migration that copies the disk keeps its holes. A block device reports none, and QEMU
+ * would zero all of the destination before it copies. Disks with a role (UEFI variables or TPM state) are
+ * excluded, because the guest may see only a part of their files.
  */
 export const keepsHoles = ({ path, shared, role }: GuestDisk): boolean =>
   role === undefined && shared !== true && !isBlockDevice(path) && !isDiskUri(path);
@@ -82,7 +84,10 @@ const freesZeros = (hvparams: GuestSpec['hvparams'], disk: GuestDisk): boolean =
   (disk.mirror !== undefined || disk.awaits_mirror === true) &&
   keepsHoles(disk);
 
-/** State disks are named by their role, because their index changes when another disk is added. */
+/**
+ * The disks for UEFI variables and TPM state are named by their role, because their index changes when
+ * another disk is added.
+ */
 const nodeSuffix = (disk: Pick<GuestDisk, 'slot' | 'role'>, index: number): string | number =>
   disk.role === undefined ? numberOf(disk, index) : `-${disk.role}`;
 
@@ -91,7 +96,8 @@ export const diskName = (disks: GuestSpec['disks'], index: number): string =>
   `disk${nodeSuffix(disks[index] ?? {}, index)}`;
 
 /**
- * The name of the block node of a disk's volume. QEMU cannot rename a node, so each move needs a new name.
+ * The name of the block node of a disk's volume. QEMU cannot rename a node, so the name includes how often
+ * the disk has been moved to another volume.
  */
 export const fileName = (disk: Pick<GuestDisk, 'slot' | 'role' | 'moved'>, index: number): string =>
   `file${nodeSuffix(disk, index)}${disk.moved ? `-${disk.moved.times}` : ''}`;

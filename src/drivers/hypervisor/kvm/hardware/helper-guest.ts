@@ -1,6 +1,7 @@
 /**
- * Builds the configuration of a helper guest, which boots from a helper image and never from the instance's
- * own disks, kernel or media. This module does no I/O.
+ * Builds the configuration of a helper guest, a temporary guest that runs OS scripts on an instance's disks
+ * so that they need not run on the host. It boots from a helper image and never from the instance's own
+ * disks, kernel or media. This module does no I/O.
  */
 import type { GuestSpec } from '../../types.ts';
 import { escaped } from './guest-devices.ts';

@@ -294,7 +294,8 @@ export class KvmHotplug implements Hotplug {
 
   async problem(name: string, change: PlugChange): Promise<string | null> {
     const { guest, moves } = await this.#guests.runningRecord(name);
-    // The new disks of the pending conversion would lack the SCSI IDs that a hotplug records.
+    // While the disks are being moved to other volumes (a conversion), the recorded new disks would lack the
+    // SCSI IDs that a hotplug writes to the guest's record.
     if (moves && change.disks) return 'an earlier conversion of its disks has not been cleaned up yet';
     return plugProblem(guest, change);
   }

@@ -1,6 +1,6 @@
 /**
- * Where IDE disks and CD-ROMs are attached. Left to itself, QEMU puts them all on one bus, which soon is
- * full. Pure.
+ * Assigns the buses and units of IDE disks and CD-ROMs. Left to itself, QEMU puts them all on one bus, which
+ * soon is full. This module does no I/O.
  */
 
 import { claimedIdePositions, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';

@@ -1,7 +1,8 @@
 /**
  * Builds QEMU's command line from the description of a guest, without any I/O. Every guest starts with its
  * CPUs stopped (`-S`), so that its start is confirmed over QMP. QEMU never daemonizes. The guest's devices
- * depend on its hardware revision (hardware-revision.ts).
+ * depend on its hardware revision (hardware-revision.ts): revision 1 has only the devices that the parameters
+ * name, and revision 2 has the devices that Ganeti gives a guest.
  */
 
 import { dirname } from 'node:path';

@@ -84,7 +84,8 @@ function ownSlots(params: Params): number {
     ...soundCards(String(params['soundhw'] ?? '')),
     ...(cdrom === 'paravirtual' ? [params['cdrom_image_path'], params['cdrom2_image_path']] : []),
   ];
-  // Revision 2 always has a display, and a controller for each of the two agents.
+  // With a `hardware_revision` (Ganeti's set of devices), a guest always has a display, and the QEMU guest
+  // agent and the SPICE agent each have their own controller.
   if (params['hardware_revision']) others.push(!others[0], params['use_guest_agent'] && params['spice_bind']);
   const sata = params['disk_type'] === 'sata' ? most_sata_controllers : Number(cdrom === 'sata');
   return chipset_and_balloon + sata + others.filter(Boolean).length;

@@ -1,4 +1,9 @@
-/** QEMU's arguments for a guest's floppy, USB devices, sound card, and the channels to agents in it. Pure. */
+/**
+ * Builds QEMU's arguments for a guest's floppy, USB devices, sound card, and the channels to the agents in
+ * the guest. They depend on the guest's hardware revision (hardware-revision.ts): revision 1 has only the
+ * devices that the parameters name, and revision 2 has the devices that Ganeti gives a guest. This module
+ * does no I/O.
+ */
 
 import { sound_cards, soundCards, usbDevices } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../../types.ts';
@@ -68,7 +73,10 @@ function agents(params: Params, socket: string): readonly string[] {
   return serialController(id, [...guestAgentPort(params, id, socket), ...spiceAgentPort(params, id)]);
 }
 
-/** Revision 2: a controller for each agent, named as in Ganeti. */
+/**
+ * Returns the arguments for the SPICE agent and the QEMU guest agent in hardware revision 2. Each gets its
+ * own serial controller, named as in Ganeti.
+ */
 export function separateAgents(params: Params, socket: string): readonly string[] {
   return [
     ...serialController('spice', spiceAgentPort(params, 'spice')),
@@ -79,8 +87,8 @@ export function separateAgents(params: Params, socket: string): readonly string[
 const isHostDevice = (device: string | null): boolean => device?.startsWith('usb-host') === true;
 
 /**
- * Revision 2: the chipset's USB controller with the emulated devices. With a tablet, the VNC pointer follows
- * the mouse.
+ * Returns the arguments for the chipset's USB controller and the emulated USB devices in hardware revision 2.
+ * A guest with VNC gets a tablet by default, so that its pointer follows the client's mouse.
  */
 export function chipsetUsb(params: Params): readonly string[] {
   const mouse = str(params, 'usb_mouse', params['vnc_bind_address'] ? 'tablet' : '');
@@ -89,7 +97,8 @@ export function chipsetUsb(params: Params): readonly string[] {
 }
 
 /**
- * Revision 2: devices of the host get a USB 3 controller, because most are too fast for that of the chipset.
+ * Returns the arguments for USB devices that are passed through from the host in hardware revision 2. They
+ * get a USB 3 controller, because most are too fast for that of the chipset.
  */
 export function hostUsb(params: Params): readonly string[] {
   const all = usbDevices(str(params, 'usb_devices')).filter(isHostDevice);

@@ -1,6 +1,6 @@
 /**
- * Where SATA disks and CD-ROMs are attached. They have their own AHCI controllers, because pc has none and
- * q35 only one. Pure.
+ * Assigns the ports of SATA disks and CD-ROMs. They get their own AHCI controllers, because the machine type
+ * pc has none and q35 has only one. This module does no I/O.
  */
 
 const ports_per_controller = 6;

@@ -140,9 +140,9 @@ async function password(path: string, files: GuestFiles): Promise<readonly strin
 }
 
 /**
- * A second VNC server, on a socket that only the agent uses. A guest cannot see it and it has no state to
- * migrate, so a guest can move between hosts that add it and hosts that do not. It comes last, because
- * `query-vnc` reports the first.
+ * Returns the arguments for a second VNC server, on a socket through which the agent relays the screen to the
+ * web interface. A guest cannot see this server and it has no state to migrate, so a guest can move between
+ * hosts that add it and hosts that do not. It comes last, because `query-vnc` reports the first server.
  */
 function relayedVnc({ hvparams, helper }: GuestSpec, files: GuestFiles): readonly string[] {
   // QEMU refuses VNC next to a display that uses OpenGL.

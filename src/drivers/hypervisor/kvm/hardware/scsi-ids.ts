@@ -1,8 +1,8 @@
 /**
  * The SCSI IDs of a guest's disks and CD-ROMs. When a guest boots, QEMU numbers them in order, disks first. A
  * hotplug breaks that order, so the first hotplug writes the IDs into the guest's record, which raises its
- * hardware revision to 3. Until then the guest can migrate to hosts that do not know that revision. This
- * module does no I/O.
+ * hardware revision (the version of its virtual hardware) to 3. Until then the guest can migrate to hosts
+ * that do not know that revision. This module does no I/O.
  */
 
 import type { GuestSpec } from '../../types.ts';

@@ -18,8 +18,8 @@ export interface AccelProbeOptions {
   readonly run_dir: string;
   readonly timeout_ms?: number;
   /**
-   * True if emulation is acceptable, as in a lab. A single failure of KVM is then remembered until the host
-   * reboots.
+   * True if emulation is acceptable, as in a test cluster. A single failure of KVM is then remembered until
+   * the host reboots.
    */
   readonly emulation_allowed?: boolean;
 }

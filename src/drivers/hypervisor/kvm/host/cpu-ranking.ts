@@ -1,4 +1,4 @@
-/** Ranks the CPU models that a host can run, from what its QEMU says about them. Pure. */
+/** Ranks the CPU models that a host can run, from what its QEMU says about them. This module does no I/O. */
 import type { CpuSupport } from '../../../../config/model.ts';
 
 export interface CpuModel {

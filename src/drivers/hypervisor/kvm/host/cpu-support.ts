@@ -44,11 +44,14 @@ async function askModels(client: QmpClient) {
 }
 
 export interface CpuModels {
-  /** See `HypervisorDriver.cpuSupport`. */
+  /**
+   * Returns the CPU models that this host can run with each accelerator, or undefined while it is not yet
+   * known whether KVM works.
+   */
   support(): Promise<readonly CpuSupport[] | undefined>;
   /**
-   * Returns the parameters with a real CPU model in place of `common`. Without `group`, it is the best model
-   * of this host.
+   * Returns the parameters with a real CPU model in place of `cpu_type=common`. `group` lists what the other
+   * nodes of the node group support. Without it, the best model of this host is chosen.
    */
   resolve(hvparams: Params, group?: readonly CpuSupport[]): Promise<Params>;
   /**

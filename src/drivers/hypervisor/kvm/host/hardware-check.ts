@@ -13,8 +13,8 @@ import { checkScreenAddress } from '../hardware/screen.ts';
 import { checkNamedCpus } from '../resources/cpu-binding.ts';
 
 /**
- * Returns the path that must exist on the host for a guest to get this device, or null if the claim needs no
- * hardware.
+ * Returns the path that must exist on the host for a guest to get this device, or null if the requested host
+ * resource is not a device with such a path.
  */
 function devicePath({ type, id }: HostClaim): string | null {
   if (type === 'PCI device') return `/sys/bus/pci/devices/${id}`;

@@ -1,7 +1,9 @@
 /**
- * Detects that the storage of a mirrored guest hangs, and kills such a guest even though its process cannot
- * exit (docs/internals/fencing.md, "A killed process that cannot exit"). All state is derived from observing
- * the processes, so a restarted agent reaches the same conclusions.
+ * Detects that the local storage of a guest with mirrored disks hangs, and kills such a guest even though its
+ * process cannot exit (docs/internals/fencing.md, "A killed process that cannot exit"). A killed process that
+ * is stuck is "isolated": its NICs are disconnected, and the keeper (the host's supervisor process) freezes
+ * it where that is possible. All state is derived from observing the processes, so a restarted agent reaches
+ * the same conclusions.
  */
 
 import { readFile } from 'node:fs/promises';

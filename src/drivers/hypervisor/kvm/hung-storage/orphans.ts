@@ -1,7 +1,7 @@
 /**
- * Finds the killed guests of an earlier keeper that are still blocked on their storage. The current keeper
- * does not list them, but their writes may still reach the disks. They were killed before this agent started,
- * so /proc is searched only once.
+ * Finds killed guests that are still blocked on their storage and that an earlier keeper (the host's
+ * supervisor process) had started. The current keeper does not list them, but their writes may still reach
+ * the disks. They were killed before this agent started, so /proc is searched only once.
  */
 import { readdirSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** Measures how long the oldest of a guest's requests has been seen pending. */
+/** Measures how long the oldest of a guest's disk I/O requests has been seen pending. */
 
 /**
  * The most that one gap between samples adds to a request's age. A longer gap may mean that the whole host

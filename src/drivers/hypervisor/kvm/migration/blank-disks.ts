@@ -4,9 +4,9 @@
  * while qemu-img copies everything but the zeros. The job then sends what it has recorded, including new
  * zeros.
  *
- * This is correct only if nothing has written to the target before, and if qemu-img has ended before the job
- * resumes. The target host therefore reports a disk as blank only once, and an interrupted copy is never
- * continued.
+ * This is correct only if the volume on the target host is "blank", which means that nothing has written to
+ * it yet, and if qemu-img has ended before the job resumes. The target host therefore reports a disk as blank
+ * only once, and an interrupted copy is never continued.
  */
 
 import { existsSync } from 'node:fs';
@@ -53,8 +53,8 @@ export async function offerBlankDisks(files: GuestFiles, uuids: readonly string[
 }
 
 /**
- * Returns the list of blank disks and deletes it. Only the first caller gets the list, because the source may
- * have written to the disks by the time of a second call.
+ * Returns the UUIDs of this host's blank disks, and deletes the file that lists them. Only the first caller
+ * gets the list, because the source may have written to the disks by the time of a second call.
  */
 export async function takeOffer(files: GuestFiles): Promise<Pick<MigrationEndpoint, 'blank_disks'>> {
   if (!existsSync(offerFile(files))) return {};

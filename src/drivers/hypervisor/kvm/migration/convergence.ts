@@ -15,7 +15,10 @@ const progress_share = 0.95;
 const first_raising_pass = 5;
 const passes_per_step = 3;
 const max_downtime_ms = 2_000;
-/** QEMU's throttle reaches 99 % after about 20 passes. */
+/**
+ * A migration is given up after this many passes without progress. QEMU's throttling of the guest's CPUs
+ * reaches 99 % after about 20 passes.
+ */
 const max_passes = 30;
 /**
  * The minimum time before a migration is given up. Passes can be very short, but QEMU adjusts its throttle at
@@ -68,7 +71,10 @@ export class PassCounter {
   }
 }
 
-/** The guest is throttled unless the administrator has chosen the capabilities. */
+/**
+ * Returns the QEMU migration capabilities to enable. A live migration throttles the guest's CPUs
+ * (`auto-converge`) unless the administrator has chosen the capabilities.
+ */
 export const capabilitiesFor = ({ capabilities, live }: MigrationLimits): readonly string[] =>
   live && capabilities.length === 0 ? ['auto-converge'] : capabilities;
 

@@ -1,6 +1,6 @@
 /**
- * QEMU aborts if it has to save a pvscsi controller that still holds a request, as it does while a disk is
- * full.
+ * Returns whether the guest's disks are on a pvscsi controller. QEMU aborts if a migration has to save such a
+ * controller while it still holds a request, as it does while a disk is full.
  */
 
 import { DriverError } from '../../../types.ts';

@@ -58,8 +58,8 @@ export function describeGuest(guests: GuestProcesses, name: string): Promise<Gue
     // Use the exact machine type, because the alias "pc" means a different machine in each version of QEMU.
     const type = await client.execute('qom-get', { path: '/machine', property: 'type' }, command_timeout_ms);
     const machine_version = String(type).replace(/-machine$/, '');
-    // Omit `pauses_on_error`, which the target decides for itself. An older release would record the flag
-    // without obeying it.
+    // Omit `pauses_on_error` (whether a disk error pauses the guest), which the target host decides for
+    // itself. An older release would record the flag without obeying it.
     const disks = guest.disks.map(({ pauses_on_error: _here, ...disk }) => disk);
     return { ...guest, disks, hvparams: { ...guest.hvparams, machine_version } };
   });
@@ -75,7 +75,8 @@ export async function finishArrival(
   files: GuestFiles,
   onWarning: (text: string) => void,
 ): Promise<void> {
-  // During post-copy the key is still needed, in case the connection has to be re-established.
+  // During post-copy the migration's TLS key is still needed, in case the connection has to be
+  // re-established.
   if (hasEnded(await query(client))) {
     rescue.release(files);
     await forgetKey(files);

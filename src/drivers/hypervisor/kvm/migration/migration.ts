@@ -76,9 +76,10 @@ const cancel_timeout_ms = 1_000;
 const unlimited_mib_s = 1_000_000;
 
 /**
- * With a return path two of QEMU's threads use one TLS session, and GnuTLS can crash when TLS 1.3 renews an
- * AES key after about 64 GB (QEMU issue 1937). ChaCha20 keys are not renewed. It is slower, so other
- * migrations keep AES.
+ * The GnuTLS priority string for migrations with a return path, a channel from the target back to the source.
+ * Two of QEMU's threads then use one TLS session, and GnuTLS can crash when TLS 1.3 renews an AES key after
+ * about 64 GB (QEMU issue 1937). ChaCha20 keys are not renewed. ChaCha20 is slower, so other migrations keep
+ * AES.
  */
 const without_aes = 'NORMAL:-AES-256-GCM:-AES-128-GCM:-AES-128-CCM';
 
@@ -300,7 +301,10 @@ async function sendDisks(
   }
 }
 
-/** Implements {@link import('../../types.ts').Migration.send}. */
+/**
+ * Sends the guest's state, and its disks if they are to be copied, to the target host. It implements
+ * {@link import('../../types.ts').Migration.send}.
+ */
 export async function send(...given: Parameters<typeof sendAll>): Promise<MigrationResult> {
   try {
     return await sendAll(...given);
@@ -356,8 +360,8 @@ async function sendAll(
       const stood_ms = limits.live ? reported('downtime', now.info.downtime) : total_ms;
       return { total_ms, stood_ms, sent_bytes: reported('ram', now.info.ram?.transferred) };
     }
-    // Giving up once post-copy may have begun could cost the guest, so then an unknown status counts as under
-    // way.
+    // Giving up after post-copy may have begun could destroy the guest. From then on, a status that Skein
+    // does not know counts as a migration that is still under way.
     if (!isKnown(now.info) && postcopy_requested_ms === null && !isPostcopy(now.info))
       throw unknownStatus(now.info);
     // The migration can be "completed" a moment before the run state is "postmigrate". The next poll handles
@@ -366,7 +370,8 @@ async function sendAll(
       throw migrationFailure('migration', now.info);
     const { transferred = 0, remaining = 0 } = now.info.ram ?? {};
     progress.update(transferred, remaining);
-    // QEMU reports this status until its migration thread wakes up, and refuses a second command once it has.
+    // Send `migrate-continue` only once. QEMU reports this status until its migration thread wakes up, and
+    // refuses a second command after that.
     if (now.info.status === 'pre-switchover' && !continued) {
       continued = true;
       await talk(async (client) => {
@@ -428,7 +433,11 @@ async function cancel(client: QmpClient): Promise<boolean> {
   }
 }
 
-/** Implements {@link import('../../types.ts').Migration.abort}. */
+/**
+ * Cancels any migration of the guest. Resolves with whether the guest is now running or paused on this host,
+ * or with `lost` if a post-copy was interrupted and the guest cannot continue here. It implements
+ * {@link import('../../types.ts').Migration.abort}.
+ */
 export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 'paused' | 'lost'> {
   let begun_ms = steadyMs();
   let asked = false;

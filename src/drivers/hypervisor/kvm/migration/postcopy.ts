@@ -38,8 +38,8 @@ const retry_ms = 1_000;
 /** A connection that carries no data for this long is considered lost. */
 const stalled_ms = 10_000;
 /**
- * Post-copy is given up after this long without progress. The guest waits meanwhile. It is longer than the
- * failover timeout, so that a lost host has been recognized as lost by then.
+ * Post-copy is given up after this long without progress. The guest waits meanwhile. This is longer than the
+ * default failover timeout of 25 s, so that a failed host has normally been recognized as lost by then.
  */
 const give_up_ms = 30_000;
 
@@ -105,7 +105,10 @@ const ask = (talk: Talk): Promise<MigrationInfo | null> =>
     throw error;
   });
 
-/** Implements {@link import('../../types.ts').Postcopy.sendRest}. */
+/**
+ * Waits on the source until the rest of the guest's memory has been sent, and reconnects if the connection is
+ * lost. It implements {@link import('../../types.ts').Postcopy.sendRest}.
+ */
 export async function sendRest(
   talk: Talk,
   files: GuestFiles,
@@ -149,7 +152,10 @@ async function pausePostcopy(client: QmpClient): Promise<void> {
   });
 }
 
-/** Implements {@link import('../../types.ts').Postcopy.listenAgain}. */
+/**
+ * Makes the target's QEMU listen again after a lost connection, and resolves with the port. It implements
+ * {@link import('../../types.ts').Postcopy.listenAgain}.
+ */
 export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number> {
   const { host, first_port } = JSON.parse(await readFile(listenFile(files), 'utf8')) as {
     readonly host: string;
@@ -171,7 +177,10 @@ export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number
   });
 }
 
-/** Implements {@link import('../../types.ts').Postcopy.isWhole}. */
+/**
+ * Resolves with whether all of the guest's memory has arrived on the target, after waiting up to
+ * `timeout_ms`. It implements {@link import('../../types.ts').Postcopy.isWhole}.
+ */
 export async function isWhole(talk: Talk, timeout_ms: number): Promise<boolean> {
   for (const until_ms = steadyMs() + timeout_ms; ; ) {
     const info = await ask(talk);

@@ -50,8 +50,9 @@ export function createSentGuests(guests: GuestProcesses): SentGuests {
     async quit(name) {
       const pid = pids.get(name);
       if (pid === undefined) return;
-      // Two callers may stop the guest at the same time: the node's guard and the migration's own clean-up.
-      // The entry is deleted only after the wait, so that both of them wait.
+      // Two callers may stop the guest at the same time: the node's periodic check of which guests may run
+      // here (lease/guard.ts), and the migration's own clean-up. The entry is deleted only after the wait, so
+      // that both of them wait.
       await Promise.race([quit(name, pid).catch(() => undefined), pause(quit_timeout_ms)]);
       pids.delete(name);
     },

@@ -24,7 +24,7 @@ const device_path = '/machine/peripheral/balloon0';
 /** About what QEMU occupies besides the guest's memory. */
 const overhead_mib = 48;
 
-/** MiB that a guest has now. */
+/** Returns the memory that the guest has now, in MiB, without what it has given up to its balloon. */
 export async function memoryOf(client: QmpClient, guest: GuestSpec, timeout_ms: number): Promise<number> {
   if (!guest.balloon) return guest.memory_mib;
   const { actual } = (await client.execute('query-balloon', undefined, timeout_ms)) as { actual: number };
@@ -99,7 +99,7 @@ async function readReport(client: QmpClient, guest: GuestSpec): Promise<BalloonR
   return { age_ms, ...(available_mib !== undefined && { available_mib }) };
 }
 
-/** The host memory that a guest occupies; 0 if its process has ended. */
+/** Returns the MiB of host memory that a guest occupies, or 0 if its process has ended. */
 export function residentMib(pid: number, guest: GuestSpec): number {
   // Huge pages are reserved when QEMU starts, and are not part of the figures below.
   if (guest.hvparams['mem_path']) return guest.memory_mib;

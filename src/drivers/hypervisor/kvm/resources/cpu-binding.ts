@@ -1,9 +1,10 @@
 /**
- * Pins the guests of this host to CPUs, either by their `cpu_mask` or to whole cores that no other guest runs
- * on (`cpu-plan.ts`). No assignment is stored. An exclusive guest owns the CPUs to which its process is
- * pinned, so the assignment survives a restart of the agent and ends with the guest. A guest is pinned before
- * its CPUs run, and other guests have been moved off its cores by then. Thread affinity does the pinning on
- * every host, and a cpuset adds to it where the keeper provides one.
+ * Pins the guests of this host to CPUs, either by their `cpu_mask` or, for "exclusive" guests, to whole cores
+ * that no other guest runs on (`cpu-plan.ts`). No assignment is stored. An exclusive guest owns the CPUs to
+ * which its process is pinned, so the assignment survives a restart of the agent and ends with the guest. A
+ * guest is pinned before its CPUs run, and other guests have been moved off its cores by then. Thread
+ * affinity does the pinning on every host. A cpuset also enforces it where the supervisor process that starts
+ * guests provides one.
  */
 
 import {
@@ -234,7 +235,8 @@ export function createCpuBinding({
         const text = [binding.all, ...binding.vcpus].map(showCpuList).join(':');
         try {
           if (bound.get(pid) !== text) {
-            // This comes first, because the kernel allows no affinity outside the cpuset.
+            // Change the cpuset before the threads' affinity, because the kernel allows no affinity outside
+            // the cpuset.
             await setCpusetCpus(pid, cpusIn(binding));
             await bindThreads(pid, binding, topology.online);
           }

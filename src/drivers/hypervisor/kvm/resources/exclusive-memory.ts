@@ -1,8 +1,8 @@
 /**
- * The memory of exclusive guests. It is allocated in full at the start, and on the NUMA nodes of their cores
- * if they have exclusive cores. It is bound through the cpuset and not through a QEMU memory backend. The
- * guest's RAM blocks are therefore the same as any other guest's, so it can migrate between hosts with and
- * without exclusive resources.
+ * Calculations for guests with exclusive memory, which is allocated in full when the guest starts. If a guest
+ * also has cores for itself, the memory is on their NUMA nodes. It is bound through the cpuset and not
+ * through a QEMU memory backend. The guest's RAM blocks are therefore the same as any other guest's, so it
+ * can migrate between hosts with and without exclusive resources.
  */
 import { readFile } from 'node:fs/promises';
 import { hugeMounts } from '../../../process/cpu-topology.ts';
@@ -11,7 +11,7 @@ import { ifThere } from './bind-threads.ts';
 
 type Guest = Pick<GuestSpec, 'memory_mib' | 'hvparams' | 'exclusive_memory'>;
 
-/** The kernel clears about 1 GiB per second and thread. */
+/** The time that allocating guest memory takes. The kernel clears about 1 GiB per second and thread. */
 const allocation_ms_per_mib = 1;
 
 /** The page size of the hugetlbfs that `mem_path` is on; 0 for ordinary memory. */

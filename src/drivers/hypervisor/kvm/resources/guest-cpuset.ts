@@ -1,5 +1,6 @@
 /**
- * Changes the CPUs in the cpuset of a running guest. The keeper creates that cpuset (src/keeper/cpusets.ts).
+ * Changes the CPUs in the cpuset of a running guest. The supervisor process that starts guests creates that
+ * cpuset (src/keeper/cpusets.ts).
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { type CpuSet, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';

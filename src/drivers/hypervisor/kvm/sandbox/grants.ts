@@ -46,7 +46,10 @@ const common_devices = ['null', 'zero', 'random', 'urandom', 'net/tun', 'vhost-n
 const boot_files = ['kernel_path', 'initrd_path', 'floppy_image_path', ...cdrom_images];
 const x509_files = ['ca-cert.pem', 'ca-crl.pem', 'server-cert.pem', 'server-key.pem', 'dh-params.pem'];
 
-/** Where QEMU keeps what a helper guest writes to its image. */
+/**
+ * The directory in which QEMU keeps the writes of a helper guest (a temporary guest that runs OS scripts) to
+ * its boot image.
+ */
 export const helper_scratch = '/var/tmp';
 
 const diskGrants = ({ path, mirror }: GuestDisk): readonly Grant[] => [
@@ -74,7 +77,10 @@ export function grantsOf({ guest, moves = {}, capture, accel, incoming }: Grante
   ];
 }
 
-/** The secrets of the graphical console. They are granted once, at the start. */
+/**
+ * Returns the password, key and certificate files of the graphical console. They are made available in the
+ * sandbox once, at the start.
+ */
 export function screenGrants(
   { hvparams }: GuestSpec,
   files: SandboxFiles,

@@ -22,9 +22,9 @@ const id_count = 47_000_000;
 const lookup_timeout_ms = 10_000;
 
 /**
- * The group of an instance, which is also its user by default. Access to disks depends on the group alone. It
- * is the same on every host, because both ends of a migration have a shared disk open. Never change this
- * function.
+ * Returns the group ID of an instance, which is also its user ID by default. Access to disks depends on the
+ * group alone. The ID is the same on every host, because both ends of a migration have a shared disk open.
+ * Never change this function.
  */
 export const instanceId = (uuid: string): number =>
   image_readers + 1 + (createHash('sha256').update(uuid).digest().readUInt32BE() % id_count);

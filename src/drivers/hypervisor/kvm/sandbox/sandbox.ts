@@ -220,8 +220,8 @@ export async function followRecord(files: SandboxFiles, record: GrantedGuest): P
 }
 
 /**
- * Updates the disk gate's sockets in the sandbox. A gate that restarts may re-create them, and QEMU must be
- * able to reconnect.
+ * Updates the sandbox's copies of the sockets of the disk gate, the process through which QEMU replicates
+ * mirrored disks. A gate that restarts may re-create its sockets, and QEMU must be able to reconnect.
  */
 export async function followSockets(files: SandboxFiles, { guest }: GrantedGuest): Promise<void> {
   const sockets = guest.disks.flatMap(({ mirror }): Grant[] =>

@@ -1,7 +1,7 @@
 /**
- * The shell scripts that build a sandbox and enter it. Node can neither mount nor change its namespace, and
- * the process that the keeper starts must itself become QEMU. The text is constant: everything that varies
- * comes as an argument.
+ * The shell scripts that build QEMU's sandbox and enter it. They are needed because Node can neither mount
+ * nor change its namespace, and because the process that the keeper (the host's supervisor process) starts
+ * must itself become QEMU. The text is constant: everything that varies comes as an argument.
  */
 import { launch_marker } from '../../../process/launch-marker.ts';
 

@@ -88,7 +88,10 @@ async function device(path: string, { rdev, is_block_device }: FileStats): Promi
   return { steps, undo: steps.map(([, , to]) => ['unlink', '', to]) };
 }
 
-/** @param prepare changes to the host that come first */
+/**
+ * Returns the steps that mount `from` at `path` in the sandbox.
+ * @param prepare Changes to the host that must come first.
+ */
 async function mounted(
   verb: 'bind' | 'view' | 'copy',
   from: string,

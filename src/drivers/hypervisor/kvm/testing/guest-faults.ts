@@ -1,6 +1,7 @@
 /**
  * Test helpers that simulate a guest's crash, suspend, power-off or watchdog by writing to QEMU's I/O ports.
- * Pass them the socket of the reset monitor, which the agent leaves free.
+ * Pass them the socket of the guest's second QEMU monitor (`reset_qmp`), which the agent normally leaves
+ * free.
  */
 import { connectQmp } from '../qmp.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Gives each disk to Xen as a block device, so that the kernel's backend serves it and its requests can be
- * counted.
+ * Gives each disk to Xen as a block device. The kernel's backend then serves it, and the kernel's request
+ * counters show whether a paused guest still has writes in flight.
  */
 import { openSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';

@@ -35,8 +35,8 @@ export class GuestDomain {
   #guest: GuestSpec;
   #status: XenStatus = { state: 'starting' };
   /**
-   * Whether this monitor has paused the domain. Xen counts pauses, and the keeper may have added its own, so
-   * the monitor undoes only the pause that it made.
+   * Whether this monitor process has paused the domain. Xen counts pauses, and the host's supervisor process
+   * (the keeper) may have added its own, so the monitor undoes only the pause that it made.
    */
   #paused = true;
   /**

@@ -1,8 +1,8 @@
 /**
- * The monitor process of one Xen guest. Usage: xen-monitor RUN_DIR NAME. It is the keeper's child, and the
- * only process that creates or resumes the guest's domain. So once the keeper has frozen or killed the
- * monitor, nothing can resume the guest. When the monitor exits, the keeper destroys the domain. The exit
- * status is 0 only if the guest has powered off.
+ * The monitor process of one Xen guest. Usage: xen-monitor RUN_DIR NAME. It is a child of the keeper, the
+ * host's supervisor process, and is the only process that creates or resumes the guest's domain. So once the
+ * keeper has frozen or killed the monitor, nothing can resume the guest. When the monitor exits, the keeper
+ * destroys the domain. The exit status is 0 only if the guest has powered off.
  */
 import { spawn } from 'node:child_process';
 import { createBridgedNetworkDriver } from '../../../network/bridged.ts';

@@ -1,8 +1,9 @@
 /**
- * The source's side of a Xen migration. By default, `xl migrate` would start the guest on the target and
- * destroy it on the source, but only an entry in the Raft log may decide that. So xl sends the guest's state,
- * but never receives the target's answer. The monitor pauses the suspended domain and closes the stream. xl
- * then cancels the suspension, which leaves an ordinary paused domain.
+ * The source's side of a Xen migration, which runs in the guest's monitor process. By default, `xl migrate`
+ * would start the guest on the target and destroy it on the source, but only the cluster may decide that, by
+ * an entry in the Raft log. So xl sends the guest's state, but never receives the target's answer. The
+ * monitor pauses the suspended domain and closes the stream. xl then cancels the suspension, which leaves an
+ * ordinary paused domain.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -12,7 +12,7 @@ import { backoffDelay } from '../../../../runtime/backoff.ts';
 import { evidenceFor, isHealthy } from '../evidence.ts';
 import type { HaView } from '../ha-types.ts';
 
-/** A guest that ended again within this time was not repaired. */
+/** If a guest stops again within this time, its repair counts as failed. */
 export const stable_ms = 60_000;
 const first_retry_ms = 1000;
 const last_retry_ms = 300_000;
@@ -163,8 +163,8 @@ function hasEnded(instance: Instance, view: AttemptsView): boolean {
 
 /**
  * Whether the node's report shows that the guest is not running. A report from before the end of the
- * instance's last job is ignored. The result is false while a guest of an older epoch exists, because its
- * node must end that first.
+ * instance's last job is ignored. The result is false while a guest process from an older epoch (an earlier
+ * assignment of the instance to a node) exists, because its node must end that first.
  */
 export function isReportedDown(
   instance: Instance,

@@ -217,8 +217,8 @@ export function createCutOffHandler(
     if (affected.length === 0 || !levelHas(world.cluster.feature_level, 'the repair of partial failures'))
       return;
     if (world.memory?.storm.on !== false || isWatcherPaused(world.cluster.tags, world.wall_s)) return;
-    // Skip disarmed nodes, because HA is disarmed for work on the network. Also skip nodes in a planned
-    // shutdown, which moves the guests itself.
+    // Skip nodes on which HA is disarmed (temporarily switched off), because that is done for work on the
+    // network. Also skip nodes in a planned shutdown, which moves the guests itself.
     for (const node of affected)
       if (node.disarmed === undefined && node.returns === undefined) await handleNode(world, node);
   };

@@ -1,10 +1,11 @@
 /**
- * Selects the instances that the repair deciders see: all except those "at rest", which need nothing
- * (docs/internals/fencing.md, "The repair decider"). The result for a node is cached until its instances,
- * their disks, its guests, its boot or the set of nodes in good standing changes. A pass over a healthy
- * cluster thus examines no instance that is at rest.
+ * Selects the instances that the functions which decide on repairs get to see: all except those "at rest",
+ * which need nothing (docs/internals/fencing.md, "The repair decider"). The result for a node is cached until
+ * it reboots, or until its instances, their disks, its guests or the set of nodes in good standing change. A
+ * pass over a healthy cluster thus examines no instance that is at rest.
  *
- * If you make a decider act on or count an instance that {@link isAtRest} excludes, change that function too.
+ * If you make one of those functions act on or count an instance that {@link isAtRest} excludes, change that
+ * function too.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { currentNodes } from '../../../../config/disks/generations.ts';
@@ -57,8 +58,8 @@ export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): 
 }
 
 /**
- * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks, and has
- * reported from the boot in the Raft log.
+ * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks, and has sent
+ * a report since its last recorded reboot.
  */
 function isInGoodStanding(view: NodeView, node: Node): boolean {
   return (

@@ -1,7 +1,7 @@
 /**
  * Submits the repair jobs of instances and tracks how they end, for the back-off. Repeating a submission
- * whose outcome is unknown creates no second job, because the request id stays the same unless the term, the
- * instance's epoch or the opcode has changed.
+ * whose outcome is unknown creates no second job, because the request ID stays the same unless the Raft term,
+ * the instance's epoch (its ownership counter) or the opcode has changed.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { jobKey } from '../../../../config/keys.ts';
@@ -71,7 +71,7 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
    * back-offs in `attempts`.
    */
   let standing: string | null = null;
-  /** The reports on which the current decision is based. */
+  /** The nodes' reports on which the current repair decision is based. */
   let live: AttemptsView['live'] = new Map();
   let copies: CopyAttempts = new Map();
   /**

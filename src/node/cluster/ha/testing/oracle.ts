@@ -1,7 +1,7 @@
 /**
- * The test oracle O1, "no double run". It checks that the virtual CPUs of a protected instance never run on
- * two hosts at the same time (docs/internals/fencing.md, property P). It is a pure function of events that an
- * observer outside the agents recorded on a single clock.
+ * A test oracle ("O1, no double run") that checks that the virtual CPUs of an HA-protected instance never run
+ * on two hosts at the same time (docs/internals/fencing.md, property P). It is a pure function of events that
+ * an observer outside the agents recorded on a single clock.
  */
 
 export interface RunEvent {

@@ -29,8 +29,8 @@ export const saved_tables = [
 export type SavedTable = (typeof saved_tables)[number];
 
 /**
- * The tables that are not saved completely, each with the reason. A new table must be added either here or to
- * `saved_tables`.
+ * The tables that a configuration backup omits or saves only in part, each with the reason. A new table must
+ * be added either here or to `saved_tables`.
  */
 export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, string>> = {
   cluster: 'It is saved without its keys and certificates.',
@@ -94,8 +94,8 @@ export function documentOf(state: StateView, target: string, time: number): Conf
     target,
     cluster,
     ...(tables as Pick<ConfigDocument, SavedTable>),
-    // Leave out the targets that are reserved for paired sites. A new pairing would adopt such a target,
-    // although its directory was lost with the hosts.
+    // Leave out the backup targets that are reserved for replication with another cluster (a paired site). A
+    // new pairing would adopt such a target, although its directory was lost with the hosts.
     backup_targets: state
       .list('backup_targets')
       .filter(({ name }) => whyReserved(state.list('sites'), name) === null),

@@ -55,7 +55,8 @@ async function readFolder(
 
 /**
  * Lists the configuration backups of all clusters in the store, oldest first.
- * @param now_s The current time. See `OrderHints` for its effect.
+ * @param now_s The current time, by which the sorting recognizes backups that a wrong clock has dated in the
+ * future (see `OrderHints`).
  */
 export async function listConfigBackups(
   store: BackupStore,
@@ -96,12 +97,14 @@ export const saveConfig: Actions['backup.config'] = async (world, { target, rete
     );
   await claimTarget(world, series);
   const earlier = await readFolder(store, folder);
-  // Earlier releases order backups by time alone, so each backup gets a second of its own.
+  // Earlier releases of Skein order backups by time alone, so advance the time until no other backup has the
+  // same timestamp.
   let time = Math.floor(sealed.time);
   while (earlier.some((backup) => backup.time === time)) time++;
   const id = newBackupId(time, env.uuid());
   const all: readonly Orderable[] = [...earlier, { id, time, position: nextPosition(earlier, time) }];
-  // Write the positions first, so that an interruption cannot leave a backup without a position.
+  // Write the file that records the order of the backups first, so that an interruption cannot leave a backup
+  // that has no position in that order.
   await writePositions(store, folder, all);
   await store.writeText(folder, manifestName(id), text);
   if ((await store.readTexts(folder, [manifestName(id)]))[0] !== text)

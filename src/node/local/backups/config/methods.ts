@@ -1,6 +1,6 @@
 /**
- * The API methods for configuration backups. A restore does not run as a job, so that its secrets are never
- * stored in a job or a step.
+ * The API methods for configuration backups. A restore does not run as a job, because the records of jobs and
+ * their steps are stored, and would then contain the restored secrets.
  */
 
 import * as z from 'zod';

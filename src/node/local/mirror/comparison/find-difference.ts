@@ -6,8 +6,8 @@ import { type CompareOptions, compareCopies, type Hasher, type Range } from '../
 
 /**
  * The pause between the two comparisons. Within it, a pending write normally reaches the secondary replica,
- * or that replica is marked out of sync, which raises the disk's epoch and interrupts the comparison. A write
- * stays pending for longer if the Raft log cannot record that mark in time.
+ * or that replica is marked out of sync, which interrupts the comparison by raising the disk's change counter
+ * (epoch). A write stays pending for longer if the Raft log cannot record that mark in time.
  */
 const confirm_ms = 10_000;
 

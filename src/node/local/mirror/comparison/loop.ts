@@ -169,8 +169,8 @@ export class ComparisonLoop {
   }
 
   /**
-   * Whether the replicas must match: the guest runs, or stopped cleanly (`even`). A crashed or paused guest
-   * may have left an unacknowledged write on only one replica.
+   * Returns whether the replicas must match, which is so if the guest runs or has stopped cleanly (`even`). A
+   * crashed or paused guest may have left an unacknowledged write on only one replica.
    */
   async #shouldBeEqual({ disk, instance }: MirroredDisk): Promise<boolean> {
     const { state, drivers } = this.#world;

@@ -30,8 +30,8 @@ export function overdueBy(
 ): number {
   if (last?.error) return (counted_s ?? retry_s) - Math.min(retry_s, interval_s);
   if (is_wanted) return interval_s;
-  // The disk's epoch has changed since a difference was found. A resync may have removed it, so the disk is
-  // due now.
+  // The disk's epoch, which counts changes in the state of its replicas, has changed since a difference was
+  // found. A resync may have removed the difference, so the disk is due now.
   if (last !== undefined && last.differs_at !== null && last.epoch !== mirror?.epoch) return interval_s;
   const age_s = counted_s ?? wall_s - (last?.time ?? ctime);
   // If the recorded time is more than a day in the future, a clock is or was wrong. The age is then unknown,

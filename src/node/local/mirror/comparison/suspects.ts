@@ -1,8 +1,9 @@
 /**
- * Handles the upgrade from a release whose NBD exports skip syncs under QEMU 10 (docs/internals/mirror.md,
- * "FUA"). This host replaces those exports, and requests one comparison of each of its mirrored disks. No new
- * replicated state is needed: the host stores the time of each disk's last comparison locally, and the disk
- * counts as suspect until the Raft log has a later comparison.
+ * Handles the upgrade from a release whose NBD exports skip syncs under QEMU 10, so that a replica may have
+ * lost writes (docs/internals/mirror.md, "FUA"). This host replaces those exports, and requests one
+ * comparison of the two replicas of each of its mirrored disks. No new replicated state is needed: the host
+ * stores the time of each disk's last comparison locally, and the disk counts as suspect until the Raft log
+ * has a later comparison.
  */
 import type { StateView } from '../../../../config/api.ts';
 import { comparisonOf } from '../../../../config/disks/comparisons.ts';
@@ -91,7 +92,8 @@ export class SuspectReplicas {
   }
 
   async #pass(): Promise<void> {
-    // Without a lease, the applied state may lack disks.
+    // Wait for a valid lease from the leader. Without one, this node's copy of the state may be outdated and
+    // lack disks.
     if (this.#world.mayStart() !== null) return;
     this.#exports ??= await this.#record();
     if (this.#exports.size === 0) return;

@@ -1,8 +1,11 @@
 /**
  * Pure functions that decide what happens to a guest whose primary storage has returned an error
  * (docs/internals/failed-primary.md). The guest stays paused until the Raft log has either `mirror-switched`
- * or `mirror-failed`. The first is refused after the second, so a proposal with an unknown outcome does no
- * harm.
+ * (the guest continues on its secondary replicas) or `mirror-failed` (it does not). The first is refused
+ * after the second, so a proposal with an unknown outcome does no harm.
+ *
+ * The gate is the process on this host that forwards the guest's writes to the secondary. A disk's epoch is a
+ * counter that rises when a replica goes out of sync.
  */
 import type { MirrorJob } from '../../../../drivers/mirror/types.ts';
 import type { MirrorView } from '../decide.ts';
@@ -35,9 +38,10 @@ export function needsResend(gate: Gate): boolean {
 }
 
 /**
- * Returns the next step that connects the gate to the secondary, or null if there is none. The step never
- * releases the gate to complete writes without the secondary, however long the guest has waited. `compare`
- * keeps a switched guest off the gate's fast path, which serves no reads and depends on the primary replica.
+ * Returns the next step that connects the gate to the secondary, or null if there is none. `lead` tells the
+ * gate the current epoch, `ask` asks the secondary to accept writes, and `relay` starts forwarding them.
+ * `compare` keeps a switched guest off the gate's fast path, which serves no reads and depends on the primary
+ * replica. No step lets writes complete without the secondary, however long the guest has waited.
  * @param follows Whether the secondary has agreed to accept writes in this epoch.
  */
 export function gateStep(

@@ -1,6 +1,7 @@
 /**
- * The part of the mirror loop for guests whose primary storage has failed. Each guest has one step running at
- * a time.
+ * Handles the guests with mirrored disks whose primary storage has failed. Such a guest switches to its
+ * secondary replicas if possible, and otherwise retries or is restarted. The mirror loop (../loop.ts) calls
+ * this code regularly. Each guest has one step running at a time.
  */
 
 import { levelHasCommand } from '../../../../config/commands.ts';

@@ -85,8 +85,8 @@ export async function checkSecondaries(
 }
 
 /**
- * Whether this host may let the guest run. Nothing may be awaited between this check and the call that does
- * so.
+ * Returns whether this host may resume the guest. The caller must not await anything between this check and
+ * the call that resumes the guest.
  */
 export function mayResume({ state, mayStart }: MirrorLoopDeps, { uuid, epoch }: GuestInfo): boolean {
   const instance = state.get('instances', uuid);

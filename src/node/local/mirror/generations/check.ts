@@ -1,6 +1,7 @@
 /**
- * Detects outdated replicas on this host, such as a restored earlier copy. Before a replica is used, the
- * generation that is stored with it is compared with the one in the Raft log, and any fault is recorded there
+ * Detects outdated replicas on this host, such as a restored earlier copy. Each replica stores a generation,
+ * which is a number that is incremented while the replica is in use. Before a replica is used, its generation
+ * is compared with the one in the Raft log, and any fault is recorded there
  * (docs/internals/replica-generations.md).
  */
 
@@ -89,8 +90,9 @@ export async function checkReplica(
   }
   env.log('error', 'a replica is outdated', { instance: one.instance.name, disk, fault });
   const is_open = !faultOn(mirror, node) && (await isOpen(deps, one));
-  // Close the export, which may still be writing to the file that was replaced. Keep it open if the primary
-  // replica has failed, because the guest may then depend on it.
+  // Close the NBD export through which the primary node writes to this replica, because it may still be
+  // writing to the file that was replaced. Keep it open if the primary replica has failed, because the guest
+  // may then depend on it.
   if (one.instance.owner.node !== node && !mirror.own_failed)
     await deps.drivers.mirror.close(disk, mirror.epoch - 1);
   await deps.propose({ type: 'mirror-outdated', time, disk, node, if_number: number, fault, is_open });

@@ -68,8 +68,8 @@ export class GenerationLoop {
   readonly #hidden = new Set<string>();
   readonly #stopping = new Set<string>();
   /**
-   * The visits in progress, by disk. A replica whose storage hangs is not visited again until its visit has
-   * ended.
+   * The checks or advances ("visits") that are in progress, by disk. A replica whose storage hangs is not
+   * visited again until its visit has ended.
    */
   readonly #visits = createTurns();
   readonly #updates = createTurns();
@@ -124,8 +124,8 @@ export class GenerationLoop {
     const instance = state.get('instances', uuid);
     const [first] = instance?.owner.node === node_uuid && this.#isEnabled() ? this.#replicasOf(instance) : [];
     if (first === undefined) return stop();
-    // Advance before the stop. Once the guest has stopped, a change of the disk image's ctime would make the
-    // next backup a full one.
+    // Advance before the stop. Once the guest has stopped, a change of the disk image's ctime would
+    // invalidate its saved record of changed blocks, which the next incremental backup uses.
     await this.advance(uuid);
     this.#stopping.add(uuid);
     const result = await stop().finally(() => {

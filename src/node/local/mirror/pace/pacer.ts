@@ -36,7 +36,10 @@ interface Resync {
   sampled_ms: number;
   told: { readonly bytes_s: number; readonly at_ms: number } | null;
   is_telling: boolean;
-  /** The data that the gate has handled since this resync was first seen. */
+  /**
+   * The bytes that have been sent to the secondary replica, or found equal there, since this resync was first
+   * seen.
+   */
   done_bytes: number;
   /**
    * The allocated size of the disk. It is 0 if the hypervisor does not know it, and undefined until the
@@ -113,7 +116,8 @@ export class ResyncPacer {
       const { traffic } = status;
       const resync = earlier.get(paced.disk) ?? newResync(traffic, now_ms);
       this.#resyncs.set(paced.disk, resync);
-      // The counters of a restarted gate begin at 0.
+      // The disk gate (the process that forwards writes to the secondary) counts from 0 again when it
+      // restarts, so a difference can be negative.
       const sent_bytes = Math.max(0, traffic.sent_bytes - resync.traffic.sent_bytes);
       const matched_bytes = Math.max(0, traffic.matched_bytes - resync.traffic.matched_bytes);
       const sample = { elapsed_ms: now_ms - resync.sampled_ms, sent_bytes, matched_bytes };

@@ -1,8 +1,8 @@
 /**
  * Pure functions that choose the speed limit of a mirror job (docs/internals/mirror.md, "Speed"). QEMU limits
  * what it reads, but `resync-rate` is about what is sent. The limit is therefore lifted while the replicas
- * turn out to be equal. The gate cannot throttle instead, because the guest's writes would queue behind the
- * requests that it holds.
+ * turn out to be equal. The gate, the process that forwards the writes to the secondary, cannot throttle
+ * instead, because the guest's writes would queue behind the requests that it holds.
  */
 import type { GuestCounters } from '../../../../drivers/hypervisor/usage-types.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Checks that the bridges of guests reach the other hosts, and tells the leader which networks this host has
- * lost (docs/internals/probes.md, "Bridges").
+ * Checks, by exchanging test frames, that the bridges to which guests are attached reach the other hosts. It
+ * tells the leader which of these networks this host has lost (docs/internals/probes.md, "Bridges").
  */
 
 import { haParams, timeScale } from '../../../../config/ha/ha-settings.ts';
@@ -78,8 +78,9 @@ export class BridgeProbe implements Probe {
     if (!is_news && env.now_ms() < this.#due_ms) return this.#problems;
     this.#was_on_secondary = is_on_secondary;
     const names = this.#wantedBridges();
-    // While this host uses the secondary network, other nodes take part too. Even a witness, which has no
-    // bridges, shows whether the other hosts still have the primary network.
+    // While this host reaches other nodes only over the secondary network, nodes outside its group take part
+    // too. Even a node that runs no guests and has no bridges shows whether the other hosts still have the
+    // primary network.
     const peers = [...new Set([...ring, ...(is_on_secondary ? others : [])])].slice(0, max_peers);
     const is_settled = await this.#test(names, peers, is_on_secondary);
     this.#tested = names;

@@ -89,8 +89,9 @@ export function shrunkenBridge(
 }
 
 /**
- * Returns the problem to report for a verdict, or null. A fault of the link itself is not reported here,
- * because the start checks report it.
+ * Returns the problem to report for a verdict, or null. A fault of the link itself, such as a missing
+ * carrier, is not reported here, because the checks of whether guests could start on this host already report
+ * it.
  */
 export function bridgeProblem(name: string, verdict: Verdict, has_worked: boolean): HostProblem | null {
   if (verdict.state === 'works' || verdict.state === 'unknown') return null;

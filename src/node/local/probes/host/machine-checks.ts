@@ -27,7 +27,8 @@ async function* records({ drivers, cluster, node }: CheckWorld): AsyncIterable<D
   const ask = cluster.enabled_hypervisors
     .map((name) => drivers.hypervisors.get(name)?.cpuSupport)
     .find(Boolean);
-  // Errors are ignored here, because the start checks report a QEMU that does not work.
+  // Errors are ignored here, because the checks of whether guests could start on this host already report a
+  // QEMU that does not work.
   const found = await ask?.().catch(() => undefined);
   if (found && !sameData(found, node.cpu_support)) yield outdated('cpus', 'CPU models');
 }

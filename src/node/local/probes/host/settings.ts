@@ -1,6 +1,6 @@
 /**
- * The probe that runs the host checks, which compare what was recorded or configured about this host with its
- * actual state.
+ * The periodic health check (probe) that runs the host checks, which compare what was recorded or configured
+ * about this host with its actual state.
  */
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 import { clusterOf, needNode } from '../../../../ops/opcodes/common/lookup.ts';

@@ -21,8 +21,8 @@ export interface NetworkWorld extends Pick<ProbeWorld, 'env' | 'state' | 'node_u
 }
 
 /**
- * The maximum number of peers to test. A voter has permanent connections to all nodes, but need not test them
- * all, because those nodes test their connection to the voter.
+ * The maximum number of peers to test. A voting Raft member has permanent connections to all nodes, but need
+ * not test them all, because those nodes test their own connection to it.
  */
 const max_tested = 16;
 /** The time that the mesh needs to detect that a connection does not respond. */

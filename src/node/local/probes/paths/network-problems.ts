@@ -4,7 +4,7 @@ import { secondaryAddress } from '../../../../config/nodes/node-addresses.ts';
 import type { MeshNetwork } from '../../../../mesh/mesh-types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 
-/** These limits keep the lease renewal, which carries the problems, small. */
+/** These limits on the listed peers keep the heartbeat to the leader, which carries the problems, small. */
 const max_listed = 16;
 const max_named = 4;
 

@@ -1,4 +1,7 @@
-/** The dependencies and timeouts that the probes of network paths share. */
+/**
+ * The dependencies and timeouts that are shared by the probes (periodic health checks) of the network paths
+ * to other nodes.
+ */
 import type { Node } from '../../../../config/model.ts';
 import type { Mesh } from '../../../base/typed-mesh.ts';
 import type { ProbeWorld } from '../probe.ts';
@@ -17,8 +20,8 @@ export const connect_timeout_ms = 1_500;
 export const ask_timeout_ms = 2_000;
 
 /**
- * Returns whether to probe a peer in this round. A peer without a mesh connection is skipped most of the
- * time, because a new connection costs more than all probes together.
+ * Returns whether to probe a peer in this round. A peer to which this agent has no open connection is skipped
+ * most of the time, because a new connection costs more than all probes together.
  */
 export const isWorthAsking = ({ mesh, env }: Pick<PathWorld, 'mesh' | 'env'>, peer: Node): boolean =>
   mesh.isUp(peer.member) || env.random() < 0.1;

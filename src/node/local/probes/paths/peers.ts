@@ -1,6 +1,6 @@
 /**
- * Chooses the few nodes that a host probes in one round, so that the cost of probing does not grow with the
- * cluster. This file does no I/O.
+ * Chooses the few nodes that a host tests (probes) in one round of its network health checks, so that the
+ * cost does not grow with the cluster. This file does no I/O.
  */
 import type { Node } from '../../../../config/model.ts';
 import type { TableReader } from '../../../../config/store/table-reader.ts';
@@ -18,8 +18,8 @@ export const isInService = ({ offline, health, returns }: Node): boolean =>
   !offline && health === 'member' && returns === undefined;
 
 /**
- * Returns the other nodes that are in service, in the order of their member numbers and starting after
- * `self`. Neighbours in that order always have a mesh connection.
+ * Returns the ring: the other nodes that are in service, in the order of their Raft member IDs and starting
+ * after `self`. The agents of neighbours in that order always keep a connection to each other.
  */
 export function ringAfter(self: Node, nodes: readonly Node[]): readonly Node[] {
   const ring = nodes.filter(isInService).sort((a, b) => a.member - b.member);
@@ -39,7 +39,10 @@ export interface Round {
   readonly number: number;
   /** The UUIDs of the peers whose last probe failed. They are probed in every round until they work again. */
   readonly failing: ReadonlySet<string>;
-  /** Returns whether the peer is cheap enough to probe in this round, if it is its turn. */
+  /**
+   * Returns whether the peer is cheap enough to probe in this round, for example because a connection to it
+   * exists. It is asked only about the peer that is next in the rotation.
+   */
   isAffordable(peer: Node): boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Probes the TCP ports of other nodes. Every node is probed by a neighbour in each round, and by the others
- * in turn.
+ * Tests whether the TCP ports of other nodes can be reached. The nodes form a ring. In each round, every node
+ * is probed by its neighbour in the ring, and by the other nodes in rotation.
  */
 import { usesDiskGate, usesDrbd } from '../../../../config/disk-templates.ts';
 import type { Node } from '../../../../config/model.ts';
@@ -50,8 +50,9 @@ function ringsOf(world: PathWorld, self: Node): readonly (readonly [Service, rea
 }
 
 /**
- * Adds to a problem of the agent port whether the mesh still reaches the peer. A leader cannot start guests
- * on a node that it has no connection to, so a failover prefers nodes that reach all others.
+ * Adds to a problem of the agent port whether this agent is still connected to the peer, for example because
+ * the peer opened the connection. If not, the problem is marked `avoid`, so that a failover prefers other
+ * nodes to this one: a leader cannot start guests on a node that it has no connection to.
  */
 function withConnection({ mesh }: PathWorld, { service, peer }: Path, verdict: Verdict): Verdict {
   if (service !== 'agent' || verdict === null || verdict === 'unknown') return verdict;

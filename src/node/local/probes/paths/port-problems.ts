@@ -5,7 +5,8 @@ import type { HostProblem } from '../../../../ops/host-problems.ts';
 
 const services = {
   agent: { use: 'traffic between agents', severity: 'critical' },
-  // This is only a warning, because without fencing messages a failover just takes longer.
+  // The port of the keeper, each host's supervisor process, which can confirm that the host's guests have
+  // stopped. Its failure is only a warning, because without that confirmation a failover just takes longer.
   keeper: { use: 'fencing messages', severity: 'warning' },
   mirror: { use: 'the replicas of mirrored disks', severity: 'critical' },
   migration: { use: 'live migration', severity: 'critical' },

@@ -1,6 +1,7 @@
 /**
- * Finds out whether this node has the same shared directory as its neighbours. A share that is not mounted
- * leaves an empty directory that can be written. One that hangs or cannot be written is reported by
+ * Finds out whether this node has the same shared storage directory as its neighbours, by writing a marker
+ * file and asking whether they see it. The test is needed because a share that is not mounted leaves an empty
+ * directory that can be written. A share that hangs or cannot be written is reported by
  * guests/storage-watch.ts.
  */
 import { templateOf } from '../../../../config/disk-templates.ts';
@@ -75,8 +76,8 @@ async function compare(
       severity: 'critical',
       text: `has a shared storage directory ${directory} that is not shared with ${names}${exists ? '' : ', and the shared disks are missing in it'}`,
       remedy: `Mount the same share at ${directory} on ${exists ? 'all these nodes' : 'this node'}.`,
-      // Keep an earlier `avoid` mark. The failure of one neighbour must not clear the mark just when a
-      // failover chooses its target.
+      // `avoid` makes failovers prefer other nodes. Keep an earlier mark, because the failure of one
+      // neighbour must not clear it just when a failover chooses its destination.
       ...((!exists || blind.length > 1 || last[0]?.avoid) && { avoid: true }),
       has_verify_check: true,
     },

@@ -30,8 +30,8 @@ function addressesOf({ service, peer }: Path, has_two_networks: boolean): readon
 export function serveStandingPorts({ mesh, ask, node_uuid, drivers }: PathWorld, ports: PortDriver): void {
   mesh.handle('paths.listens', async (_from, asked) => {
     if (asked.node !== node_uuid) return ask(asked.node, 'paths.listens', asked, ask_timeout_ms);
-    // First check whether the disk gate is running. A host without replicas gets this request in every round,
-    // and the table of sockets is expensive to read.
+    // First check whether the disk gate, the process that receives mirrored writes, is running at all. A host
+    // without replicas gets this request in every round, and the table of sockets is expensive to read.
     if (asked.is_gate && !(await drivers.keeper.list()).some(({ name }) => name === gate_name)) return false;
     return (await ports.listening()).has(asked.port);
   });
@@ -54,8 +54,8 @@ function listens(world: PathWorld, { service, peer }: Path, port: number): Promi
 }
 
 export async function tryStandingPort(world: PathWorld, ports: PortDriver, path: Path): Promise<Verdict> {
-  // The agents reach each other over the secondary network. A failed primary network is reported by
-  // network-probe.ts.
+  // The agent port needs no test if the agents reach each other over the secondary network. A failed primary
+  // network is reported by network-probe.ts.
   if (path.service === 'agent' && world.mesh.networksTo(path.peer.member).secondary) return null;
   const addresses = addressesOf(path, world.mesh.networksTo(path.peer.member).secondary !== null);
   const results = await Promise.all(addresses.map((to) => ports.connect(to, connect_timeout_ms)));

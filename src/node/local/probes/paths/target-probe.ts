@@ -1,7 +1,8 @@
 /**
- * Probes the backup targets that this node accesses directly. It never claims ownership of a target. A real
- * access starts a program and is expensive, so the nodes take turns. Between its turns, each node only checks
- * cheap indicators: its mounts, its installed programs and the server's port.
+ * Regularly checks that this node can use the backup targets that it accesses directly. It never makes this
+ * cluster the owner of a target. A real access starts a program and is expensive, so the nodes take turns.
+ * Between its turns, each node only checks cheap indicators: its mounts, its installed programs and the
+ * server's port.
  */
 
 import { join } from 'node:path';
@@ -157,8 +158,8 @@ export function createTargetProbe(world: World): Probe | null {
     async run(is_requested) {
       const targets = state
         .list('backup_targets')
-        // Skip the targets of a burn-in. A burn-in reports its own failures, and deletes the directory before
-        // it removes the target.
+        // Skip the temporary targets of `cluster burnin`, the cluster's self-test. It reports its own
+        // failures, and deletes the directory before it removes the target.
         .filter(({ name }) => runOfName(name) === null)
         .filter(({ node }) =>
           node === null ? state.get('nodes', node_uuid)?.vm_capable : node === node_uuid,

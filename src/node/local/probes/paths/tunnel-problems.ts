@@ -85,7 +85,11 @@ function lossProblem(
   );
 }
 
-/** A node that loses the packets of all its peers is at fault itself. */
+/**
+ * Returns the problems for the peers whose packets were lost. If the packets of all peers were lost, this
+ * node is at fault itself. Otherwise each such peer is reported, unless it already reports a fault of its
+ * own.
+ */
 export function receptionProblems(
   self: Node,
   networks: readonly Network[],

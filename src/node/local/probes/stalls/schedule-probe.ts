@@ -1,6 +1,6 @@
 /**
- * Reports scheduled backups and replication that are due but cannot begin. Only the leader knows why a job
- * waits, so only the leader reports.
+ * Reports scheduled backups, and scheduled replication to another cluster (site), that are due but cannot
+ * begin. Only the leader knows why a job waits, so only the leader reports.
  */
 
 import type { Job } from '../../../../config/model.ts';

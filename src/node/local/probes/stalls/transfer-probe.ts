@@ -21,8 +21,8 @@ const stalled_after_ms = 45_000;
 const flush_ms = 300_000;
 
 /**
- * These verbs poll the hypervisor, and send a progress note even if nothing was transferred. For the other
- * verbs, each note shows that work was done.
+ * These node actions (verbs) poll the hypervisor, and send a progress message (`note`) even if nothing was
+ * transferred. For the other actions, each message shows that work was done.
  */
 const polling_verbs: readonly string[] = ['instance.send', 'disk.mirror'];
 

@@ -32,8 +32,8 @@ async function ownBridges({ drivers }: World): Promise<Bridges> {
 }
 
 /**
- * Asks a few neighbours for their bridges. Neighbours are used because otherwise the voters, to which all
- * nodes are connected, would get every request.
+ * Asks a few neighbours in the ring of the group's nodes for their bridges. If any connected node were chosen
+ * instead, the Raft voters, to which all nodes are connected, would get every request.
  */
 function askNeighbours(
   { state, mesh, node_uuid, ask }: World,
@@ -64,7 +64,7 @@ export function createBridgeSurvey(world: ProbeWorld): () => Promise<BridgeSurve
 
 /**
  * Like {@link createBridgeSurvey}, but makes the other nodes list their bridges now. A node that has only
- * standby instances never lists its bridges by itself.
+ * standbys (stopped copies of another cluster's instances) never lists its bridges by itself.
  */
 export async function surveyBridgesNow(world: World): Promise<BridgeSurvey> {
   return { own: await ownBridges(world), others: await askNeighbours(world, true) };

@@ -46,7 +46,8 @@ export async function checkRequirement(
     case 'disk': {
       const storage = storageOf(world.drivers, requirement.template);
       const spec = diskSpecs(world.state, instance).find(({ uuid }) => uuid === requirement.disk)!;
-      // Looking for a provider's volume would attach it.
+      // For an external storage provider, only check that it is usable, because looking for the volume would
+      // attach it to this host.
       if (usesProviders(requirement.template)) return await storage.checkUsable?.(spec);
       const { exists, path } = await storage.info(spec);
       if (exists) return;

@@ -1,6 +1,7 @@
 /**
- * The functions with which jobs check standby instances, at this site or the other. One call may take only a
- * few seconds, so it is repeated until the nodes have finished their checks.
+ * The functions with which jobs check whether standby instances could start, at this site or the other. Sites
+ * are two paired clusters, and a standby is the stopped copy of an instance of the other site. One call may
+ * take only a few seconds, so it is repeated until the nodes have finished their checks.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -23,8 +24,8 @@ export interface CheckDeps extends Pick<Env, 'now_ms' | 'after'> {
 
 const switch_timeout_ms = 180_000;
 /**
- * The timeout for checks at this site. It is short because a user may be waiting for the dry run of a
- * promotion.
+ * The timeout for checks at this site. It is short because a user may be waiting for a dry run of making the
+ * standbys the primary instances (a promotion).
  */
 const local_timeout_ms = 20_000;
 const pause_ms = 500;

@@ -1,6 +1,8 @@
 /**
- * Checks whether the standby instances of this site could start and would work. The site status, a switch, a
- * promotion and a rehearsal all use this same check.
+ * Checks whether the standby instances of this cluster could start and would work. A standby is the stopped
+ * copy of an instance that runs in a paired cluster (site). The same check is used for the site status,
+ * before a planned move between the sites (switch), before an emergency takeover (promotion), and before a
+ * test boot (rehearsal).
  */
 
 import { startGroups } from '../../../../config/ha/start-order.ts';
@@ -50,7 +52,10 @@ async function inspect(
   return await inspectStandbys(node, questions, max_age_ms).catch(() => stored(true));
 }
 
-/** Adds what the node's other probes have found, such as a full run directory or a broken tunnel. */
+/**
+ * Adds what the background health checks of the standby's node have found, such as a full run directory or a
+ * broken tunnel.
+ */
 function withProbed(
   { state }: CheckWorld,
   unmet: readonly Unmet[],

@@ -1,6 +1,7 @@
 /**
- * Predicts what a standby instance would look like with the settings of a recovery point. It uses the same
- * code that applies those settings.
+ * Predicts what a standby instance would look like with the settings of a recovery point. A standby is the
+ * stopped copy of an instance of a paired cluster, and a recovery point is a backup of that instance that was
+ * received from there. The prediction uses the same code that applies those settings.
  */
 
 import type { Instance } from '../../../../config/model.ts';
@@ -69,8 +70,8 @@ export function foresee(world: World, question: StandbyQuestion, point: Point | 
   } catch (error) {
     if (stays) return stored;
     const { message } = error as Error;
-    // For a switch this is only a warning, because the primary instance may have been corrected since. If it
-    // has not, the first transfer of the switch fails.
+    // For a switch, which is a planned move of the guest to this cluster, this is only a warning, because the
+    // primary instance may have been corrected since. If it has not, the first transfer of the switch fails.
     if (question.is_switch) return { instance: undefined, warnings: [message] };
     return { instance: undefined, warnings: [], obstacle: message };
   }

@@ -1,6 +1,7 @@
 /**
- * Checks the standby instances on this node, with the start checks of a failover and a dry start. It changes
- * nothing.
+ * Checks whether this node could start its standby instances, which are the stopped copies of the instances
+ * of a paired cluster (the other site). It uses the same checks as a failover, and a trial of the guest's
+ * settings (a dry start). It changes nothing.
  */
 
 import type { Instance } from '../../../../config/model.ts';
@@ -55,8 +56,8 @@ function hostChecks(
   const { state } = world;
   const hvparams = fillHvParams(clusterOf(state), instance);
   const replica = state.get('site_replicas', instance.uuid);
-  // Skip the disk checks before the first recovery point is applied, because the job that applies it may
-  // still be creating the disks.
+  // Skip the disk checks before the first recovery point (a backup received from the other site) is written
+  // to the standby, because the job that writes it may still be creating the disks.
   const is_loading = replica?.role === 'standby' && replica.applied === null && replica.error === null;
   const checks = requirementsOf(state, instance)
     .filter(({ type }) => type !== 'disk' || !is_loading)

@@ -1,6 +1,6 @@
 /**
- * Caches the results of slow checks across calls, because a host may have more standby instances than it can
- * check during one call.
+ * Caches the results of slow checks across calls. A host may have more standby instances (stopped copies of
+ * another cluster's instances) than it can check during one call.
  */
 
 import type { Env } from '../../../../runtime/env.ts';

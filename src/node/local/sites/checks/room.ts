@@ -1,6 +1,6 @@
 /**
  * Checks whether the nodes have enough memory for their standby instances if these start one after the other.
- * This file does no I/O.
+ * A standby is the stopped copy of an instance of a paired cluster. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -33,8 +33,8 @@ export function roomOn(
   live: ReadonlyMap<string, LiveNode>,
   node: string,
 ): (instance: Instance) => boolean {
-  // The copies that a rehearsal has created are not counted, because a promotion, a switch and the next
-  // rehearsal all remove them first.
+  // The temporary copies that a rehearsal (a test boot of the standbys) has created are not counted, because
+  // they are removed before the standbys are started and before the next rehearsal.
   const copies = present.find('instances', `owner ${node}`).filter(isRehearsalCopy);
   let state = present;
   for (const copy of copies) state = stateWithChanged(state, 'instances', { ...copy, admin_state: 'down' });

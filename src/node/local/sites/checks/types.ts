@@ -1,4 +1,7 @@
-/** The messages with which the nodes of one site ask each other to check their standby instances. */
+/**
+ * The messages with which the nodes of a cluster ask each other whether they could start their standby
+ * instances, which are the stopped copies of the instances of a paired cluster.
+ */
 
 import type { Params } from '../../../../config/model.ts';
 import type { StandbyQuestion } from '../../../../config/sites/standby-check.ts';

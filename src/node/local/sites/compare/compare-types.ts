@@ -1,4 +1,8 @@
-/** The messages that two sites exchange for `skein site compare`, and the types of its result. */
+/**
+ * The messages that two paired clusters (sites) exchange for `skein site compare`, and the types of its
+ * result. The command finds the networks, security groups, projects and backup schedules that replicated
+ * instances would lack at the other site.
+ */
 
 import * as z from 'zod';
 import { backupSchedule } from '../../../../config/backups/backup-schedule.ts';
@@ -19,7 +23,7 @@ const { name, network, gateway, network6, gateway6 } = network_fields;
 
 /**
  * The objects that one site's replicated instances need at the other site. Parsing drops all unknown fields,
- * so that they cannot reach an opcode. The objects refer to each other by name.
+ * so that they cannot reach a job that copies the objects. The objects refer to each other by name.
  */
 const needs = z.object({
   networks: z
@@ -56,7 +60,10 @@ const needs = z.object({
 
 export type Needs = z.infer<typeof needs>;
 
-/** The sending site learns which settings differ, but not their values. */
+/**
+ * An object that is missing or different at the receiving site. The sending site learns the names of the
+ * settings that differ, but not their values.
+ */
 const difference = z.object({
   kind: z.enum(['network', 'security group', 'project', 'backup schedule']),
   /** The object's name at the sending site. */
@@ -104,7 +111,10 @@ export interface SiteComparison {
   readonly name: string;
   /** Why the sites could not be compared, or null if they were. */
   readonly error: string | null;
-  /** The differences that affect the standbys at this site. */
+  /**
+   * The differences that affect this site's standbys, which are its stopped copies of the other site's
+   * instances.
+   */
   readonly here: readonly LocalDifference[];
   readonly there: readonly Difference[];
 }

@@ -1,6 +1,7 @@
 /**
- * Compares the objects that another site's instances need with those that this site has, and builds the
- * opcodes that would copy them. This file does no I/O.
+ * Compares the objects, such as networks and projects, that the instances of a paired cluster (the other
+ * site) need with those that this site has. It also builds the job operations (opcodes) that would copy them
+ * here. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -136,7 +137,8 @@ function ofGroup({ state }: Scene, { name, ...theirs }: Needs['groups'][number])
       ...rules,
     });
   // Security groups may refer to each other, so such a group is created first and gets its rules later. A NIC
-  // that waits for the group gets it at once, so the group drops all traffic until then.
+  // that already names the missing group is subject to it as soon as it exists, so the group drops all
+  // traffic until it has its rules.
   const names_groups = [...allow, ...drop].some((rule) => rule.includes('group:'));
   return {
     ...found,

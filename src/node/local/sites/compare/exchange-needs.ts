@@ -1,4 +1,7 @@
-/** Implements both ends of the `compare` call between sites. Neither end changes anything. */
+/**
+ * Implements both ends of the `compare` call, in which two paired clusters (sites) compare the networks,
+ * projects and other objects that their replicated instances need. Neither end changes anything.
+ */
 
 import type { Site } from '../../../../config/sites/site.ts';
 import { hasReason } from '../../../../errors/error-info.ts';

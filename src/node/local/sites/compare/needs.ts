@@ -1,6 +1,6 @@
 /**
  * Describes the networks, security groups, projects and backup schedules that are used by the instances that
- * are replicated to a site. Other objects are left out. This file does no I/O.
+ * are replicated to a paired cluster (site). Other objects are left out. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';

@@ -1,6 +1,7 @@
 /**
- * Decides when standby instances are compared in the background, and when a comparison must be canceled. This
- * file does no I/O.
+ * Decides when the disks of standby instances are compared with their expected checksums in the background,
+ * and when a comparison must be canceled. A standby is the stopped copy of an instance of a paired cluster.
+ * It takes over in a promotion (unplanned) or a handover (planned). This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';

@@ -1,6 +1,7 @@
 /**
- * Runs the leader's `exchange` calls with one other site. A job's exchange may overtake a periodic one. The
- * state transitions are designed to tolerate that.
+ * Runs the leader's `exchange` calls with one paired cluster (site), in which both report their role for each
+ * replicated instance. A job's exchange may overtake a periodic one. The state transitions are designed to
+ * tolerate that.
  */
 
 import { isDeepStrictEqual } from 'node:util';

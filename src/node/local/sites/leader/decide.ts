@@ -1,6 +1,8 @@
 /**
- * Decides which jobs the leader submits for instances that are replicated between sites. This file does no
- * I/O.
+ * Decides which jobs the leader submits for instances that are replicated between two paired clusters
+ * (sites). The jobs send an instance's changes to the other site, write received changes to a standby (the
+ * stopped copy of an instance), check standbys, and start those that were promoted to primary. This file does
+ * no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -55,7 +57,8 @@ export const hasFailed = (job: Job): boolean =>
   job.status !== 'success' || (opOf(job).OP_ID === 'OP_REPLICA_SEND' && job.ops[0]!.result === null);
 
 /**
- * The key includes the epoch, so that the failures of an earlier epoch do not delay the tasks of a new one.
+ * Returns the key of a task. It includes the epoch, which rises when the instance's primary site changes, so
+ * that earlier failures do not delay the tasks after such a change.
  */
 const keyOf = (kind: string, { instance, epoch }: SiteReplica): string => `${kind} ${instance} ${epoch}`;
 

@@ -1,6 +1,7 @@
 /**
- * Finds the jobs that must give way to others. Periodic replication jobs give way to the administrator's
- * jobs, and the jobs of project members give way to the jobs of site replication. This file does no I/O.
+ * Finds the jobs that must be canceled to give way to others. The periodic jobs that replicate instances to a
+ * paired cluster (site) give way to the administrator's jobs, and the jobs of project members (tenants) give
+ * way to the jobs of site replication. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -52,8 +53,9 @@ export function transfersInTheWay(
 }
 
 /**
- * Returns whether a job takes precedence over the jobs of project members. That is true for the update of a
- * standby, and for a part of a promotion, a switch or a rehearsal.
+ * Returns whether a job takes precedence over the jobs of project members. That is true for a job that
+ * updates a standby (the stopped copy of the other site's instance), and for one that a site operation has
+ * submitted, such as a takeover, a planned move or a test boot of standbys.
  */
 const outranksMembers = (job: Job): boolean =>
   job.project === undefined &&

@@ -1,6 +1,7 @@
 /**
- * Counts for how long the recovery points of removed instances have been kept, so that they can expire. A
- * change of leader loses some of the counted time, which only makes the points last longer.
+ * Counts for how long the recovery points (backups received from a paired cluster) of removed instances have
+ * been kept, so that they can expire. A change of leader loses some of the counted time, which only makes the
+ * points last longer.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -9,7 +10,7 @@ import { secondsToExpiry } from '../../../../config/sites/standby.ts';
 
 const longest_interval_s = 3_600;
 
-/** The returned function gives the command that is due, if there is one. */
+/** Returns a function that gives the Raft command that records the elapsed time, or null if none is due. */
 export function countRemovedAges(state: StateView, now_ms: () => number): (time: number) => Command | null {
   let since_ms = now_ms();
   let counted: readonly string[] = [];

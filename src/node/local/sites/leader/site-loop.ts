@@ -1,6 +1,7 @@
 /**
- * Runs the leader's periodic work for site replication: it exchanges reports with other sites, and submits
- * and cancels replication jobs. If the cluster has no other site, it sets no timer.
+ * Runs the leader's periodic work for the replication of instances between paired clusters (sites). It
+ * exchanges reports with other sites, and submits and cancels replication jobs. If the cluster has no other
+ * site, it sets no timer.
  */
 
 import type { Command } from '../../../../config/commands.ts';

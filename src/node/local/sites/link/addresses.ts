@@ -1,11 +1,17 @@
-/** Validates and computes the addresses at which the nodes of a site listen for other sites. */
+/**
+ * Validates and computes the addresses at which the nodes of a cluster listen for calls from paired clusters
+ * (sites).
+ */
 
 import * as z from 'zod';
 import type { StateView } from '../../../../config/api.ts';
 import { formatHostPort, parseHostPort } from '../../../../text/host-port.ts';
 
 const default_port = 1823;
-/** The site port is this much above the mesh's port, so that `skeind --listen` moves both. */
+/**
+ * The port for other sites is this much above the port for the cluster's own nodes (the mesh), so that
+ * `skeind --listen` moves both.
+ */
 const port_offset = 3;
 const max_own_addresses = 8;
 

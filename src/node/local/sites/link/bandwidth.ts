@@ -1,4 +1,7 @@
-/** Keeps all transfers to a site within its limit. The nodes that are sending have equal shares. */
+/**
+ * Keeps all transfers to a paired cluster (site) within the bandwidth limit that is set for it. The nodes
+ * that are sending have equal shares.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Site } from '../../../../config/sites/site.ts';

@@ -1,4 +1,4 @@
-/** Makes the calls of protocol.ts to other sites. */
+/** Makes the calls that protocol.ts defines to paired clusters (sites). */
 
 import type { StateView } from '../../../../config/api.ts';
 import { isPaired, type Site } from '../../../../config/sites/site.ts';

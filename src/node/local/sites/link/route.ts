@@ -1,4 +1,7 @@
-/** Keeps one connection to some node of another site, and moves to the next node when that one fails. */
+/**
+ * Keeps one connection to some node of a paired cluster (site), and moves to the next node when that one
+ * fails.
+ */
 
 import {
   CallRefused,

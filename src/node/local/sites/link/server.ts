@@ -1,4 +1,7 @@
-/** Listens for connections from other sites, but only while the cluster has at least one site configured. */
+/**
+ * Listens for connections from paired clusters (sites), but only while this cluster has at least one site
+ * configured.
+ */
 
 import type { LinkListener } from '../../../../drivers/site-link/types.ts';
 import { startTask, type Task } from '../../../../runtime/task.ts';

@@ -1,4 +1,7 @@
-/** Decides which site a call comes from and whether it is allowed, and passes it to its handler. */
+/**
+ * Decides which paired cluster (site) a call comes from and whether the call is allowed, and passes it to its
+ * handler.
+ */
 
 import type * as z from 'zod';
 import { cluster_key } from '../../../../config/keys.ts';
@@ -14,7 +17,7 @@ import type { Unavailable } from './route.ts';
 
 /**
  * The limit on concurrent calls from each site. File transfers are counted separately, so that a hanging
- * backup target does not keep the sites from exchanging their roles.
+ * backup target does not keep the sites from telling each other which of them runs each instance.
  */
 const max_running_calls = 64;
 

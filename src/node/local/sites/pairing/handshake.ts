@@ -1,6 +1,6 @@
 /**
- * Handles the `pair` call between two sites. It replaces the key from the pairing token with a key that no
- * person has seen.
+ * Handles the `pair` call, which pairs two clusters as sites that replicate instances to each other. It
+ * replaces the key from the pairing token with a key that no person has seen.
  */
 
 import * as z from 'zod';

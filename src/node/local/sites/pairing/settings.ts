@@ -1,4 +1,7 @@
-/** Checks the settings of a site, and completes those of a new one. */
+/**
+ * Checks the settings of a site (another cluster that is paired with this one for replication), and completes
+ * those of a new site.
+ */
 
 import * as z from 'zod';
 import type { StateView } from '../../../../config/api.ts';

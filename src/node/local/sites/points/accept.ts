@@ -1,4 +1,8 @@
-/** Turns the untrusted files of a complete transfer into a recovery point. */
+/**
+ * Turns the untrusted files that a paired cluster has uploaded in a complete transfer into a recovery point.
+ * A recovery point is a backup of the other cluster's instance, from which its stopped copy here (the
+ * standby) is written.
+ */
 
 import * as z from 'zod';
 import type { StateView } from '../../../../config/api.ts';
@@ -118,7 +122,8 @@ export const acceptPoint: Actions['replica.accept'] = async (world, args, ctx) =
     );
   needComplete(world.state, args);
   await publishPoint(world, series, manifest);
-  // If this fails, the held blocks are removed with the next recovery point, or when they expire.
+  // Delete the uploaded ("held") data blocks, which have now been copied into the files. If this fails, they
+  // are removed with the next recovery point, or when they expire.
   await dropHeld(held).catch(() => undefined);
   const longest = offered.urgent ? 2 * max_incrementals : max_incrementals;
   return {

@@ -1,6 +1,7 @@
 /**
- * Assembles the qcow2 files of a recovery point whose data has arrived as separate blocks. It must run on a
- * node that has direct access to the target's directory.
+ * Assembles the qcow2 files of a recovery point (a backup received from a paired cluster) whose data has
+ * arrived as separate blocks. Those blocks are "held" in a folder of their own until then. This code must run
+ * on a node that has direct access to the backup target's directory.
  */
 
 import { join } from 'node:path';

@@ -1,7 +1,8 @@
 /**
- * Shortens the file chains of the newest recovery point, using the data on the standby's disks, so that a
- * full copy never has to be sent between the sites again. The point keeps its ID, because the sender's dirty
- * bitmaps are named after it.
+ * Shortens the chains of incremental files of the newest recovery point, which is a backup received from a
+ * paired cluster. It uses the data on the disks of the standby, the stopped instance to which that point was
+ * written, so that a full copy never has to be sent between the clusters again. The point keeps its ID,
+ * because the sender's dirty bitmaps are named after it.
  */
 
 import type { StateView } from '../../../../config/api.ts';

@@ -1,6 +1,7 @@
 /**
- * Describes a recovery point as an increment: its own new files, and the chains of the previous point that
- * they continue. The receiver joins the two, so the sender never names an older file. This file does no I/O.
+ * Describes a recovery point (a backup that is sent to a paired cluster) as an increment: its own new files,
+ * and the file chains of the previous point (the base) that they continue. The receiver joins the two, so the
+ * sender never names an older file. This file does no I/O.
  */
 
 import * as z from 'zod';

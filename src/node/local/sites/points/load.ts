@@ -1,4 +1,7 @@
-/** Writes a recovery point to the disks of its standby instance. */
+/**
+ * Writes a recovery point, which is a backup received from a paired cluster, to the disks of the stopped copy
+ * of that instance here (the standby).
+ */
 
 import { type Actions, instanceOf } from '../../../base/steps/types.ts';
 import { disksOf, type Manifest } from '../../backups/manifest.ts';

@@ -1,4 +1,8 @@
-/** Opens and reads the folder that holds the recovery points of one standby instance. */
+/**
+ * Opens and reads the folder that holds the recovery points of one standby instance. A standby is the stopped
+ * copy of an instance of a paired cluster (site), and its recovery points are the backups received from
+ * there.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
@@ -17,8 +21,8 @@ import { type OpenSeries, openSeries } from '../../backups/series.ts';
 import type { StoreWorld } from '../../backups/stores.ts';
 
 /**
- * The maximum length of a chain that a new point may build on. A chain gets this long only if its compaction
- * keeps failing.
+ * The maximum length of a chain of incremental files that a new point may build on. A chain gets this long
+ * only if the job that merges its files keeps failing.
  */
 const max_layers = 120;
 

@@ -1,4 +1,8 @@
-/** Deletes expired recovery points, and the files that interrupted jobs and transfers have left behind. */
+/**
+ * Deletes expired recovery points, and the files that interrupted jobs and transfers have left behind. A
+ * recovery point is a backup received from a paired cluster, for the stopped copy of its instance here (the
+ * standby).
+ */
 
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import { secondsToExpiry } from '../../../../config/sites/standby.ts';

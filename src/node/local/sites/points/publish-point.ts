@@ -1,4 +1,7 @@
-/** Publishes a recovery point as a backup in the site's backup target. */
+/**
+ * Publishes a recovery point, which is a copy of the disks of an instance that is replicated between paired
+ * clusters (sites), as a backup in the backup target that is set for the other site.
+ */
 
 import type { ActionWorld } from '../../../base/steps/types.ts';
 import { positionAfter, readCatalog } from '../../backups/catalog.ts';
@@ -22,7 +25,8 @@ export async function publishPoint(world: ActionWorld, series: OpenSeries, given
   await claimTarget(world, series);
   const catalog = await readCatalog(series);
   const earlier = catalog.manifests.get(manifest.id);
-  // A compacted point is published again, and keeps its position among the backups.
+  // A point whose files were merged is published again under the same ID, and keeps its position in the order
+  // of the backups.
   const position = (typeof earlier === 'object' && earlier.position) || positionAfter(catalog, manifest.time);
   await publish(series, { ...manifest, ...owners, position }, series.task('').signal);
 }

@@ -1,6 +1,7 @@
 /**
- * Creates a recovery point by saving the changes on an instance's disks since an earlier point. The
- * destination is the other site or this site's own backup target.
+ * Creates a recovery point, which is a backup for the replication between paired clusters (sites), by saving
+ * the changes on an instance's disks since an earlier point (the base). The destination is the other site or
+ * this site's own backup target.
  */
 
 import { cluster_key } from '../../../../config/keys.ts';

@@ -1,6 +1,7 @@
 /**
- * Saves a former primary's own disks as a recovery point, so that the other site has to send only the
- * differences.
+ * When an instance that ran in this cluster has moved to the paired cluster (the other site), its disks here
+ * become the copy that receives the replication. This file saves those disks as a recovery point, a backup
+ * that later transfers build on, so that the other site has to send only the differences.
  */
 
 import type { Actions } from '../../../base/steps/types.ts';

@@ -1,6 +1,7 @@
 /**
- * Compares this node's replica of a standby's disk with the checksums of the recovery point that was applied
- * to it. It never writes to the disk.
+ * Compares this node's replica of a standby's disk with the checksums of the recovery point that was written
+ * to it. A standby is the stopped copy of an instance of a paired cluster, and a recovery point is a backup
+ * received from there. This code never writes to the disk.
  */
 
 import { usesDrbd } from '../../../../config/disk-templates.ts';

@@ -1,4 +1,7 @@
-/** Finds the guests that run at both sites, whether or not they are replicated. */
+/**
+ * Finds the guests that run both in this cluster and in a paired cluster (at both sites), whether or not they
+ * are replicated.
+ */
 
 import { identityOf } from '../../../../config/backups/backup-owner.ts';
 import type { Instance } from '../../../../config/model.ts';
@@ -9,8 +12,9 @@ import type { GuestConflict } from './status-types.ts';
 type World = Pick<SiteWorld, 'state' | 'liveNodes'>;
 
 /**
- * Returns the instances that run or should run at this site. A standby never counts, even if a node reports
- * its guest, because that report may be from before the end of a switch.
+ * Returns the instances that run or should run at this site. A standby (the stopped copy of the other site's
+ * instance) never counts, even if a node reports its guest, because that report may be from before the guest
+ * moved to the other site.
  */
 export function runningInstances({ state, liveNodes }: World): readonly Instance[] {
   const live = liveNodes();

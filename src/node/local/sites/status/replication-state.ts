@@ -1,6 +1,7 @@
 /**
- * Summarizes the replication of an instance in one word. Project members may see this word, but not an
- * error's text, which may name other instances. This file does no I/O.
+ * Summarizes in one word the state of an instance's replication to a paired cluster. Members of a project
+ * (tenants) may see this word, but not an error's text, which may name other instances. This file does no
+ * I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';

@@ -1,6 +1,7 @@
 /**
- * Computes the status of a site. The CLI, the web interface, metrics and alerts all use this code. This file
- * does no I/O.
+ * Computes the status of the replication with a site, which is a paired cluster. A standby is the stopped
+ * copy of an instance that runs at the other site, and recovery points are the backups from which it is
+ * written. The CLI, the web interface, metrics and alerts all use this code. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';

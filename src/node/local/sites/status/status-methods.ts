@@ -1,4 +1,7 @@
-/** The API method `site.status`. It works even if the cluster has no leader. */
+/**
+ * The API method `site.status`, which reports on the replication with each paired cluster (site). It works
+ * even if this cluster has no leader.
+ */
 
 import * as z from 'zod';
 import { needs } from '../../../base/api/bearer.ts';
@@ -10,8 +13,9 @@ import { surveySites } from './survey.ts';
 
 export const site_status_methods = {
   /**
-   * With `cached`, the method does not wait for the other sites, but uses their last answers. Start checks
-   * that have passed within `max_age_ms` are not repeated.
+   * With `cached`, the method does not wait for the other sites, but uses their last answers. The checks of
+   * whether the stopped copies of instances could start are not repeated if they have passed within
+   * `max_age_ms`.
    */
   'site.status': clusterMethod({
     params: z.object({ cached: z.boolean().default(false), max_age_ms: z.int().min(0).default(0) }),

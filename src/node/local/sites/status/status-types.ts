@@ -1,4 +1,11 @@
-/** The types of what `skein site status` shows, and of the messages that the sites exchange for it. */
+/**
+ * The types of what `skein site status` shows, and of the messages that the sites exchange for it.
+ *
+ * Sites are two paired clusters. An instance runs at its primary site, and has a stopped copy (standby) at
+ * the other. The standby is written from recovery points, which are backups that the primary site sends. To
+ * promote a standby is to make it the primary without the other site's help. The former primary has then
+ * diverged.
+ */
 
 import * as z from 'zod';
 import * as is from '../../../../config/field-schemas.ts';

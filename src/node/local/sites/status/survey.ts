@@ -1,4 +1,7 @@
-/** Asks the other sites about their standbys, and finds out whether the standbys here could all start. */
+/**
+ * Asks the paired clusters (sites) about their standbys, and finds out whether the standbys here could all
+ * start. A standby is the stopped copy of an instance that runs at the other site.
+ */
 
 import { isRemoved } from '../../../../config/sites/life.ts';
 import type { Site } from '../../../../config/sites/site.ts';
@@ -16,7 +19,7 @@ const answer_timeout_ms = 11_000;
 /** Checks that have passed are repeated at this interval, unless a caller asks for newer results. */
 const background_age_ms = 300_000;
 
-/** Runs the checks that a promotion of all standbys would run. */
+/** Runs the checks that would be run if all standbys had to take over from the other site now. */
 async function checkAll(
   world: World,
   site: string,

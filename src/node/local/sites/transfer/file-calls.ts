@@ -1,5 +1,6 @@
 /**
- * The calls between sites that carry the files of a transfer. They are allowed only between the transfer's
+ * The calls between paired clusters (sites) that carry the files of a transfer. A transfer sends one recovery
+ * point, which is a backup of a replicated instance. The calls are allowed only between the transfer's
  * `begin` and `complete` calls.
  */
 
@@ -11,7 +12,7 @@ import { record_bytes } from '../../../../drivers/nbd/block-checksums.ts';
 import { max_disks } from './held-files.ts';
 
 const max_piece_bytes = 2 << 20;
-/** The largest disk has 64 TiB. */
+/** The limit on offsets in a file. It is slightly above the size of the largest disk, which is 64 TiB. */
 const max_file_bytes = 65 * 2 ** 40;
 export const max_blocks_per_call = max_piece_bytes / cluster_bytes;
 

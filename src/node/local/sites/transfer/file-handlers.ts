@@ -1,6 +1,7 @@
 /**
- * Handles the file calls of another site. That site may only write the provisional files and blocks of one
- * transfer, and read the checksums of the recovery point that the transfer builds on.
+ * Handles the calls with which a paired cluster (site) uploads a recovery point, which is a backup of a
+ * replicated instance. That site may only write the provisional files and data blocks of one transfer, and
+ * read the checksums of the earlier recovery point that the transfer builds on.
  */
 
 import { cluster_key } from '../../../../config/keys.ts';

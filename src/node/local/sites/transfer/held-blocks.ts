@@ -1,7 +1,7 @@
 /**
- * Reads and writes the blocks that are held for one standby's unfinished transfer, so that an interrupted
- * transfer can continue. There is no index of the blocks, so a crash cannot leave an index that disagrees
- * with the data.
+ * Reads and writes the data blocks that have been received so far ("held") in an unfinished transfer of an
+ * instance's disks from a paired cluster, so that an interrupted transfer can continue. There is no index of
+ * the blocks, so a crash cannot leave an index that disagrees with the data.
  */
 
 import { heldRuns } from '../../../../drivers/backup-store/held-layout.ts';
@@ -43,8 +43,8 @@ export async function holdBlocks(
 }
 
 /**
- * Returns the clusters that are not held with the wanted checksums. A cluster that cannot be read is
- * included, so that it is sent again.
+ * Returns the numbers of the qcow2 clusters (blocks) that are not held with the wanted checksums. A cluster
+ * that cannot be read is included, so that it is sent again.
  */
 export async function lackingBlocks(
   { directory, key }: Held,
@@ -57,7 +57,8 @@ export async function lackingBlocks(
       .readPiece(held_folder, `${heldName(key, disk)}.${file}`, offset, length)
       .catch(() => new Uint8Array());
     const bytes = Buffer.from(piece.buffer, piece.byteOffset, piece.length);
-    // Hash one block at a time, because the threads that compute hashes also write the Raft log.
+    // Hash one block at a time. Hashing shares a thread pool with the writes of the Raft log, which must not
+    // be delayed.
     for (let done = 0; done < length; done += cluster_bytes) {
       const { cluster, sum } = wanted[(at + done) / cluster_bytes]!;
       const block = bytes.subarray(done, done + cluster_bytes);

@@ -1,6 +1,6 @@
 /**
- * Deletes the held blocks of transfers that will not be continued. A mistake here costs only a repeated
- * transfer.
+ * Deletes the data blocks that are kept ("held") from interrupted transfers from a paired cluster (site), if
+ * those transfers will not be continued. A mistake here costs only a repeated transfer.
  */
 
 import type { BackupTarget } from '../../../../config/backups/backups.ts';
@@ -25,7 +25,8 @@ async function expireIn(world: SiteWorld, target: BackupTarget): Promise<void> {
     .map(({ name }) => keyOfFile(name))
     .filter((key) => key.startsWith(clusterPrefix(state)));
   if (keys.length === 0) return;
-  // The state must be at least as new as the files.
+  // Catch up with the leader after listing the files. With an older state, the blocks of a transfer that has
+  // just begun would look abandoned.
   await world.catchUp();
   for (const key of new Set(keys)) {
     const [recorded] = await directory.readTexts(held_folder, [attemptName(key)]);

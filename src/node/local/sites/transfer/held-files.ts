@@ -1,7 +1,7 @@
 /**
- * Names the files in which a site's backup target holds the blocks of unfinished transfers. The files outlive
- * an attempt, but no recovery point refers to them, and nothing relies on their content. This file does no
- * I/O.
+ * Names the files in which a backup target holds the data blocks of unfinished transfers from a paired
+ * cluster (site). The files outlive an attempt, so that the next one can continue. No completed backup refers
+ * to them, and nothing relies on their content. This file does no I/O.
  */
 
 import { hash } from 'node:crypto';
@@ -28,8 +28,8 @@ export const clusterPrefix = (state: StateView): string =>
   `${shortHash(state.get('cluster', cluster_key)!.uuid)}-`;
 
 /**
- * Returns the key with which the names of a standby's files begin. The instance's UUID is hashed, because the
- * other site chooses it.
+ * Returns the key with which the names of one replicated instance's files begin. The instance's UUID is
+ * hashed, because the other site chooses it.
  */
 export const heldKey = (state: StateView, { site, instance }: SiteReplica): string =>
   clusterPrefix(state) + shortHash(`${site} ${instance}`);

@@ -1,6 +1,7 @@
 /**
- * Lets a transfer between sites survive an outage of the link by retrying its calls. Waiting is worthwhile
- * for a long transfer, because a new attempt would have to read and compare everything that was sent before.
+ * Lets a transfer of disks between paired clusters (sites) survive an outage of the link by retrying its
+ * calls. Waiting is worthwhile for a long transfer, because a new attempt would have to read and compare
+ * everything that was sent before.
  */
 
 import { CallRefused } from '../../../../drivers/site-link/types.ts';

@@ -1,6 +1,7 @@
 /**
- * Names and recognizes the provisional (`.part`) files of a transfer. They are the only files in a standby's
- * folder that the other site can write. This file does no I/O.
+ * Names and recognizes the provisional (`.part`) files with which a paired cluster (the other site) uploads a
+ * recovery point, which is a backup of a replicated instance. They are the only files in that instance's
+ * backup folder that the other site can write. This file does no I/O.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -33,8 +34,8 @@ export function abandonedParts(state: StateView, names: readonly string[]): read
 }
 
 /**
- * Returns whether a directory call only relays a permitted file call of the other site to the node that has
- * the target.
+ * Returns whether a call from another node to this node's backup directory merely passes on a write, sync or
+ * removal that a transfer in progress from the other site permits.
  */
 export function isPartCall(
   state: StateView,

@@ -1,6 +1,6 @@
 /**
- * Sends the disks of a capture to another site as separate blocks. That site keeps the blocks between
- * attempts, so that an interrupted transfer can continue (docs/internals/sites.md).
+ * Sends the captured disks of an instance to a paired cluster (site) as separate blocks. That site keeps the
+ * blocks between attempts, so that an interrupted transfer can continue (docs/internals/sites.md).
  */
 
 import type {

@@ -1,6 +1,6 @@
 /**
- * Sends those blocks of one disk that the other site does not hold yet. Only a bounded number of blocks is in
- * memory at a time.
+ * Sends those blocks of one disk that the paired cluster (the other site) has not already received in an
+ * earlier attempt. Only a bounded number of blocks is in memory at a time.
  */
 
 import { forLater } from '../../../../drivers/backup-store/transfer/pipelining.ts';

@@ -1,4 +1,7 @@
-/** The sending site's side of a transfer: the calls that it makes before and after the data is uploaded. */
+/**
+ * The sender's side of a transfer between paired clusters (sites): the calls that it makes before and after
+ * the data is uploaded. A transfer sends one recovery point, which is a backup of a replicated instance.
+ */
 
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import type { SentPoint } from '../../../../ops/verbs/replica-verbs.ts';

@@ -1,6 +1,7 @@
 /**
- * The receiving site's handlers for the calls at the beginning and the end of a transfer. They use only the
- * replicated state.
+ * The receiver's handlers for the calls at the beginning and the end of a transfer between paired clusters
+ * (sites). A transfer sends one recovery point, which is a backup that is then written ("applied") to the
+ * standby, the stopped copy of the instance here. The handlers use only the replicated state.
  */
 
 import { whyNotReceiving } from '../../../../config/sites/apply-transfer.ts';
@@ -52,7 +53,8 @@ export const transfer_handlers: Pick<SiteHandlers, 'begin' | 'complete' | 'outco
     // The outcome is pending until the job that applies the point has ended. Before that, the standby could
     // neither take the next point nor become the primary.
     if (replica!.incoming?.id === id) return 'pending';
-    // Report a failed comparison before a switch as an error, even if the point was applied to the disks.
+    // Before a planned move of the guest to this site (a switch), the standby's disks are compared with their
+    // checksums. Report a failure of that comparison as an error, even if the point was applied to the disks.
     if (replica!.comparison?.before_switch && replica!.error) return { error: replica!.error };
     return replica!.applied === id ? 'applied' : { error: replica!.error ?? 'its job was interrupted' };
   },

@@ -1,4 +1,7 @@
-/** Uploads the data of a recovery point to another site. */
+/**
+ * Uploads the data of a recovery point, which is a backup of a replicated instance, to a paired cluster
+ * (site).
+ */
 
 import type { RemoteDirectory } from '../../../../drivers/backup-store/types.ts';
 import { mebibytes } from '../../../../ops/opcodes/backup/target-lookup.ts';

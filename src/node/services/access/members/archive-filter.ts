@@ -1,4 +1,7 @@
-/** Builds the filter with which the job archive is searched for a project member. Pure. */
+/**
+ * Builds the filter with which the job archive is searched for a member of a project, who may see only that
+ * project's jobs and their own. This file does no I/O.
+ */
 
 import type { Bearer } from '../../../base/api/bearer.ts';
 import type { QueryFilter } from '../../query/types.ts';

@@ -1,4 +1,7 @@
-/** Pure checks of which jobs a project role allows. All opcodes of such a job must belong to one project. */
+/**
+ * Decides which jobs a user may submit as a member of a project (tenant), by their role in it. All opcodes of
+ * such a job must belong to one project. This file does no I/O.
+ */
 
 import type { OpInput, Project } from '../../../../config/model.ts';
 import { because, infoOf } from '../../../../errors/error-info.ts';
@@ -15,7 +18,10 @@ import { HttpError, shortened } from '../../../base/api/http-error.ts';
 /** The number of opcodes is limited because a job holds its locks until its last opcode ends. */
 const max_ops = 16;
 
-/** The project of the visible object that the opcode acts on. */
+/**
+ * Returns the project that owns the object on which the opcode acts, or undefined if the caller cannot see
+ * such an object.
+ */
 function ownerOfObject(who: Bearer, op: OpInput): string | undefined {
   const { state } = who;
   const isVisible = (project: string | undefined): boolean => hasRole(who, project, 'viewer');

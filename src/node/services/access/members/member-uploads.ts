@@ -1,6 +1,6 @@
 /**
- * The access rules of uploads. Without `cluster:modify`, a call is limited to the projects that its caller
- * administers. Pure.
+ * The access rules for image uploads. Without the right `cluster:modify`, a call is limited to the projects
+ * that its caller administers. This file does no I/O.
  */
 
 import { type Bearer, hasRole, mayAll, needAll, type Pass } from '../../../base/api/bearer.ts';

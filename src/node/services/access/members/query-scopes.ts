@@ -1,6 +1,7 @@
 /**
- * Declares what a project role may see of each query resource. A resource that is not listed here can only be
- * queried with rights. Pure.
+ * Declares what a member of a project (tenant) may see of each kind of object in a query, by their role
+ * alone. A kind that is not listed here can only be queried with an explicit right, such as `node:read`. This
+ * file does no I/O.
  */
 import type { TableName } from '../../../../config/model.ts';
 import { type Bearer, mayRead } from '../../../base/api/bearer.ts';

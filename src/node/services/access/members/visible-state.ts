@@ -1,4 +1,7 @@
-/** Provides a view of the state without the objects that a project member may not see. Pure. */
+/**
+ * Provides a view of the state without the objects that a member of a project (tenant) may not see. This file
+ * does no I/O.
+ */
 import { namesAllowed } from '../../../../config/access/api-token.ts';
 import type { StateView } from '../../../../config/api.ts';
 import type { Instance, Job, Project, TableName, Tables } from '../../../../config/model.ts';

@@ -29,11 +29,17 @@ const new_token = z.object({
     .min(1)
     .max(3650 * 86_400)
     .nullish(),
-  /** When the caller's own token expires. */
+  /** When the caller's own token expires, or null if it does not. The new token must not expire later. */
   not_after: z.number().nullable().default(null),
-  /** The user of a realm on whom the caller's rights depend. */
+  /**
+   * The external (LDAP or OpenID Connect) user who is the caller, or who created the caller's token. The new
+   * token works only while the identity provider still confirms that user.
+   */
   owner: z.string().optional(),
-  /** The local user on whose role the caller depends. */
+  /**
+   * The local user whose role in the project entitles the caller to create this token. The new token depends
+   * on that user keeping the role.
+   */
   maker: z.string().optional(),
   /** A call that is repeated with the same ID returns the same token. */
   request_id: z.string().optional(),
@@ -123,7 +129,7 @@ async function addToken(member: Member, wanted: Wanted): Promise<NewToken> {
 }
 
 export const api_token_methods = {
-  /** `rights` may contain the names of presets. */
+  /** Creates a token. `rights` may contain the names of presets, which are predefined sets of rights. */
   'api-token.add': clusterMethod({ params: new_token, access: addsToken, run: addToken }),
   'api-token.list': clusterMethod({
     params: z.object({ projects: z.array(z.string()).optional() }),

@@ -1,5 +1,6 @@
 /**
- * The API methods behind `skein node bmc`. They do not run as jobs, because a job would record the password.
+ * The API methods behind `skein node bmc`, which configure the management controller (BMC) through which a
+ * node can be powered off. They do not run as jobs, because a job would record the password.
  */
 import * as z from 'zod';
 import { levelHasCommand } from '../../../../config/commands.ts';

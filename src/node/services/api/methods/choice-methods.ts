@@ -73,14 +73,17 @@ function withinProject(state: StateView, project: Project, choices: InstanceChoi
 
 export const choice_methods = {
   /**
-   * `os` asks every node for its OS definitions. `networks` has the patterns of the networks that may be
-   * used.
+   * Lists the choices. With `os`, every node is asked for its OS definitions. `networks` has the name
+   * patterns of the networks that the caller may use.
    */
   'instance.choices': clusterMethod({
     params: z.object({
       os: z.boolean().optional(),
       project: z.string().optional(),
-      /** Members cannot use OS definitions or storage providers. */
+      /**
+       * True if the caller has only a role in the project, and no rights of their own. Such a caller cannot
+       * use OS definitions or external storage providers.
+       */
       as_member: z.boolean().optional(),
       networks: z.array(z.string()).optional(),
     }),

@@ -12,7 +12,7 @@ export const test_methods = {
     access: 'root',
     run: async (member, { command }): Promise<unknown> => (await propose(member, command)).value,
   }),
-  /** Writes the state image of this agent. */
+  /** Writes this agent's state to its snapshot file (the state image) now. */
   'test.flush': clusterMethod({
     params: no_params,
     enabled: ({ options }: Member) => options.test_hooks,

@@ -43,7 +43,10 @@ export const firewall_methods = {
       );
     },
   }),
-  /** `from` and `to` are each an instance, `INSTANCE:NIC` or an address. */
+  /**
+   * Checks whether the security groups would allow a connection. `from` and `to` are each an instance,
+   * `INSTANCE:NIC` or an address.
+   */
   'firewall.check': clusterMethod({
     params: z.object({
       from: word,
@@ -56,8 +59,9 @@ export const firewall_methods = {
     access(who, params, pass) {
       if (!isMember(who) || right_kinds.every((kind) => mayAll(who, kind, 'read')))
         return needs('*', 'read', 'a check of security groups')(who, params, pass);
-      // A member may only name one of their instances as the destination. The path to an arbitrary address
-      // would reveal the addresses of nodes and the port forwards of others.
+      // A caller who has only roles in projects may name only one of those projects' instances as the
+      // destination. The path to an arbitrary address would reveal the addresses of nodes and the port
+      // forwards of others.
       const [name, ...nic] = params.to.split(':');
       return pass({
         ...params,

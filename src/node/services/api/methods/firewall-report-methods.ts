@@ -1,4 +1,7 @@
-/** API methods that ask the hosts of guests what their filters have allowed and dropped. */
+/**
+ * API methods that ask the hosts of guests which packets the packet filters of the guests' NICs have allowed
+ * and dropped.
+ */
 import * as z from 'zod';
 import { right_kinds } from '../../../../config/access/api-token.ts';
 import { icmpTypeName } from '../../../../config/firewall/icmp-types.ts';
@@ -51,7 +54,10 @@ const nicsOf = (instance: Instance): string[] => heldNics(instance).map(({ uuid 
 const hostOf = ({ state }: Member, { owner }: Instance): number =>
   state.get('nodes', owner.node)?.member ?? 0;
 
-/** The message names no node, because project members see it too. */
+/**
+ * Returns the warning for a host that does not answer. It names no node, because the members of projects
+ * (tenants) see it too.
+ */
 const unanswered = ({ name }: Instance): string =>
   `the host of ${name} does not answer, or has a release without counters and logs`;
 
@@ -61,7 +67,10 @@ function whyNoFilter({ state }: Member, instance: Instance): string {
     : `${instance.name} has no NIC with a security group or source checks, so Skein drops none of its packets`;
 }
 
-/** @param instances They must all be on the same node. */
+/**
+ * Asks the instances' host for the counters of their packet filters.
+ * @param instances They must all be on the same node.
+ */
 function countersOf(
   member: Member,
   instances: readonly Instance[],

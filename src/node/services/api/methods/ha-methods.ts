@@ -1,4 +1,7 @@
-/** API methods for high availability: its status, disarming it, and manual fence confirmation. */
+/**
+ * API methods for high availability (HA): its status, disarming it (suspending fencing and failovers for a
+ * time), and manual fence confirmation, in which an administrator confirms that a node is powered off.
+ */
 
 import * as z from 'zod';
 import { horizonMs } from '../../../../config/ha/failover-timeout.ts';
@@ -47,8 +50,9 @@ export const ha_methods = {
     },
   }),
   /**
-   * Returns the leader's wall-clock time, which decides when timed tags expire. If the leader has not
-   * reported its time, this node's own is returned.
+   * Returns the leader's wall-clock time. That clock decides when tags with an expiry time, such as a
+   * suspension of automatic repair, expire. If the leader has not reported its time, this node's own is
+   * returned.
    */
   'cluster.time': clusterMethod({
     params: no_params,
@@ -79,8 +83,9 @@ export const ha_methods = {
     },
   }),
   /**
-   * Lifts the mass-failure protection. `lost` has the names of the nodes that are declared lost as a result,
-   * or is null if the protection was not active.
+   * Lifts the mass-failure protection, which holds failovers back when many nodes become unreachable at once.
+   * `lost` has the names of the nodes that are declared lost as a result, or is null if the protection was
+   * not active.
    */
   'ha.lift-brake': clusterMethod({
     params: no_params,
@@ -96,7 +101,10 @@ export const ha_methods = {
       return { lost };
     },
   }),
-  /** Succeeds if HA is already armed. */
+  /**
+   * Ends the disarming of HA, so that fencing and failovers work again. It succeeds even if HA is not
+   * disarmed.
+   */
   'ha.arm': clusterMethod({
     params: no_params,
     access: modifiesCluster,
@@ -117,9 +125,9 @@ export const ha_methods = {
     },
   }),
   /**
-   * Records a manual fence confirmation: the node is off in the given boot, by default its current one. It is
-   * refused while the node is reachable. The confirmation takes effect after `horizon_ms` (the failover
-   * timeout) without a heartbeat.
+   * Records a manual fence confirmation: the node is powered off. It applies to one boot of the node (the
+   * value of its boot counter), by default the current one. It is refused while the node is reachable. The
+   * confirmation takes effect after `horizon_ms` (the failover timeout) without a heartbeat.
    */
   'node.vouch': clusterMethod({
     params: z.object({

@@ -34,7 +34,10 @@ const settings_schema = z.object({
   file_storage_dir: z.exactOptional(z.string().startsWith('/').nullable()),
   shared_file_storage_dir: z.exactOptional(z.string().startsWith('/').nullable()),
   qemu: z.exactOptional(z.boolean()),
-  /** Whether a cluster member also runs its health checks again. The default is true. */
+  /**
+   * Whether a host that is in a cluster also runs its background health checks again now. The default is
+   * true.
+   */
   probes: z.exactOptional(z.boolean()),
 });
 
@@ -127,7 +130,7 @@ async function checkHost(
 ): Promise<{ findings: Finding[] }> {
   const joined = member()?.state.get('cluster', 'cluster');
   const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given };
-  // A cluster member skips the check for free ports, because it listens on them itself.
+  // A host that is in a cluster skips the check for free ports, because it listens on them itself.
   const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
   const findings = (await host.check?.(settings, { ports, kvmProblem: () => kvmProblem(drivers) })) ?? [];
   return {

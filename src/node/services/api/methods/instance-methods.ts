@@ -25,7 +25,10 @@ import { guestWhy } from '../guest-why.ts';
 import { whyRemarks } from '../instance-why.ts';
 import { choice_methods } from './choice-methods.ts';
 
-/** Long enough for the node to probe its accelerator and start QEMU once. */
+/**
+ * The timeout for a call to the instance's node. It is long enough for the node to test whether KVM works and
+ * to start QEMU once.
+ */
 const owner_timeout_ms = 45_000;
 
 const one_instance = z.object({ instance: z.string().min(1) });

@@ -48,7 +48,10 @@ const submit_schema = z.object({
           .max(1000)
           .optional(),
         reason: reason_schema.optional(),
-        /** The UUID of the project that confines the job. The access rule sets it. */
+        /**
+         * The UUID of the project to whose objects the job is restricted, if it is submitted with a role in
+         * that project. The access rule sets it.
+         */
         project: z.string().optional(),
       }),
     )
@@ -169,8 +172,8 @@ export const job_methods = {
     },
   }),
   /**
-   * Explains what a job waits for. Unless the job is a member's, the answer may name other jobs and the
-   * objects that they have locked, so it needs `job:read` for all jobs.
+   * Explains what a job waits for. The answer may name other jobs and the objects that they have locked, so
+   * it needs `job:read` for all jobs, unless the job belongs to a project in which the caller has a role.
    */
   'job.why': clusterMethod({
     params: job_schema,

@@ -31,10 +31,14 @@ export interface MembershipMethodsDeps {
   readonly drivers: Pick<Drivers, 'switches'>;
   member(): Member | null;
   /**
-   * Returns the former membership of this host if its cluster was recovered without it, and otherwise null.
+   * Returns the former membership of this host if its cluster was rebuilt without it by `cluster recover`,
+   * and otherwise null.
    */
   stood(): MemberFile | null;
-  /** Whether a recovery has stopped the member, and the agent is about to restart. */
+  /**
+   * Returns whether `cluster recover` has stopped this host's part in the cluster, and the agent is about to
+   * restart.
+   */
   restarting(): boolean;
   begin(file: MemberFile): Promise<Member>;
   leave(reason: string, tries: number): Promise<void>;
@@ -44,7 +48,9 @@ export interface MembershipMethodsDeps {
 interface Membership extends MembershipMethodsDeps {
   /** Whether this host is creating or joining a cluster right now. */
   changing: boolean;
-  /** See JoiningDeps. */
+  /**
+   * A random ID by which the leader recognizes a repeated attempt of this agent to join. See `JoiningDeps`.
+   */
   life: string;
 }
 
@@ -91,7 +97,8 @@ async function exclusively<T>(deps: Membership, act: () => Promise<T>): Promise<
 
 export const membership_methods = {
   /**
-   * Creates a cluster of one. Like `cluster.join`, it refuses a member before it validates the parameters.
+   * Creates a cluster with this host as its only node. Like `cluster.join`, it refuses a host that is already
+   * in a cluster before it validates the parameters.
    */
   'cluster.init': hostMethod({
     params: z.custom<Input<typeof init_schema>>(),
@@ -124,8 +131,8 @@ export const membership_methods = {
           { options, env, host, boot: keeper.boot, boot_id: keeper.boot_id, life },
           joining,
         );
-        // The host may vote under its new member ID from now on, so a later join must not count as a
-        // repetition of this one.
+        // Draw a new ID for join attempts. The host may vote under its new Raft member ID from now on, so a
+        // later join must not count as a repetition of this one.
         deps.life = env.uuid();
         const started = await beginNew(deps, file);
         const arrived = () => started.state.get('nodes', file.node_uuid) !== undefined;
@@ -151,8 +158,8 @@ export const membership_methods = {
       await deps
         .leave(`requested on this host${force ? ' with --force' : ''}`, leave_tries)
         .catch((error: Error) => {
-          // The member was already stopped for the attempt. Restart the agent, so that it becomes a working
-          // member again.
+          // This host's cluster services were already stopped for the attempt. Restart the agent, so that the
+          // host takes part in the cluster again.
           deps.env.after(100, () => deps.exit(1));
           throw new ApiFailure(
             'refused',

@@ -1,6 +1,7 @@
 /**
- * API methods that compute reports and plans for the whole cluster. They use the same view as the leader's
- * jobs, after a read that the leader has confirmed. The computation runs on a worker thread of this agent.
+ * API methods that compute reports and plans for the whole cluster, such as its capacity or an evacuation.
+ * They use the same view of the cluster's nodes and instances as the leader's jobs, after the leader has
+ * confirmed that this node's state is current. The computation runs on a worker thread of this agent.
  */
 
 import * as z from 'zod';
@@ -57,12 +58,16 @@ interface Planned<Plan> {
  */
 const viewers = new WeakMap<Member, PlacementViewer>();
 
-/** @param failed The UUID of a node that is assumed to have failed. */
+/**
+ * Builds the view of the cluster that placement decisions are based on.
+ * @param failed The UUID of a node that is assumed to have failed.
+ */
 function viewNow(member: Member, failed?: string): PlacementView {
   const { state } = member;
   const live = member.liveNodes();
   const reports = reportsFor((uuid) => live.get(uuid), mainLocalTemplate(state.get('cluster', 'cluster')));
-  // A move ends when its source fails, so its instance has to be placed like the others of that node.
+  // Ignore the moves in progress whose source is the failed node. Such a move would end, so its instance has
+  // to be placed like the others of that node.
   const choices = recordedChoices(state).filter(
     (choice) => choice.kind !== 'move' || state.get('instances', choice.instance)?.owner.node !== failed,
   );
@@ -111,7 +116,8 @@ function trouble(member: Member): string | null {
 export const report_methods = {
   /**
    * Reports the cluster's remaining capacity and the effect of node failures. With `lost`, it reports only
-   * that failure scenario, such as `n3`, `n3,n4`, `rack:r7`, `2` or `rack`. The read is linearizable.
+   * that failure scenario: the loss of named nodes (`n3`, `n3,n4`), of a named failure domain (`rack:r7`), of
+   * any two nodes (`2`) or of any one rack (`rack`). The read is linearizable.
    */
   'cluster.capacity': clusterMethod({
     params: z.object({ disk_template: z.string().optional(), lost: z.string().optional() }),

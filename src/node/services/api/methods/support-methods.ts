@@ -8,7 +8,10 @@ import { awaitLink } from '../await-link.ts';
 
 const peer_timeout_ms = 20_000;
 
-/** Older releases answer only `verify`, which also names their version. */
+/**
+ * The call to the other node for each part of the report. Older releases answer only `verify`, whose answer
+ * also names their version.
+ */
 const peer_methods = { status: 'agent.status', host: 'agent.host-check', verify: 'node.verify' } as const;
 
 export const support_methods = {

@@ -1,4 +1,7 @@
-/** The API methods behind `/skein/v1/uploads`. They concern only the node that answers. */
+/**
+ * The API methods behind `/skein/v1/uploads`, with which a client uploads a disk image or an ISO. An upload
+ * exists only on the node that answers.
+ */
 
 import * as z from 'zod';
 import { imageMib, projectUsage } from '../../../../config/projects/usage.ts';

@@ -44,7 +44,10 @@ async function commit(member: Member, command: Command): Promise<null> {
 }
 
 export const user_methods = {
-  /** `rights` may contain the names of presets. */
+  /**
+   * Adds a user. `rights` may contain the names of presets, which are predefined sets of rights such as
+   * `admin`.
+   */
   'user.add': clusterMethod({
     params: named.extend({ password: z.string(), rights: z.array(z.string()) }),
     access: addsUser,
@@ -62,7 +65,10 @@ export const user_methods = {
       return commit(member, { type: 'user-add', time: member.env.wall_s(), user });
     },
   }),
-  /** `totp` is an offered secret with a code that belongs to it, or null to disable TOTP. */
+  /**
+   * Changes a user. `totp` is a secret from `user.totp-offer` together with a one-time code that was computed
+   * from it, or null to disable TOTP.
+   */
   'user.set': clusterMethod({
     params: named.extend({
       password: z.string().optional(),

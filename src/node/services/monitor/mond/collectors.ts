@@ -60,7 +60,8 @@ function lvData(member: Member): Collector['data'] {
   return async () => {
     const segments = await read();
     if (segments === null) return { error: 'LVM has failed or does not answer: see the agent log' };
-    // An adopted volume keeps its name, and the names of all others begin with the UUID of their disk.
+    // Look up a volume's instance in two ways. The names of the volumes that Skein creates begin with the
+    // UUID of their disk, but an existing volume that was adopted as a disk keeps its own name.
     const owners = ownersBy(member, ({ uuid, logical_id: [group, name] }) => [uuid, `${group}/${name}`]);
     return segments.map((segment) => {
       const { vg_name, name } = segment;

@@ -12,7 +12,7 @@ interface Reading {
 }
 
 export class LoadWindow {
-  /** Oldest first. */
+  /** The readings of the last ten minutes, oldest first. */
   readonly #readings: Reading[] = [];
 
   /** Ignores a sample that comes less than `interval_ms` after the last one that was kept. */

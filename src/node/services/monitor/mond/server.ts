@@ -44,7 +44,8 @@ export function startMondServer(
   server.maxRequestsPerSocket = 1;
   server.timeout = client_timeout_ms;
 
-  // An error of a server that listens concerns one client.
+  // Ignore errors of the listening server, because each concerns only one client. A failure to start
+  // listening is handled below.
   server.on('error', () => undefined);
   const task = startTask(env, 'monitoring-listener', {
     retry_ms,

@@ -21,19 +21,19 @@ export interface HostFacts {
     readonly reachable_voters: number;
   };
   readonly lease: { readonly stage: string; readonly left_s: number };
-  /** An agent of an earlier release reports none. */
+  /** The status of the agent's background tasks. An agent of an earlier release does not report it. */
   readonly tasks?: readonly Omit<TaskReport, 'problem'>[];
 }
 
 export interface InstanceFacts {
   readonly name: string;
-  /** Null if the guest is not running. */
+  /** The guest's usage counters, or null if the guest is not running. */
   readonly counters: GuestCounters | null;
   /** One for each replicated disk. */
   readonly replicas: readonly {
     readonly disk: number;
     readonly in_sync: boolean;
-    /** Null unless a resync is running. */
+    /** The bytes that are left to copy, or null unless a resync is running. */
     readonly left_bytes: number | null;
     readonly stalled: boolean;
   }[];
@@ -46,7 +46,7 @@ export interface NodeFacts {
   readonly node: string;
   readonly sample_age_s: number;
   readonly state_age_s: number;
-  /** Null if the client may not read the node. */
+  /** The facts about the host itself, or null if the client may not read the node. */
   readonly host: HostFacts | null;
   /** The instances that this node is the primary of. */
   readonly instances: readonly InstanceFacts[];

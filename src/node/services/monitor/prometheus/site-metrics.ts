@@ -1,4 +1,7 @@
-/** The metrics of other sites and of the instances that are replicated between sites. Pure. */
+/**
+ * The metrics of the paired clusters (sites), and of the instances that are replicated to or from them. This
+ * file does no I/O.
+ */
 
 import type { ReplicaStatus, SiteStatus } from '../../../local/sites/status/status-types.ts';
 import { type Metric, metric, type Sample } from './metric.ts';

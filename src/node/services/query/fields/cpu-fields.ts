@@ -1,4 +1,7 @@
-/** Fields that show what `cpu_type=common` means in a node group, and what each node contributes to that. */
+/**
+ * Query fields about `cpu_type=common`, which gives a guest the best CPU model that the nodes of its group
+ * share. They show that model for each group, and the best model of each node.
+ */
 import { cpuPools } from '../../../../config/hypervisors/common-cpu.ts';
 import type { Node, NodeGroup } from '../../../../config/model.ts';
 import type { QueryContext } from '../context.ts';

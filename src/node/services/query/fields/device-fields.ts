@@ -10,7 +10,7 @@ import { type Field, field } from '../field.ts';
 import type { InstanceRow } from '../instance-row.ts';
 import type { FieldKind } from '../types.ts';
 
-/** Name, title and description. */
+/** The name, the column title and the description of a field. */
 type Words = readonly [name: string, title: string, doc: string];
 
 interface Property {
@@ -51,7 +51,10 @@ const disk_properties: readonly Property[] = [
 
 const each_nic = "List containing each network interface's";
 
-/** The values include what a NIC inherits from its network. */
+/**
+ * Builds the getter for one packet filter setting of each NIC, such as its security groups. The values
+ * include what a NIC inherits from its network.
+ */
 const ofFilters =
   (key: keyof NicFilter): Property['all'] =>
   ({ context, instance }) =>
@@ -192,7 +195,10 @@ function propertyFields(
   ];
 }
 
-/** The numbers of disks and NICs that have their own fields are the same as Ganeti's limits. */
+/**
+ * All fields of disks and NICs. The first 16 disks and the first 8 NICs have fields of their own, which
+ * matches Ganeti's limits.
+ */
 export const device_fields: readonly Field<InstanceRow>[] = [
   field('disk.count', 'Disks', 'number', 'Number of disks', ({ disks }) => disks.length),
   ...disk_properties.flatMap((property) => propertyFields(property, 'disk', 16)),

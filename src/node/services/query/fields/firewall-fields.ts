@@ -1,4 +1,4 @@
-/** Fields of security groups. */
+/** The query fields of security groups. */
 
 import type { StateView } from '../../../../config/api.ts';
 import { groupsNaming } from '../../../../config/firewall/group-rules.ts';

@@ -1,4 +1,4 @@
-/** Fields of node groups. */
+/** The query fields of node groups. */
 
 import { fillIPolicy } from '../../../../config/cluster/ipolicy.ts';
 import { default_diskparams } from '../../../../config/defaults.ts';

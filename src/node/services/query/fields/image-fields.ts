@@ -1,4 +1,4 @@
-/** Fields of the images in the catalog. */
+/** The query fields of the disk images and ISOs in the cluster's catalog. */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Image } from '../../../../config/model.ts';

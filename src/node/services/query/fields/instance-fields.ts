@@ -1,4 +1,4 @@
-/** Fields of instances. */
+/** The query fields of instances. */
 
 import { toGanetiTemplate, volumePath } from '../../../../config/disk-templates.ts';
 import { comparisonProblem, lastCompared } from '../../../../config/disks/comparisons.ts';
@@ -474,8 +474,8 @@ export const instance_resource: Resource = createResource({
             ...state.find('instances', `name ${normalizeName(value)}`),
             ...state.find('instances', `short ${normalizeName(value)}`),
           ];
-    // If a short name matches many instances, fall back to a full scan. Repeating this lookup for each part
-    // of a filter would cost more.
+    // If a short name matches many instances, return null, which makes the caller scan all instances.
+    // Repeating this lookup for each part of a query's filter would cost more.
     if (found.length > max_namesakes) return null;
     return found.flatMap((instance) => (instance ? new InstanceRow(context, instance) : []));
   },

@@ -1,4 +1,4 @@
-/** Fields of jobs, and of the locks that they hold. */
+/** The query fields of jobs, including the locks that they hold. */
 
 import type { StateView } from '../../../../config/api.ts';
 import {

@@ -1,4 +1,4 @@
-/** Fields of networks and of job filters. */
+/** The query fields of networks and of job filters. */
 import type { JobFilter } from '../../../../config/model.ts';
 import { forwardText } from '../../../../config/networks/forwards.ts';
 import { type Field, field, itemFields } from '../field.ts';

@@ -1,4 +1,4 @@
-/** Fields of nodes. */
+/** The query fields of nodes. */
 
 import { timeOnlyReason } from '../../../../config/ha/fencing.ts';
 import { first_level } from '../../../../config/levels.ts';

@@ -1,4 +1,4 @@
-/** Fields of disks, tags and exports. */
+/** The query fields of disks, tags and exports. */
 import type { StateView } from '../../../../config/api.ts';
 import { shownLogicalId } from '../../../../config/disks/drbd.ts';
 import type { Disk } from '../../../../config/model.ts';

@@ -1,4 +1,4 @@
-/** Fields of projects, and the field by which other objects name their project. */
+/** The query fields of projects (tenants), and the field by which other objects name their project. */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Project } from '../../../../config/model.ts';

@@ -1,4 +1,7 @@
-/** Fields of external storage providers, which the nodes are asked for when a query needs them. */
+/**
+ * The query fields of external storage providers. The nodes are asked for their providers when a query needs
+ * them.
+ */
 import type { Node } from '../../../../config/model.ts';
 import type { ProviderReport } from '../../../../drivers/storage/types.ts';
 import type { Member } from '../../../base/member-types.ts';
@@ -17,7 +20,10 @@ export interface ProviderRow {
   readonly nodes: readonly { readonly node: Node; readonly found: ProviderReport | undefined }[];
 }
 
-/** Longer than a node waits for a `space` script. */
+/**
+ * The timeout for a node's answer. It is longer than the node waits for a provider's `space` script, which
+ * reports the free space.
+ */
 const ask_timeout_ms = 10_000;
 
 const runsGuests = (node: Node): boolean => node.vm_capable && !node.offline;

@@ -1,4 +1,7 @@
-/** Fields of the rules for replication to another site. */
+/**
+ * The query fields of the rules that say which instances are replicated to a paired cluster (site), and how
+ * often.
+ */
 import type { StateView } from '../../../../config/api.ts';
 import { ruleCovers } from '../../../../config/sites/coverage.ts';
 import type { ReplicationRule } from '../../../../config/sites/site.ts';

@@ -1,4 +1,4 @@
-/** Fields of the schedules of backups. */
+/** The query fields of backup schedules. */
 
 import type { StateView } from '../../../../config/api.ts';
 import { covers } from '../../../../config/backups/backup-coverage.ts';

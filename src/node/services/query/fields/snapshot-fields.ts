@@ -1,4 +1,4 @@
-/** Fields of snapshots. */
+/** The query fields of the snapshots of instances' disks. */
 import type { StateView } from '../../../../config/api.ts';
 import type { Snapshot } from '../../../../config/model.ts';
 import {

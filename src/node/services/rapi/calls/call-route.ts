@@ -1,4 +1,7 @@
-/** `POST /skein/v1/calls/METHOD`: the local API for the remote command line, under the caller's rights. */
+/**
+ * The route `POST /skein/v1/calls/METHOD`. It lets the `skein` command on a workstation call the methods of
+ * the agent's local API over HTTP, under the caller's rights.
+ */
 
 import type { ServerResponse } from 'node:http';
 import { namesAllowed } from '../../../../config/access/api-token.ts';
@@ -65,7 +68,8 @@ async function call(
   checkParams(method, params);
   if (method !== 'query')
     return cluster.call(method, withFixedParams(method, params, request) as never, request.signal, onEvent);
-  // Only `query2` can limit its rows and cells to those that the caller may read.
+  // Answer `query` by means of `query2`, because only `query2` can limit its rows and cells to those that the
+  // caller may read.
   const { resource, names, fields, stale, ganeti } = params as ApiMethods['query']['params'];
   const found = await cluster.call(
     'query2',
@@ -135,7 +139,8 @@ export const call_resource: Resource = {
     '/skein/v1/calls/{method}',
     'Calls a method for the `skein` command; other programs should use the other routes',
     async ({ access: { caller } }) => {
-      // The rights of these users are checked by route, and not by method.
+      // Refuse the users of Ganeti's users file. Their rights are checked only by route, so this route would
+      // let them call any method.
       if (caller?.kind === 'file')
         throw new HttpError(
           403,

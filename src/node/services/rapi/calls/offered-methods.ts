@@ -29,7 +29,10 @@ export const reserved_params: readonly string[] = [
 /** These methods transfer files, and have routes of their own. */
 const with_own_route: readonly string[] = ['upload.append', 'backup.extract'];
 
-/** @throws HttpError 403, 501 */
+/**
+ * Checks that a remote client may call the method with this name.
+ * @throws HttpError 403 if it may not, or 501 if there is no such method.
+ */
 export function offeredMethod(name: string): MethodName {
   if (!Object.hasOwn(api_methods, name))
     throw new HttpError(501, `the node's version of Skein has no method ${shortened(name)}`);

@@ -1,4 +1,7 @@
-/** Prepares the jobs of a remote command line for the access rule of `submit`. Pure. */
+/**
+ * Checks and prepares the jobs that the `skein` command submits from a workstation, before the access rule of
+ * `submit` checks the caller's rights. This file does no I/O.
+ */
 import { hash } from 'node:crypto';
 import type { OpInput } from '../../../../config/model.ts';
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
@@ -8,8 +11,8 @@ import { checkTagKind, internal_params, public_opcodes } from '../public-opcodes
 type Submission = ApiMethods['submit']['params'];
 
 /**
- * The opcodes that CLI commands need besides the public ones. Those that are internal still need
- * `cluster:modify`.
+ * The opcodes that CLI commands may submit remotely, besides those that `POST /skein/v1/jobs` accepts. Those
+ * that are declared as internal still need `cluster:modify`.
  */
 export const command_opcodes: readonly string[] = `
   BACKUP_CONFIG CLUSTER_ACTIVATE_MASTER_IP CLUSTER_DEACTIVATE_MASTER_IP CLUSTER_REDIST_CONF CLUSTER_RENAME CLUSTER_UPGRADE
@@ -25,8 +28,8 @@ export const command_opcodes: readonly string[] = `
  */
 const job_fields = ['reason', 'priority', 'depends'];
 /**
- * The reason sources that a client may give. Others are dropped, because they could misstate who submitted
- * the job, or pass it off as the cluster's own.
+ * The sources that a client may name in a job's reason trail, which records who submitted the job and why.
+ * Others are dropped, because they could misstate who submitted the job, or pass it off as the cluster's own.
  */
 const client_source = /^(gnt:user|gnt:client:[\w-]+|hbal)$/;
 

@@ -33,7 +33,10 @@ export function operates(caller: Caller | null, sessions: Sessions | undefined, 
  */
 const spice_needs_right = 'SPICE needs the right instance:console. Use the graphical console instead.';
 
-/** @throws HttpError 403 */
+/**
+ * Checks that the caller has the right to open the instance's console.
+ * @throws HttpError 403 if not.
+ */
 export function needConsole(caller: Caller | null, instance: string): void {
   if (!mayUseConsole(caller, instance))
     throw new HttpError(403, `Forbidden: ${caller?.name} lacks instance:console for ${instance}`);
@@ -42,7 +45,10 @@ export function needConsole(caller: Caller | null, instance: string): void {
 const consolesOf = ({ path, signal }: RapiRequest, cluster: ClusterApi): Promise<InstanceConsoles> =>
   cluster.call('instance.consoles', { instance: path['name'] ?? '' }, signal);
 
-/** The format is described in remote-viewer(1). The viewer asks for the password if the instance has one. */
+/**
+ * Returns the connection file for a SPICE client. The format is described in remote-viewer(1). The viewer
+ * asks for the password if the instance has one.
+ */
 export function viewerFile(name: string, { host, port, ca }: NonNullable<InstanceConsoles['spice']>): string {
   const endpoint = ca === null ? [`port=${port}`] : [`tls-port=${port}`, `ca=${ca.replace(/\r?\n/g, '\\n')}`];
   const lines = [

@@ -230,7 +230,8 @@ export const instance_resources: readonly Resource[] = [
       query: ['static'],
       fixed: ({ path, query }) => ({ instances: [path['name']], static: query.flag('static') }),
     }),
-    // This route needs no write access although it submits a job, because Ganeti lets anybody submit it.
+    // This route needs only read access although it submits a job, because Ganeti does not require write
+    // access for it either.
     access: 'read',
   },
   act('POST', '/reboot', 'OP_INSTANCE_REBOOT', 'Reboots the instance; `type` is soft, hard or full', {

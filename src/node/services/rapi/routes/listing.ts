@@ -36,7 +36,8 @@ export async function findRow(
 export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly Resource[] {
   const fields: readonly string[] = field_sets[kind];
   const result = () => rowOf(kind, fields, kind === 'node' ? { secondary_ip: 'sip' } : {});
-  // Only groups need the DRBD setting, because only their rows have a policy with disk template names.
+  // Only node groups need the setting that decides which disk template is shown as `drbd`, because only their
+  // rows have a policy with disk template names.
   const settingOf = async (request: RapiRequest, cluster: ClusterApi) =>
     kind === 'group' ? await cluster.drbdSetting(request) : {};
   return [

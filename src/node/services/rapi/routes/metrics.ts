@@ -21,12 +21,15 @@ import { get, type Resource } from '../resource.ts';
 
 type Cluster = Pick<ClusterApi, 'call' | 'after'>;
 
-/** Well below Prometheus's default timeout of 10 seconds. */
+/** How long to wait for the leader. It is well below Prometheus's default scrape timeout of 10 seconds. */
 const leader_timeout_ms = 3_000;
 
 export const node_metrics = [...host_metrics, ...instance_metrics];
 
-/** A token that may not read projects or sites still gets the other metrics. */
+/**
+ * Turns a refusal into an empty result, so that a token that may not read projects or paired clusters (sites)
+ * still gets the other metrics.
+ */
 function noneIfForbidden(error: unknown): { readonly rows: readonly never[] } {
   if (error instanceof HttpError && error.status === 403) return { rows: [] };
   throw error;

@@ -65,7 +65,8 @@ export function maintenanceSteps({ groups, seconds }: MaintenancePlan): Omit<Pla
   const steps = groups.flatMap((group, at) => {
     const own = group.steps.flatMap(({ action, why }): PlanStep[] => {
       const { kind } = action;
-      // These two actions are not shown as steps, because they are part of draining and of rebooting.
+      // Handing over the leadership and checking the node are not shown as steps, because they are part of
+      // draining and of rebooting.
       if (kind === 'hand-over' || kind === 'check') return [];
       const instance = 'instance' in action ? action.instance.name : null;
       const where =

@@ -58,7 +58,7 @@ function localDisks(query: QueryArgs): LocalAction | undefined {
 
 /**
  * Returns the planned moves for the job's parameter `skein_moves`. The job would otherwise choose again, and
- * the choice among equally good targets changes with each report of free memory.
+ * the choice among equally good destination nodes changes with each report of free memory.
  */
 const movesOf = ({ steps }: Pick<Plan, 'steps'>) =>
   steps

@@ -27,7 +27,7 @@ const query: Resource['answer'] = async (request, cluster) => {
   if (qfilter !== null && !Array.isArray(qfilter))
     throw new HttpError(400, `Invalid 'qfilter': ${shortened(qfilter)}, expected a list or null`);
   const fields = fieldsOf(request, body['fields']);
-  // Ganeti's clients know the disk template mirror as drbd. With `native`, it keeps its own name.
+  // Ganeti's clients know Skein's disk template `mirror` as `drbd`. With `native`, it keeps its own name.
   const ganeti = !request.query.flag('native');
   const params = { what: kindOf(request), fields, filter: qfilter as QueryFilter | null, ganeti };
   const { data, fields: found } = await cluster.call('query2', params, request.signal);

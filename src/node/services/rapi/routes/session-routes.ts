@@ -174,7 +174,8 @@ export const session_resources: readonly Resource[] = [
         result: z.object({ url: z.string() }),
       },
       async ({ access }, { realm, command_line_origin }) => {
-        // The server has already refused an origin that is not its own.
+        // The `Origin` header can be trusted here, because the server has already refused a request whose
+        // `Origin` is not its own.
         const origin = command_line_origin ?? access.headers?.origin;
         if (!origin) throw new HttpError(400, 'The Origin header is missing');
         const { url, sealed } = await beginLogin(
@@ -218,7 +219,7 @@ export const session_resources: readonly Resource[] = [
     ...route(`DELETE ${session_path}`, 'Logs out', {}, async ({ access }) => {
       const login = access.caller?.login;
       if (!login) throw new HttpError(403, 'Forbidden: the request has no session');
-      // The browser forgets the session even if there is no leader to end it.
+      // Clear the cookie first, so that the browser forgets the session even if there is no leader to end it.
       access.setHeader('set-cookie', sessionCookie(null));
       await sessionsOf(access).logOut(login);
       return null;

@@ -1,6 +1,6 @@
 /**
- * The routes under `/skein/v1/sites`. Pairing two clusters has no route here, and uses `/skein/v1/calls`
- * instead.
+ * The routes under `/skein/v1/sites`. A site is another cluster that is paired with this one for the
+ * replication of instances. Pairing two clusters has no route here, and uses `/skein/v1/calls` instead.
  */
 
 import * as z from 'zod';
@@ -11,7 +11,8 @@ import { typedRoute } from '../typed-route.ts';
 
 const base = '/skein/v1/sites';
 /**
- * Allows cached results, because clients poll every few seconds and a start check runs programs on the nodes.
+ * Allows cached results, because clients poll every few seconds, and checking whether the stopped copies of
+ * instances could start runs programs on the nodes.
  */
 const polled = { max_age_ms: 30_000 };
 

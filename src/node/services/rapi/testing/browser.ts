@@ -16,7 +16,9 @@ export interface Answer {
 
 export interface ConsoleSocket {
   readonly socket: WebSocket;
-  /** Rejects if the handshake is refused. */
+  /**
+   * Resolves with the close code and reason when the socket closes. It rejects if the handshake is refused.
+   */
   readonly closed: Promise<{ readonly code: number; readonly reason: string }>;
   received(): Buffer;
 }
@@ -48,7 +50,7 @@ export class Browser {
       ...more,
     };
     const request = this.url.startsWith('https:') ? tlsRequest : plainRequest;
-    // The certificate is not verified, because a lab cluster has its own CA.
+    // The certificate is not verified, because a test cluster has its own CA.
     const sent = request(`${this.url}${path}`, { method, headers, agent: false, rejectUnauthorized: false });
     const [response] = await once(sent.end(text), 'response');
     return response as IncomingMessage;

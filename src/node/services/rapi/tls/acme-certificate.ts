@@ -1,6 +1,6 @@
 /**
- * Chooses the ACME certificate by the name that a client asks for (SNI). All other clients get the node's
- * own.
+ * Chooses the certificate that was obtained through ACME for clients that ask for one of its names (SNI). All
+ * other clients get the node's own certificate.
  */
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { acme_key } from '../../../../config/acme/acme-schemas.ts';
@@ -23,7 +23,8 @@ export function acmeContexts(member: Member): (server_name: string) => SecureCon
       }
       return loaded.context;
     } catch (error) {
-      // A node that has just joined does not have the cluster's key yet.
+      // The error is expected on a node that has just joined, because it does not have the cluster's key for
+      // decrypting the certificate yet.
       member.env.log('debug', 'cannot load the ACME certificate', { error: (error as Error).message });
       return undefined;
     }

@@ -2,9 +2,8 @@
  * Maintains the cluster's CA for the remote API. Clients can pin this one certificate, whichever node they
  * connect to.
  *
- * The certificate is in the replicated state. Its key is in a file on each member, which fetches it from
- * another member over the mesh. The leader creates a new CA if there is none, or if no member has its key any
- * more.
+ * The certificate is in the replicated state. Its key is in a file on each node (member), which fetches it
+ * from another node. The leader creates a new CA if there is none, or if no node has its key any more.
  *
  * The CA is renewed before it expires, with the same key and name. Clients that pin the former certificate
  * therefore keep working until that one expires.

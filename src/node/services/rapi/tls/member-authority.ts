@@ -1,7 +1,7 @@
 /**
- * Connects the remote API's CA (authority.ts) to a cluster member. Only the leader creates or renews the CA,
- * and any member may become the leader, so this also runs on members without a remote API. The leader does it
- * when it needs the CA itself, or when another member asks.
+ * Connects the remote API's CA (authority.ts) to a node of the cluster (a member). Only the leader creates or
+ * renews the CA, and any node may become the leader, so this also runs on nodes without a remote API. The
+ * leader does it when it needs the CA itself, or when another node asks.
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -32,8 +32,8 @@ import { otherTemplate } from './default-template.ts';
 import { unusedSettings } from './unused-settings.ts';
 
 /**
- * `image` is the OS image for the first disk, or ''. Earlier releases recorded one for a restore too, where
- * it must be ignored.
+ * The plan for a new instance, with the results of its checks. `image` is the OS image for the first disk, or
+ * ''. Earlier releases recorded one for a restore too, where it must be ignored.
  */
 export type CheckedPlan = Plan & {
   readonly image: string;
@@ -138,8 +138,8 @@ export const runsScripts = ({ instance, disks }: Plan, given: CreateParams): boo
   given.data_source.kind === 'os' && instance.os !== '' && disks.length > 0;
 
 /**
- * Has the primary node check that it can take the instance. Returns whether a helper guest must install the
- * OS.
+ * Has the primary node check that it can take the instance. Returns whether the OS definition is untrusted,
+ * so that its scripts must run in a temporary helper guest instead of on the host.
  */
 async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams): Promise<boolean> {
   const { instance, node_name, memory_mib } = plan;

@@ -99,8 +99,9 @@ const parse = parser({
 });
 
 /**
- * Timeouts in seconds for the helper guest. The startup timeout lasts until the helper has fetched the OS
- * definition. The shutdown timeout lasts from then until it has powered off.
+ * Timeouts in seconds for the helper guest, a temporary guest that runs the scripts of an untrusted OS
+ * definition. The startup timeout lasts until the helper has fetched the OS definition. The shutdown timeout
+ * lasts from then until it has powered off.
  */
 export interface HelperTimeouts {
   readonly helper_startup_timeout: number | null;
@@ -134,9 +135,15 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly skein_description?: string | null;
   readonly skein_burnin?: string | null;
   readonly project?: string | null;
-  /** A fixed UUID for the new instance. For example, a standby has the UUID of its original. */
+  /**
+   * A fixed UUID for the new instance. For example, the disaster recovery copy of another cluster's instance
+   * has the UUID of its original.
+   */
   readonly uuid?: string;
-  /** Set if the instance is restored under the UUID by which another site knows it. */
+  /**
+   * Set if the instance is restored under the UUID by which a second cluster knows it, so that its
+   * replication to that cluster continues.
+   */
   readonly continues_replica?: true;
   /** Set if the instance is created even if it exceeds the project's quota. */
   readonly beyond_quota?: true;
@@ -171,7 +178,10 @@ export function recordedSettings({ data_source, ...settings }: CreateParams): Cr
   return { ...settings, ...unused, ...source };
 }
 
-/** @throws OpError `wrong_input` */
+/**
+ * Parses and validates the parameters of OP_INSTANCE_CREATE.
+ * @throws OpError `wrong_input` if they are invalid.
+ */
 export function parseCreate(input: OpInput): CreateParams {
   const { instance_name, pnode, pnode_uuid, snode, snode_uuid, skein_disk_images, ...others } = parse(input);
   const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } = others;

@@ -45,7 +45,7 @@ export interface Plan {
   readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
   readonly node_name: string;
   readonly boot: number;
-  /** The instance's first epoch. Undefined means 1. */
+  /** The first value of the instance's epoch, the counter of its ownership changes. Undefined means 1. */
   readonly epoch?: number;
   readonly memory_mib: number;
   /** A warning from placement. It is '' if there is none, and undefined in plans of older releases. */
@@ -60,11 +60,14 @@ export interface Plan {
   readonly nics: readonly NicLink[];
   /** A warning about the instance policy violations that the request asked to ignore, or null. */
   readonly ignored: string | null;
-  /** The forthcoming instance that the new instance replaces. */
+  /** The reservation (a "forthcoming" instance) that the new instance replaces. */
   readonly reserved?: Pick<Plan, 'instance' | 'disks'>;
 }
 
-/** Checks the request against the cluster and chooses the nodes. Call it inside `learn`. */
+/**
+ * Checks the request against the cluster and chooses the nodes. Call it inside `ctx.learn`, which records the
+ * plan for a leader that resumes the job.
+ */
 export async function makePlan(ctx: RunContext, asked: CreateParams, passed: PassedOver = []): Promise<Plan> {
   const { state } = ctx;
   const all_nics = asked.instance_communication

@@ -15,8 +15,8 @@ export interface FillTarget {
 
 export type NewSystem =
   /**
-   * The OS is installed from an OS definition, or from the image in the OS parameter `os-image`. The plan
-   * decides which, because a forthcoming instance may name either.
+   * The OS is installed from an OS definition, or from the image in the OS parameter `os-image`. That is
+   * decided later, during planning, because an instance that was reserved in advance may name either.
    */
   | { readonly kind: 'os' }
   /**

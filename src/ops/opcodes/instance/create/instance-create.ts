@@ -1,7 +1,7 @@
 /**
  * Creates an instance: checks everything, adds it to the configuration as stopped, creates its disks,
- * installs its OS and starts it. Any failure rolls all of that back. A forthcoming instance is only added;
- * instance-commit.ts plans the rest.
+ * installs its OS and starts it. Any failure rolls all of that back. A forthcoming instance (a reservation of
+ * a name and of capacity) is only added. It is created later by a "commit", which instance-commit.ts plans.
  */
 
 import { volumeSpec } from '../../../../config/disks/volume.ts';
@@ -143,8 +143,9 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
   else if (source.kind === 'import') await restore(ctx, plan, found!, source.compress);
   else if (source.kind === 'remote-import') await takeDisks(ctx, instance, disks, source.sender, offer!);
   else if (source.kind !== 'adoption') await source.fill(plan);
-  // A committed reservation is not rolled back from here on. Otherwise a later commit would start a second
-  // guest with this UUID under epoch 1.
+  // The commit of a reservation is not rolled back from here on. Otherwise a later commit would start a
+  // second guest with the same UUID and the same epoch (ownership counter), which fencing could not tell from
+  // the first.
   if (given.commit) ctx.pointOfNoReturn();
   if (given.start) {
     await ctx.commit('admin-up', [setAdminState(ctx, instance.uuid, 'up', 'admin')]);

@@ -65,8 +65,8 @@ function readInstance(given: Readonly<Record<string, unknown>>, index: number): 
 }
 
 /**
- * Whether this opcode places the instance. A forthcoming instance already has its nodes, and the size of an
- * import is known only after its own job has read the backup.
+ * Whether this opcode chooses the instance's nodes. A reserved instance that is now committed already has its
+ * nodes, and the size of an import is known only after its own job has read the backup.
  */
 const isPlacedHere = ({ pnode, commit, data_source }: CreateParams): boolean =>
   pnode === null && !commit && data_source.kind !== 'import';
@@ -108,7 +108,8 @@ async function place(
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     const problem = `instance ${given.name}: ${error.message}`;
-    // A project member gets an error instead, because the warning would reveal the capacity of the nodes.
+    // A job of a project (a tenant) gets an error instead, because the warning would reveal the capacity of
+    // the nodes.
     if (error.ecode === 'insufficient_resources' && given.group_name !== null && !projectOfJob(ctx))
       return { problem };
     throw new OpError(error.kind, problem, error.ecode, infoOf(error));

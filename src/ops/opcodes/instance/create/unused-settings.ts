@@ -46,8 +46,8 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
   );
   const is_copy =
     data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);
-  // A standby or a rehearsal copy is never in the same network as its original, so it needs no warnings about
-  // conflicts.
+  // A disaster recovery copy of another cluster's instance (a standby), or a test copy of it (for a
+  // rehearsal), is never in the same network as its original. It needs no warnings about conflicts.
   const is_apart = instance.rehearsal !== undefined || isStandby(state, instance.uuid);
   if (is_copy && !is_apart)
     found.push(...copyWarnings(state, instance), ...copiedSourceWarnings(instance.nics));

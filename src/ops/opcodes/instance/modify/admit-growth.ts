@@ -1,4 +1,7 @@
-/** Runs the admission check for a modification of one instance, such as more memory or virtual CPUs. */
+/**
+ * Runs the admission check, which tests whether the nodes have enough capacity and keep their N+1 redundancy,
+ * for a modification of one instance, such as more memory or virtual CPUs.
+ */
 
 import type { Instance } from '../../../../config/model.ts';
 import { fillBeParams } from '../../../../config/params.ts';
@@ -19,7 +22,8 @@ interface Growth {
 }
 
 /**
- * Call it inside `ctx.learn`.
+ * Checks the capacity for the changed instance, and returns any warning. Call it inside `ctx.learn`, which
+ * records the result for a leader that resumes the job.
  * @throws OpError if the cluster parameter `admission` refuses the change.
  */
 export async function admitModified(
@@ -31,7 +35,8 @@ export async function admitModified(
   const { state } = ctx;
   const cluster = clusterOf(state);
   const least = (instance: Instance): number => leastMemory(state, instance, before.owner.node);
-  // Automatic ballooning does not take back memory that was set by hand.
+  // Memory that is set by hand counts as the instance's minimum here, because automatic ballooning does not
+  // take it back.
   const is_pinned = runtime_mib !== null && runtime_mib > least(changed);
   const after = is_pinned ? { ...changed, beparams: { ...changed.beparams, minmem: runtime_mib } } : changed;
   const [was, is] = [fillBeParams(cluster, before), fillBeParams(cluster, after)];

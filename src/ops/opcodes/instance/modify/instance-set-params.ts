@@ -404,8 +404,9 @@ function setCommands(
   { uuid, changes }: { readonly uuid: string; readonly changes: Changes },
   devices: DevicePlan | null,
 ): readonly Command[] {
-  // After a hot-unplug the epoch must be unchanged. Otherwise the instance may have failed over in the
-  // meantime, and started elsewhere with the unplugged devices.
+  // After a hot-unplug, the commit requires that the instance's epoch (the counter of its ownership changes)
+  // is unchanged. Otherwise the instance may have failed over in the meantime, and started elsewhere with the
+  // unplugged devices.
   const if_epoch = devices?.when === 'now' ? devices.facts.owner.epoch : null;
   return [
     ...(Object.keys(changes).length === 0 && if_epoch === null
@@ -442,8 +443,8 @@ function osToCheck(
 }
 
 /**
- * Runs the admission check for a forthcoming instance that grows. Shrinking is always allowed, even on a node
- * that has become too full for the instance.
+ * Checks the capacity for a reserved (forthcoming) instance that grows. Shrinking is always allowed, even on
+ * a node that has become too full for the instance.
  */
 async function admitLarger(
   ctx: RunContext,

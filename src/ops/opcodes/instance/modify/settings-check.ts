@@ -36,7 +36,7 @@ interface Trial {
 interface Findings {
   readonly introduced: readonly string[];
   readonly earlier: readonly string[];
-  /** The reason of one of the introduced problems, if it is known. */
+  /** The machine-readable reason for one of the problems that the change introduces, if it is known. */
   readonly info?: ErrorInfo;
 }
 
@@ -95,8 +95,8 @@ async function askHost(
     ...start,
     memory_mib: 0,
   });
-  // A changed filter applies at once, so it is never accepted on a host that cannot enforce it, even if the
-  // problem existed before.
+  // A changed packet filter of a NIC applies at once, so it is never accepted on a host that cannot enforce
+  // it, even if the problem existed before.
   const filters = start.nics.some(({ filtered }) => filtered);
   const before =
     former && !filters && problems.length > 0

@@ -1,4 +1,7 @@
-/** Removes the copies and the networks of a site's rehearsal. */
+/**
+ * Removes the temporary instances (copies) and networks of a rehearsal. A rehearsal tests disaster recovery
+ * by booting copies of the instances that a paired cluster (site) replicates to this one.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';
@@ -21,8 +24,8 @@ const openJobs = (state: StateView, id: string, site: string): readonly Job[] =>
     );
 
 /**
- * Returns the open comparison jobs of a rehearsal. Comparisons for a switch and background comparisons are
- * excluded, because they have no parent job.
+ * Returns the unfinished jobs that compare replicated disks with their checksums for a rehearsal. Comparisons
+ * for a planned move between sites and background comparisons are excluded, because they have no parent job.
  */
 const comparisonsOf = (state: StateView, site: string): readonly Job[] =>
   openJobs(state, 'OP_REPLICA_VERIFY', site).filter(({ reason }) => parentSource(reason) !== null);
@@ -115,8 +118,8 @@ async function endRehearsal(ctx: RunContext, step: string, site: string): Promis
 }
 
 /**
- * Ends the rehearsals at the sites of promoted instances that are about to start, because they may need the
- * memory that the copies use.
+ * Ends the rehearsals for the sites from which these instances have been taken over. The instances are about
+ * to start, and may need the memory that the copies use.
  * @param step A step name that is unique within the opcode.
  */
 export async function endRehearsals(ctx: RunContext, step: string, uuids: readonly string[]): Promise<void> {

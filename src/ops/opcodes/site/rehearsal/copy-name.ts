@@ -1,4 +1,7 @@
-/** Chooses the name of the temporary copy that a rehearsal makes of a standby. */
+/**
+ * Chooses the name of the temporary instance that a rehearsal (a test of disaster recovery) boots in place of
+ * an instance that is replicated from a paired cluster (site).
+ */
 
 import { checkInstanceName } from '../../../../config/validate.ts';
 import type { RunContext } from '../../../engine/op-context.ts';

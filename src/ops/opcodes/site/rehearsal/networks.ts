@@ -1,6 +1,7 @@
 /**
- * Isolates the copies of a rehearsal. Each network or link of the standbys gets a private twin network
- * without NAT, in which the copies keep their addresses.
+ * Isolates the temporary instances (copies) that a rehearsal of disaster recovery boots. Each network or link
+ * of the replicated instances gets a private twin network without NAT, in which the copies keep their
+ * addresses.
  */
 
 import type { Command } from '../../../../config/commands.ts';

@@ -1,6 +1,7 @@
 /**
- * Creates a stopped copy of one recovery point for a rehearsal. The job locks neither the standby nor its
- * recovery points.
+ * Creates a stopped, temporary instance (the copy) for a rehearsal, which is a test of disaster recovery. The
+ * copy is restored from a recovery point, a backup that a paired cluster (site) has sent. The job locks
+ * neither the recovery points nor the standby, which is the instance that would take over in a real disaster.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -64,7 +65,7 @@ function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
   const isolated = canIsolate(wanted.hypervisor) ? wanted.nics.map((nic) => isolate(ctx, site, nic)) : [];
   const usual = standby?.disk_template ?? standbyTemplate(state, site, point.settings);
   const template = point.settings.disks.length > 0 ? copyTemplate(state, usual) : usual;
-  // The standby's node is preferred. It has memory reserved for the standby, and a promotion would use it
+  // The standby's node is preferred. It has memory reserved for the standby, and a real takeover would use it
   // too.
   const node = state.get('nodes', standby?.owner.node ?? '');
   const settings: CreateSettings = {
@@ -109,8 +110,8 @@ export const replicaCopy: Opcode<Given> = {
           instance: instance.uuid,
           new_disks,
         });
-      // The load is retried once, because a compaction that was already running may have replaced the point's
-      // files.
+      // The load is retried once, because a job that was already merging the recovery points may have
+      // replaced this point's files.
       await load(true).catch((error: unknown) =>
         error instanceof OpError ? load(false) : Promise.reject(error),
       );

@@ -1,6 +1,7 @@
 /**
- * Rehearses a failover to this site. It boots copies of the recovery points in isolated networks, records the
- * result for each instance, and removes the copies.
+ * Rehearses a failover from a paired cluster (site) to this one. It boots temporary copies of the recovery
+ * points, which are the backups that the other site has sent, in isolated networks. It records the result for
+ * each instance, and removes the copies.
  */
 
 import { fillHvParams } from '../../../../config/params.ts';
@@ -67,8 +68,8 @@ function choose(ctx: RunContext, given: Given): readonly Guest[] {
 }
 
 /**
- * Also checks whether the standbys themselves could start. A copy has other networks and disks than its
- * standby, so its boot does not prove that.
+ * Also checks whether the standbys could start, which are the stopped instances that would take over in a
+ * real failover. A copy has other networks and disks than its standby, so its boot does not prove that.
  */
 async function withObstacles(ctx: RunContext, guests: readonly Guest[]): Promise<readonly Guest[]> {
   const obstacles = await checkHere(

@@ -1,6 +1,7 @@
 /**
  * Takes a name and addresses away from an outdated standby that still has them, so that the standby which now
- * needs them can get them.
+ * needs them can get them. A standby is the stopped copy of an instance of a paired cluster (the other site).
+ * It gets its settings from the recovery points (backups) that the other site sends.
  */
 
 import type { StateView } from '../../../../config/api.ts';

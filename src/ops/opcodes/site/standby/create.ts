@@ -1,4 +1,7 @@
-/** Builds the request that creates a standby with the settings of a recovery point, and with empty disks. */
+/**
+ * Builds the request that creates a standby, which is the stopped copy of another cluster's instance. It gets
+ * empty disks and the settings of a recovery point, a backup that the other cluster has sent.
+ */
 
 import type { StateView } from '../../../../config/api.ts';
 import { hasDisks, isReplicated, templateOf, usesProviders } from '../../../../config/disk-templates.ts';

@@ -1,5 +1,6 @@
 /**
- * How a standby differs from its original, and which of its warnings mean that the guest may not work. Pure.
+ * Pure functions that describe how a standby (the stopped copy of an instance in a second cluster, or site)
+ * differs from its original, and which of these warnings mean that the guest may not work.
  */
 
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
@@ -16,7 +17,10 @@ export const notes = {
   unchecked: 'its start was not checked',
 } as const;
 
-/** Whether a warning blocks a switch. Every warning does, unless it is known to be harmless. */
+/**
+ * Whether a warning blocks a planned move of the instance to the standby's site. Every warning does, unless
+ * it is known to be harmless.
+ */
 export const isDifference = (warning: string): boolean =>
   !Object.values(notes).some((note) => warning.startsWith(note));
 

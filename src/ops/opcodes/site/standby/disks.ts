@@ -1,5 +1,6 @@
 /**
- * Changes a standby's set of disks to match a recovery point. This site decides where and how the disks are
+ * Changes the set of disks of a standby (the stopped copy of another cluster's instance) to match a recovery
+ * point, which is a backup that the other cluster has sent. This cluster decides where and how the disks are
  * stored.
  */
 

@@ -1,6 +1,7 @@
 /**
- * Keeps jobs from writing to the disks of a standby or diverged instance. Any opcode that is not listed here
- * is refused for such an instance.
+ * Keeps jobs from writing to the disks of an instance whose primary is in a paired cluster. Such an instance
+ * is either a standby (a stopped copy) or diverged (a former original whose standby has taken over by force).
+ * Any opcode that is not listed here is refused for it.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -30,9 +31,10 @@ const isEmpty = (list: unknown): boolean => list == null || (Array.isArray(list)
 const conditional: Readonly<Record<string, Rule>> = {
   OP_BACKUP_RESTORE: ({ new_name }) => Boolean(new_name),
   OP_BACKUP_EXPORT: ({ zero_free_space }) => !zero_free_space,
-  // An instance that is marked offline could not be started after its promotion.
+  // An instance that is marked offline could not be started when it has to take over.
   OP_INSTANCE_SET_PARAMS: ({ disks, offline }) => isEmpty(disks) && !offline,
-  // A standby cannot have snapshots taken, because its recovery points already serve as its history.
+  // A standby cannot have snapshots taken, because the backups that it receives from the other cluster
+  // already serve as its history.
   OP_SNAPSHOT_CREATE: (_input, { role }) => role === 'diverged',
 };
 

@@ -1,6 +1,7 @@
 /**
- * Maps the NICs of a recovery point to this site's networks. The point comes from the other site, and is not
- * trusted. The functions are pure.
+ * Pure functions that map the NICs of a replicated instance to the networks of this cluster (site), for its
+ * stopped copy here (the standby). The NICs come from a recovery point, a backup that the other site has
+ * sent, which is not trusted.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -159,8 +160,8 @@ function groupsOf(
 }
 
 /**
- * Returns the NIC's rate limits and filters. Restrictions are replicated, but exemptions from them are not.
- * Exemptions that this site's administrator has granted are kept.
+ * Returns the NIC's rate limits and packet filters. Restrictions are replicated, but exemptions from them are
+ * not. Exemptions that this site's administrator has granted are kept.
  */
 function trafficOf(
   scene: NicScene,
@@ -201,7 +202,10 @@ export function mapNic(scene: NicScene, nic: SentNic, index: number, had: Nic | 
   };
 }
 
-/** Keeps the existing NIC of the original instance on a failback, and warns of filters that it lacks. */
+/**
+ * Keeps the existing NIC of an original instance that is being replicated back from the other site, and warns
+ * of packet filters that it lacks.
+ */
 export function keepNic({ state, warn }: NicScene, nic: SentNic, had: Nic): NicRequest {
   const { name, mac, network, nicparams, slot } = had;
   const { groups, source_check } = nicFilter(had, state.get('networks', network ?? ''));

@@ -1,5 +1,6 @@
 /**
- * Leaves a NIC out of a project's standby if this site lacks its network. Project members choose the networks
+ * Leaves a NIC out of a standby (the stopped copy of another cluster's instance) if the instance belongs to a
+ * project (a tenant) that cannot use the NIC's network in this cluster. A project's users choose the networks
  * of their instances, so a missing network must cost only that NIC and not the whole standby.
  */
 
@@ -11,8 +12,8 @@ import { findNetwork } from '../../common/lookup.ts';
 import type { NicScene, SentNic } from './nics.ts';
 
 /**
- * Returns the local network that corresponds to a network of the other site. Returns undefined if there is
- * none, or if it is mapped to a link.
+ * Returns the local network that corresponds to a network of the other cluster. Returns undefined if there is
+ * none, or if it is mapped to a link, such as a bridge.
  */
 export function mappedNetwork(
   state: StateView,

@@ -1,6 +1,6 @@
 /**
- * Moves a standby off a dead host. It keeps its disks if another node has them, and otherwise gets new, empty
- * disks.
+ * Moves a standby (the stopped copy of another cluster's instance) off a dead host. It keeps its disks if
+ * another node has them, and otherwise gets new, empty disks.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -70,7 +70,7 @@ async function planMove(ctx: RunContext, uuid: string, may_rebuild: boolean): Pr
 
 /**
  * Moves the standby if its node is dead or offline, and otherwise does nothing.
- * @param verify Throws unless the recovery point from which the new disks will be written can be read.
+ * @param verify Throws unless the received backup from which the new disks will be written can be read.
  */
 export async function leaveDeadHost(
   ctx: RunContext,

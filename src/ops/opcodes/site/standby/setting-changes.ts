@@ -1,4 +1,7 @@
-/** Builds the commands that give an existing standby the settings of a recovery point. */
+/**
+ * Builds the commands that give an existing standby (the stopped copy of another cluster's instance) the
+ * settings from a backup that the other cluster has sent.
+ */
 
 import type { Command } from '../../../../config/commands.ts';
 import type { Instance } from '../../../../config/model.ts';
@@ -11,8 +14,8 @@ import { planNics } from '../../instance/instance-spec.ts';
 import type { StandbySettings } from './settings.ts';
 
 /**
- * Call it inside `ctx.learn`. The commands do not rename the standby, because the job's lock is tied to its
- * name.
+ * Returns the commands for the settings that differ. They do not rename the standby, because the job's lock
+ * is tied to its name. Call it inside `ctx.learn`.
  */
 export function settingChanges(
   ctx: Pick<RunContext, 'state' | 'draw' | 'wall'>,

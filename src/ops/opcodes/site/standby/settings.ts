@@ -1,6 +1,7 @@
 /**
- * Derives a standby's settings from a recovery point. The point comes from the other site and is not trusted,
- * so only settings that concern the guest are taken, and none that concern the host.
+ * Derives the settings of a standby, the stopped copy of an instance of a paired cluster (the other site),
+ * from a recovery point, which is a backup that the other site has sent. The point is not trusted, so only
+ * settings that concern the guest are taken, and none that concern the host.
  */
 
 import type { StateView } from '../../../../config/api.ts';

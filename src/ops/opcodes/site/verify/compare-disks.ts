@@ -1,6 +1,7 @@
 /**
- * Compares a standby's disks with the stored checksums, one part at a time, and repairs them from the
- * recovery points.
+ * Compares the disks of a standby (the stopped copy of another cluster's instance) with the stored checksums,
+ * one part at a time. Damaged disks are repaired from the recovery points, which are the backups that the
+ * other cluster has sent.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -143,7 +144,8 @@ export async function compareDisks(
 ): Promise<void> {
   const id = await ctx.learn('compared-point', () => pointToCompare(ctx.state, instance, since));
   if (id === null) return;
-  // Like a promotion, this first finishes an interrupted load and moves the standby off a dead host.
+  // Before comparing, finish an interrupted write of the recovery point to the disks, and move the standby
+  // off a dead host.
   await bringToPoint(ctx, instance, id, { may_rebuild: false });
   while (!(await comparePart(ctx, { instance, id }, since)))
     if (!(await ctx.learn('continue', mayContinue))) return;

@@ -1,6 +1,7 @@
 /**
- * Compares the standbys' own disks with their checksums during a rehearsal. A rehearsal boots only copies of
- * the recovery points, but a promotion would start from these disks.
+ * Compares the disks of standbys (stopped copies of another cluster's instances) with their checksums during
+ * a rehearsal, which is a test of disaster recovery. A rehearsal boots only temporary instances that are
+ * restored from the received backups, but a real takeover would start from these disks.
  */
 
 import {

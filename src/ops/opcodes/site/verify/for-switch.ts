@@ -1,6 +1,6 @@
 /**
- * Before a switch, has the other site compare its standbys' disks with their checksums, while the original
- * guests are still running.
+ * Before a switch (a planned move of instances to a paired cluster, the other site), has that site compare
+ * the disks of its copies (standbys) with their checksums, while the original guests are still running.
  */
 
 import { mayCompare } from '../../../../config/sites/comparison.ts';
@@ -19,8 +19,8 @@ const max_outage_ms = 60_000;
 /** The base timeout of the comparison. One second per MiB is added, which also leaves time for a repair. */
 const min_timeout_s = 600;
 /**
- * If the comparison took longer than this, another point is sent first. Otherwise the changes since the last
- * transfer would add to the downtime.
+ * If the comparison took longer than this, the instances are replicated once more before they are stopped.
+ * Otherwise the changes since the last transfer would add to the downtime.
  */
 const resend_after_s = 60;
 

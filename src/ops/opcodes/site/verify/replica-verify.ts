@@ -1,6 +1,7 @@
 /**
- * Continues the disk comparison of one standby. The job may end before the comparison is complete, so its
- * submitter must read the progress from the replication record.
+ * Continues to compare the disks of one standby (the stopped copy of another cluster's instance) with their
+ * checksums. The job may end before the comparison is complete, so its submitter must read the progress from
+ * the replication record.
  */
 
 import type { StateView } from '../../../../config/api.ts';
@@ -19,7 +20,7 @@ const parse = parser({
   instance_uuid: name,
   instance_name: nullable(name),
   since: integer(1, Number.MAX_SAFE_INTEGER),
-  /** If true, the job compares only one part. */
+  /** If true, the job compares only the next fixed-size part of the disks, and then ends. */
   background: optional(flag, false),
 });
 

@@ -1,4 +1,7 @@
-/** Restores users, realms, projects and API tokens from a configuration backup. */
+/**
+ * Restores users, realms (LDAP or OpenID Connect login sources), projects and API tokens from a configuration
+ * backup.
+ */
 
 import type { Command } from '../../../../../config/commands.ts';
 import { parseMember } from '../../../../../config/projects/lookup.ts';

@@ -56,8 +56,8 @@ export function* filters({ saved, state, time }: Context): Iterable<Item> {
 }
 
 /**
- * Restores private OS parameters. The backup of an instance has them only in an encrypted form that needs the
- * lost cluster's key.
+ * Restores the private (secret) OS parameters of the cluster and of the restored instances. An instance's own
+ * backup cannot restore them, because it has them only encrypted with the lost cluster's key.
  */
 export function* privateParameters(context: Context): Iterable<Item> {
   const { saved, state, time } = context;

@@ -61,8 +61,8 @@ export function withoutStamps<T extends { serial_no: number; ctime: number; mtim
 }
 
 /**
- * Finds a saved node group in the new cluster by UUID, or else by name. The name counts because the new hosts
- * had to join a group before the restore.
+ * Finds a saved node group in the new cluster by UUID, or else by name. A match by name is needed because the
+ * new hosts had to join a group before the restore, and that group has a new UUID.
  */
 export function groupOf({ saved, state }: Context, uuid: string): NodeGroup | undefined {
   const name = saved.groups.find((group) => group.uuid === uuid)?.name;
@@ -81,7 +81,10 @@ export function targetOf({ saved, state, target }: Context, name: string): strin
   return duplicatesOf({ ...old, name: '' }, state.list('backup_targets'))[0];
 }
 
-/** The instance, if it was restored under its name and into its project. */
+/**
+ * Returns the new cluster's instance that was restored from this saved instance, or undefined unless it has
+ * the same name, identity and project.
+ */
 export function instanceOf(
   context: Context,
   { name, identity, project }: SavedInstance,

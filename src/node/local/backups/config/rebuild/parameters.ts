@@ -15,8 +15,8 @@ import { sameData } from '../../../../../config/store/canonical.ts';
 import type { Context, Decision, Item } from './item.ts';
 
 /**
- * Says for each cluster parameter whether it depends on the hosts. Adding a parameter without listing it here
- * causes a type error.
+ * Says for each cluster parameter whether it depends on the hosts (`hosts`, not restored) or not (`policy`,
+ * restored). Adding a parameter without listing it here causes a type error.
  */
 const describes: Readonly<Record<ClusterParameterName, 'hosts' | 'policy'>> = {
   master_ip: 'hosts',

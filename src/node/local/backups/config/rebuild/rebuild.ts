@@ -41,6 +41,8 @@ const parts = [
 ];
 
 /**
+ * Yields the outcome for each saved object, with the command that restores it, or null if there is nothing to
+ * apply.
  * @param context Its `state` must be a copy, because each command is applied to it as a trial before the
  * command is yielded.
  */

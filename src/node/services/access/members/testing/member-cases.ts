@@ -1,5 +1,6 @@
 /**
- * Opcodes that succeed for an administrator of `shop`. Together they use every parameter that a role allows.
+ * Test cases: opcodes that succeed for an administrator of the test project `shop`. Together they use every
+ * parameter that a project role allows.
  */
 
 import { windows_hvparams } from '../../../../../config/hypervisors/windows-guest.ts';
@@ -45,7 +46,10 @@ const schedule = {
 const schedule_name = 'own-schedule';
 const running = onOwn('INSTANCE_STARTUP');
 
-/** Each case is a member's opcode, followed by the opcodes that root runs first to prepare for it. */
+/**
+ * Each case is an opcode that a member of the project submits, followed by the opcodes that root runs first
+ * to prepare for it.
+ */
 export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   [
     {

@@ -1,4 +1,7 @@
-/** A fake cluster with the real access rules and job engine. The member belongs to the project `shop`. */
+/**
+ * A fake cluster with the real access rules and job engine, for tests of what the members of a project
+ * (tenant) may do. The test user belongs to the project `shop`.
+ */
 
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../../../../config/model.ts';
@@ -79,7 +82,10 @@ function network(network_name: string, n: number): readonly OpInput[] {
   ];
 }
 
-/** One object of each kind, with names that begin with the prefix. */
+/**
+ * Returns the opcodes that create one object of each kind for the project, with names that begin with the
+ * prefix.
+ */
 function objects(prefix: string, project: string | null, n: number): readonly OpInput[] {
   const instance_name = `${prefix}-vm.example.org`;
   const settings = { networks: ['lan', `${prefix}-net`], groups: ['default'], backup_targets: ['vault'] };

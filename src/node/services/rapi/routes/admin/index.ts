@@ -1,5 +1,7 @@
 /**
- * The routes that only administrators may use, even to read. Their methods check what the caller may grant.
+ * The administration routes, which need the right `cluster:modify` even to read. The routes for tokens and
+ * the audit trail are also open to some roles in a project. The API methods behind the routes check what the
+ * caller may grant.
  */
 
 import { includesRole } from '../../../../../config/projects/roles.ts';
@@ -15,7 +17,7 @@ import { realm_resources } from './realms.ts';
 import { token_resources } from './tokens.ts';
 import { user_resources } from './users.ts';
 
-/** These changes leave no job behind, so the agent's log records who made them. */
+/** Logs who made a change. These changes do not run as jobs, so no job records that. */
 function logChange({ method, path }: Resource, request: RapiRequest): void {
   const { sessions, caller, address } = request.access;
   const body = isDict(request.body) ? request.body : {};

@@ -1,4 +1,7 @@
-/** `/skein/v1/realms`: OpenID providers and LDAP directories. No answer contains a secret. */
+/**
+ * The routes under `/skein/v1/realms`. A realm is an OpenID Connect provider or an LDAP directory whose users
+ * may log in. No answer contains a secret.
+ */
 import * as z from 'zod';
 import { groupName, realm } from '../../../../../config/access/realm-schemas.ts';
 import { apiToken } from '../../../../../config/access/token-schemas.ts';

@@ -91,7 +91,8 @@ export const backup_file_resource: Resource = {
     '/skein/v1/backup-file',
     'Downloads a file from a backup, or a directory as a tar archive',
     async ({ access: { caller } }) => {
-      // Users of the users file are refused here, because the method's access rule is not applied to them.
+      // Users of Ganeti's users file are refused here. Their rights are checked only by route, so the access
+      // rule of `backup.extract` would not be applied to them.
       if (caller?.kind === 'file')
         throw new HttpError(403, 'Forbidden: a user of the users file cannot read the files in a backup');
       return null;

@@ -1,4 +1,4 @@
-/** `/skein/v1/backup-schedules`. Each change is a job. */
+/** The routes under `/skein/v1/backup-schedules`. Each change runs as a job. */
 
 import { HttpError } from '../../../../base/api/http-error.ts';
 import { schedule_fields } from '../../../query/fields/schedule-fields.ts';

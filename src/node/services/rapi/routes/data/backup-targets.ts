@@ -1,4 +1,7 @@
-/** `/skein/v1/backup-targets`. Each change is a job. No route returns a secret key. */
+/**
+ * The routes under `/skein/v1/backup-targets`. A backup target is a directory or an S3 bucket that holds
+ * backups. Each change runs as a job. No route returns a secret key.
+ */
 
 import { backup_target_kinds } from '../../../../../config/backups/backups.ts';
 import { HttpError } from '../../../../base/api/http-error.ts';
