@@ -178,8 +178,11 @@ const nodes_in_evidence = [
 export const nodeInEvidence = (text: string): string | undefined =>
   nodes_in_evidence.map((pattern) => pattern.exec(text)?.[1]).find(Boolean);
 
-// The functions below reword texts for people. The original wording of earlier releases stays in the API,
-// because scripts depend on it. No decision depends on these functions.
+/** Whether a message of an import says that a whole object is left out, and not only one of its settings. */
+export const isLeftOutNote = (text: string): boolean => text.startsWith('not imported');
+
+// The next section rewords texts for people. The API keeps the wording of earlier releases, because scripts
+// depend on it.
 
 /** Returns the text of evidence in the standard terms. */
 export const evidenceText = (text: string): string =>
@@ -226,9 +229,6 @@ export function withReplicaCauses(lines: readonly string[]): readonly string[] {
   }
   return [...joined.values()];
 }
-
-/** Whether a message of an import says that a whole object is left out, and not only one of its settings. */
-export const isLeftOutNote = (text: string): boolean => text.startsWith('not imported');
 
 // The web interface and the command line
 

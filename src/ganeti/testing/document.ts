@@ -53,8 +53,7 @@ export function ganetiDocument(nodes: number, instances: number): any {
       }),
     );
   const nodeOf = (at: number): string => uuidOf('b0b0', at % nodes);
-  // Builds the reservation bits of a /16. The network address, gateway and broadcast address are reserved
-  // externally. The instances have the addresses after the gateway.
+  // Builds the bits that mark which addresses of a /16 the instances use. They follow the gateway's address.
   const bits = (from: number, to: number): string =>
     '0'.repeat(from) + '1'.repeat(to - from) + '0'.repeat(65_536 - to);
   return {

@@ -147,7 +147,10 @@ interface GroupDraft {
   readonly options: MaintenanceOptions;
   readonly away: ReadonlySet<number>;
   readonly steps: MaintenanceStep[];
-  /** The seconds for which each node has been busy in the current phase. */
+  /**
+   * The seconds for which each node has been busy in the current phase of a group: the evacuation, the
+   * reboot, or the moves back. A phase lasts as long as its busiest node.
+   */
   busy_s: Float64Array;
   /** The total duration of the completed phases. */
   seconds: number;
