@@ -128,6 +128,8 @@ export class FileSites {
         storage: new Map([['file', { activate: find, info: find, deactivate: async () => undefined }]]),
       },
       captures: createOpenCaptures(env.after),
+      // Only mirrored disks have generations.
+      generations: { advance: async () => undefined },
       sites: { ask: this.ask },
       mayStart: () => null,
       catchUp: async () => undefined,
