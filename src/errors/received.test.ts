@@ -16,6 +16,11 @@ test('the message counts only if the sender gave no reason', () => {
   assert.deepEqual(opErrorInfo({ result, error: other }), other);
 });
 
+test("a released site's missing checksum file is recognized, so that a full copy follows", () => {
+  const message = "ENOENT: no such file or directory, open '/srv/web/1.disk0.qcow2.sums'";
+  assert.equal(receivedInfo(undefined, message).reason, 'bad-checksums');
+});
+
 test('unknown reasons, unknown fields and fields of the wrong type are dropped', () => {
   for (const reason of ['of-a-later-release', 'constructor', '__proto__'])
     assert.deepEqual(receivedInfo({ reason, fields: { a: 1 } }, blocked), other);

@@ -16,6 +16,7 @@ const patterns: readonly (readonly [RegExp, Reason, fields?: object])[] = [
   [/^node (?<node>\S+) cannot take instance (?<instance>\S+):/, 'node-unsuitable'],
   [/^(?<opcode>OP_\w+): /, 'invalid-parameter'],
   [/^unknown method|there is no call/, 'unknown-method'],
+  [/checksum file \S+ is damaged|ENOENT.*\.sums|checksums are of a larger disk/, 'bad-checksums'],
   [/after SIGKILL/, 'killed-but-blocked'],
   [/no leader answered|no quorum confirmed|cluster has no leader|there is no leader:/, 'no-quorum'],
   [/has a copy of the data directory of node|was on another machine/, 'node-copied'],

@@ -3,6 +3,7 @@
  * backups that build on it.
  */
 
+import { because, withInfo } from '../../errors/error-info.ts';
 import { DriverError } from '../types.ts';
 import { runTransfer } from './run-transfer.ts';
 import type { ChecksumSource, Written } from './transfer/checksum-file.ts';
@@ -10,6 +11,14 @@ import type { BackupStoreDriver, HashedFile, Layer, Series, TransferTask } from 
 
 /** The name of the checksum file that is written together with a qcow2 file. */
 export const checksumsName = (name: string): string => `${name}.sums`;
+
+/**
+ * Rethrows the error, with the reason `bad-checksums` if the system says that this checksum file is missing.
+ */
+export function rethrowForChecksums(error: Error, name: string): never {
+  const is_missing = error.message.includes('ENOENT') && error.message.includes(name);
+  throw is_missing ? withInfo(error, because('bad-checksums')) : error;
+}
 
 /**
  * Runs `use` with a source for each checksum file. Nothing is downloaded until the transfer process opens a
@@ -21,9 +30,11 @@ export function withChecksumSources<T>(
   use: (sources: readonly ChecksumSource[]) => Promise<T>,
 ): Promise<T> {
   if (file === undefined) return use([]);
-  return series.store.withReader(series.folder, file.name, (from) =>
-    withChecksumSources(series, rest, (others) => use([{ from, file }, ...others])),
-  );
+  return series.store
+    .withReader(series.folder, file.name, (from) =>
+      withChecksumSources(series, rest, (others) => use([{ from, file }, ...others])),
+    )
+    .catch((error: Error) => rethrowForChecksums(error, file.name));
 }
 
 /**

@@ -9,6 +9,7 @@ import { checkLevel, levelHas } from '../../../../config/levels.ts';
 import { whyNotReceiving } from '../../../../config/sites/apply-transfer.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import type { Site } from '../../../../config/sites/site.ts';
+import { rethrowForChecksums } from '../../../../drivers/backup-store/chain-checksums.ts';
 import { reserveOf } from '../../../../drivers/backup-store/held-layout.ts';
 import { cluster_bytes } from '../../../../drivers/backup-store/transfer/cluster-map.ts';
 import type { RemoteDirectory } from '../../../../drivers/backup-store/types.ts';
@@ -104,7 +105,8 @@ export const file_handlers: Pick<SiteHandlers, keyof typeof file_calls> = {
     const base = points.length === 0 ? null : await needPoint({ store, folder }, instance, points.at(-1)!.id);
     if (!base?.chains.flat().some(({ checksums }) => checksums?.name === name))
       throw new Error(`${JSON.stringify(name)} is not a checksum file of the newest recovery point`);
-    return { bytes: await directoryOf(world, site).readPiece(folder, name, offset, length) };
+    const piece = directoryOf(world, site).readPiece(folder, name, offset, length);
+    return { bytes: await piece.catch((error: Error) => rethrowForChecksums(error, name)) };
   },
 
   async write(world, site, params) {
