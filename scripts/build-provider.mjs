@@ -12,8 +12,10 @@ const launcher = 'terraform-provider-skein';
 
 export function putProvider(root, bundle) {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  // Terraform selects a prerelease such as 0.3.0-dev only if the configuration names exactly that version.
+  const [release] = version.split('-');
   for (const platform of platforms) {
-    const dir = join(root, 'dist/terraform/skein.internal/skein/skein', version, platform);
+    const dir = join(root, 'dist/terraform/skein.internal/skein/skein', release, platform);
     mkdirSync(dir, { recursive: true });
     putWhole(join(dir, 'provider.cjs'), bundle);
     putWhole(join(dir, launcher), readFileSync(join(root, 'terraform', launcher)), 0o755);

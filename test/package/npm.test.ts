@@ -82,7 +82,7 @@ function runsAGuest(bin: string, installed: string, name: string): Promise<void>
       (await run(cwd, join(bin, 'skeind'), '--version')).replace(commit_time, ''),
       `skeind ${version}`,
     );
-    const provider = `dist/terraform/skein.internal/skein/skein/${version}/linux_amd64/terraform-provider-skein`;
+    const provider = `dist/terraform/skein.internal/skein/skein/${version.split('-')[0]}/linux_amd64/terraform-provider-skein`;
     await assert.rejects(run(cwd, join(installed, provider)), {
       code: 1,
       stdout: /this program is a plugin/,
