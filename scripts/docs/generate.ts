@@ -66,7 +66,7 @@ function errorReasonsPage(): string {
         ],
         [
           'The routes below `/skein/`',
-          'The body of the error. The routes below `/2/` keep the body that Ganeti has.',
+          'The body of the error. The routes below `/2/` keep the body that Ganeti has, except for the web interface.',
         ],
       ],
     ),

@@ -34,12 +34,14 @@ const reasons_by_code: ReadonlyMap<unknown, Reason> = new Map<unknown, Reason>([
   ['already_exists', 'already-exists'],
 ]);
 
+function cleanField(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(cleanField);
+  return typeof value === 'string' ? redactUrls(value).slice(0, max_field_chars).toWellFormed() : value;
+}
+
 /** Returns a reason with its fields. Like messages, the fields have no passwords of URLs. */
 export function because<R extends Reason>(reason: R, fields?: ReasonFields<R>): ErrorInfo<R> {
-  const cleaned = Object.entries(fields ?? {}).map(([name, value]) => [
-    name,
-    typeof value === 'string' ? redactUrls(value).slice(0, max_field_chars).toWellFormed() : value,
-  ]);
+  const cleaned = Object.entries(fields ?? {}).map(([name, value]) => [name, cleanField(value)]);
   return { reason, fields: Object.fromEntries(cleaned) } as ErrorInfo<R>;
 }
 

@@ -49,3 +49,22 @@ test('the hint and the runbook follow from the reason, its fields and its causes
   );
   assert.equal(runbookFor(because('node-unsuitable')), undefined);
 });
+
+test("a released node's unusable disk template is recognized, whatever its cause", () => {
+  for (const cause of ['the shared storage directory /srv/nfs does not answer', 'not enough space']) {
+    const message = `node n1 cannot take instance web: disk template sharedfile: ${cause}`;
+    assert.deepEqual(receivedInfo(undefined, message).fields.causes, ['storage-unavailable']);
+  }
+});
+
+test('only the beginning of a long message is searched for a reason', () => {
+  assert.deepEqual(receivedInfo(undefined, `${'x'.repeat(5000)} ${blocked}`), other);
+  assert.equal(receivedInfo(undefined, `${blocked} ${'x'.repeat(5000)}`).reason, 'killed-but-blocked');
+  const nested = 'node a cannot take instance b: '.repeat(10_000);
+  assert.equal(receivedInfo(undefined, nested).reason, 'node-unsuitable');
+});
+
+test('the strings in a list are limited like other fields', () => {
+  const sent = { reason: 'no-capacity', fields: { shortages: ['m'.repeat(999)] } };
+  assert.deepEqual(receivedInfo(sent, '').fields, { shortages: ['m'.repeat(255)] });
+});

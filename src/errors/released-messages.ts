@@ -9,11 +9,15 @@
 import { because, type ErrorInfo, reasonsOf } from './error-info.ts';
 import type { Reason } from './reasons.ts';
 
-/** The first match counts, so causes come before their effects. Named groups become fields. */
+/**
+ * The first match counts, so messages that quote another error come first, and causes come before their
+ * effects. Named groups become fields.
+ */
 const patterns: readonly (readonly [RegExp, Reason, fields?: object])[] = [
   [/^project (?<project>\S+) would exceed its quota/, 'quota-exceeded'],
   [/would exceed its quota/, 'quota-exceeded'],
   [/^node (?<node>\S+) cannot take instance (?<instance>\S+):/, 'node-unsuitable'],
+  [/^disk template \S+: /, 'storage-unavailable'],
   [/^(?<opcode>OP_\w+): /, 'invalid-parameter'],
   [/^unknown method|there is no call/, 'unknown-method'],
   [/checksum file \S+ is damaged|ENOENT.*\.sums|checksums are of a larger disk/, 'bad-checksums'],
@@ -41,7 +45,6 @@ const patterns: readonly (readonly [RegExp, Reason, fields?: object])[] = [
   ],
   [/\bis (suspect|lost|fenced)([:;]|$)|sure that the node is powered off/, 'node-down'],
   [/should be running on node/, 'instance-down'],
-  [/^disk template \S+: /, 'storage-unavailable'],
   [/ violates policy: /, 'policy-violated'],
   [/\b(must|expected it to) be (down|stopped)\b/, 'instance-running'],
   [/^(there is|your project has) no (?<kind>[\w ]+) "(?<name>[^"\\]*)"/, 'not-found'],
@@ -54,6 +57,12 @@ const patterns: readonly (readonly [RegExp, Reason, fields?: object])[] = [
   [/\bproject\b/, 'project-refuses'],
 ];
 
+/**
+ * Some patterns take quadratic time, and another cluster or a user can choose the message. Without this
+ * limit, one long message could block the agent until its lease expires.
+ */
+const max_searched_chars = 4096;
+
 const shortages = ['memory', 'disk', 'CPU', 'policy', 'network'];
 
 /**
@@ -61,16 +70,15 @@ const shortages = ['memory', 'disk', 'CPU', 'policy', 'network'];
  * @param code Ganeti's error code, if the error is that of a job.
  */
 export function releasedInfo(message: string, code?: unknown): ErrorInfo {
-  const found = patterns.find(([pattern]) => pattern.test(message));
+  const text = message.slice(0, max_searched_chars);
+  const found = patterns.find(([pattern]) => pattern.test(text));
   if (code === 'insufficient_resources' && found?.[1] !== 'quota-exceeded')
     return because('no-capacity', { shortages: shortages.filter((cause) => message.includes(cause)) });
   if (found === undefined) return because('other');
   const [, reason, fields] = found;
   // One pattern finds the opcode of an invalid parameter, and another finds the parameter.
-  const groups = patterns
-    .filter((row) => row[1] === reason)
-    .map(([pattern]) => pattern.exec(message)?.groups);
-  const details = message.slice(message.indexOf(': ') + 2).split('; ');
+  const groups = patterns.filter((row) => row[1] === reason).map(([pattern]) => pattern.exec(text)?.groups);
+  const details = text.slice(text.indexOf(': ') + 2).split('; ');
   const causes = reason === 'node-unsuitable' && { causes: releasedReasons(details) };
   return because(reason, Object.assign({}, ...groups.reverse(), fields, causes));
 }

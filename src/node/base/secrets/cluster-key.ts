@@ -159,8 +159,11 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
       // The task is woken while Raft entries are being applied, and a new entry must not be proposed at that
       // moment.
       await Promise.resolve();
-      const commands = recipients().map((node) => giveTo(node, privateKey()));
-      if (commands.length > 0) await deps.propose({ type: 'batch', time: env.wall_s(), commands });
+      const nodes = recipients();
+      if (nodes.length === 0) return;
+      const private_key = privateKey();
+      const commands = nodes.map((node) => giveTo(node, private_key));
+      await deps.propose({ type: 'batch', time: env.wall_s(), commands });
     },
   });
 
