@@ -309,6 +309,12 @@ export const kvm_parameters: ParameterTable = {
     bool,
     'Add a watchdog device (i6300esb); the guest is restarted if it starts the watchdog and then stops resetting it',
   ),
+  vmgenid: parameterSince(
+    6,
+    'guest',
+    bool,
+    'Add a VM generation ID, which tells the guest that its disks were restored, rolled back or copied',
+  ),
   reboot_behavior: parameter(
     'guest',
     oneOf('reboot', 'exit'),
