@@ -81,6 +81,7 @@ const since = {
   'new disk space without a resync': 6,
   'a snapshot of a removed disk': 6,
   'the machine of a node': 6,
+  'a VM generation ID': 6,
   'downloading an image by name': 6,
   'the repair of partial failures': 6,
   'the reason of a failed job': 6,

@@ -178,6 +178,7 @@ export function instanceInfoLines(row: Row): readonly string[] {
     ...section('OS parameters', parameters({ ...record(row.osparams), ...record(row.osparams_private) })),
     ...section('Record', [
       ['UUID', row.uuid],
+      ['Generation ID', row.generation_id],
       ['Created', formatTime(row.ctime)],
       ['Modified', formatTime(row.mtime)],
     ]),

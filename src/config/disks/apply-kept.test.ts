@@ -2,8 +2,17 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../commands.ts';
 import { isDataLost } from '../ha/protected.ts';
+import { generationId } from '../instances/generation-id.ts';
 import type { DiskMirror } from '../model.ts';
-import { accept, instanceAdd, refuses, stateWith, three_nodes, now as time } from '../testing/fixtures.ts';
+import {
+  accept,
+  cluster,
+  instanceAdd,
+  refuses,
+  stateWith,
+  three_nodes,
+  now as time,
+} from '../testing/fixtures.ts';
 import { isReleasedOn, keptReplicas } from './kept-replicas.ts';
 
 type State = ReturnType<typeof stateWith>;
@@ -110,4 +119,23 @@ test('its node leaves the cluster only when it is given up, and the cluster stay
   assert.deepEqual([keptOn(state), mirrorOf(state).stale], [[], undefined]);
   accept(state, level(3));
   refuses(state, replace(null, 'all'), 'invalid', /needs feature level 4/);
+});
+
+test('a failover changes the VM generation ID only if the replica may lack writes', () => {
+  const recover: Command = { type: 'cluster-recover', time, generation: 1, node: 'node-3', words: [] };
+  const owner = { type: 'instance-owner', ...of_web, node: 'node-3', boot: 1, evidence } as const;
+  const cases: readonly (readonly [in_sync: boolean, readonly Command[], changes: boolean])[] = [
+    [true, [owner], false],
+    [true, [recover, { ...owner, evidence: { kind: 'word', text: 'off' }, doubted: true }], true],
+    [false, [{ ...owner, from_kept: true }], true],
+    [false, [{ ...owner, node: 'node-2', from_kept: true }], true],
+  ];
+  for (const [in_sync, commands, changes] of cases) {
+    const state = replaced();
+    accept(state, level(6));
+    if (in_sync) for (const disk of disks) sync(state, disk);
+    const before = generationId(cluster, state.get('instances', uuid)!);
+    for (const command of commands) accept(state, command);
+    assert.equal(generationId(cluster, state.get('instances', uuid)!) !== before, changes);
+  }
 });

@@ -8,6 +8,7 @@ import { because } from '../../errors/error-info.ts';
 import * as is from '../field-schemas.ts';
 import { outdatedPrimary } from '../ha/good-replica.ts';
 import { checkEpoch } from '../instances/epoch.ts';
+import { renewGenerationId } from '../instances/generation-id.ts';
 import { command } from '../store/declare-command.ts';
 import { touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -40,6 +41,7 @@ export const overwrite_commands = {
       keepSoundCopy(draft, instance);
       leaveOwnerAlone(draft, instance, time);
       draft.put('instances', uuid, touched({ ...rest, overwritten_by: by }, time));
+      renewGenerationId(draft, uuid, time);
     },
   }),
 };

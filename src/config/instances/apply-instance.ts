@@ -37,6 +37,7 @@ import type { Infer } from '../table-schema.ts';
 import { detachRetired } from './apply-retired.ts';
 import { hasLargeCloudInitData, osParams, privateOsParams } from './cloud-init-values.ts';
 import { checkEpoch } from './epoch.ts';
+import { renewGenerationId } from './generation-id.ts';
 import * as schemas from './instance-schemas.ts';
 
 export const instance_commands = {
@@ -244,6 +245,7 @@ export const instance_commands = {
       else promoteMirrors(draft, before, node, kind === 'migrated' && command.alone !== true, command.time);
       const switched = kind === 'migrated' ? migrationTo(before, node) : null;
       const owner = giveTo(draft, before, node, command, switched);
+      if (command.from_kept || command.doubted) renewGenerationId(draft, before.uuid, command.time);
       if (switched !== null && command.postcopy === true) {
         const memory_from = { ...before.owner, job: switched.job };
         draft.put('instances', before.uuid, { ...draft.instance(before.uuid), memory_from });

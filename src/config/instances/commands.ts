@@ -53,6 +53,9 @@ export function forgetAbove(draft: Draft, level: number): void {
     const hvparams = withoutDispensable(instance.hypervisor, instance.hvparams, level);
     if (hvparams !== instance.hvparams) draft.put('instances', instance.uuid, { ...instance, hvparams });
   }
+  if (levelHas(level, 'a VM generation ID')) return;
+  for (const { rewound_at, ...instance } of [...draft.values('instances')])
+    if (rewound_at !== undefined) draft.put('instances', instance.uuid, instance);
   if (levelHas(level, 'the original UUID of an instance')) return;
   for (const { original_uuid, former_names, ...instance } of [...draft.values('instances')]) {
     const { [cloud_init_params.network]: network, ...osparams } = instance.osparams;

@@ -66,6 +66,8 @@ export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
    * finished. The guest cannot start meanwhile.
    */
   readonly overwritten_by?: string;
+  /** About when its disks last went back in time. It only rises, and determines the VM generation ID. */
+  readonly rewound_at?: number;
   /** The UUID of the drained node that the instance has left, and to which it returns with `node undrain`. */
   readonly home?: string;
   /**

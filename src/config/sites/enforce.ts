@@ -5,6 +5,7 @@
  * draft.
  */
 
+import { renewGenerationId } from '../instances/generation-id.ts';
 import type { Instance } from '../model.ts';
 import { changed, type Transition } from '../projects/changes.ts';
 import type { Draft } from '../store/draft.ts';
@@ -35,7 +36,7 @@ function refuseRunning(draft: Draft, uuid: string): void {
 }
 
 /** Applies these rules to the changes of one command. @throws Refused if the command breaks a rule */
-export function enforceSites(change: Transition): void {
+export function enforceSites(change: Transition, time: number): void {
   const { before, after } = change;
   enforceRehearsals(change);
   if (after.count('site_replicas') === 0) return;
@@ -49,6 +50,8 @@ export function enforceSites(change: Transition): void {
       is.role === 'standby' && !is.absent ? { ...rest, applied: null, seed: 'wanted' } : rest,
     );
     refuseRunning(after, is.instance);
+    // Even a former primary that continues with its own disks lacks what the guest did at the other site.
+    if (is.role === 'primary') renewGenerationId(after, is.instance, time);
   }
   for (const [was, is] of changed(change, 'instances')) {
     if (is !== undefined) refuseRunning(after, is.uuid);

@@ -25,6 +25,8 @@ const guestNic = z.object({
 
 export const guest_settings = z.object({
   hvparams: is.params,
+  /** The sender's level, which tells a removed parameter from one that it cannot have. Absent up to 0.2.0. */
+  feature_level: z.exactOptional(is.ordinal),
   beparams: is.params,
   /** The name of the instance's project, or null. */
   project: z.nullable(is.name),
@@ -37,6 +39,7 @@ export function guestSettings(state: Pick<TableReader, 'get'>, instance: Instanc
   const cluster = state.get('cluster', cluster_key)!;
   return {
     hvparams: fillHvParams(cluster, instance),
+    feature_level: cluster.feature_level,
     beparams: { ...fillBeParams(cluster, instance) },
     project: instance.project ?? null,
     nics: instance.nics.map(({ slot, network, nicparams }) => {

@@ -32,7 +32,7 @@ export function applyCommand(draft: Draft, command: Command, depth = 0): unknown
   const value = applyWith(applyPart, draft, command, depth);
   attachMissingGroups({ before, after: draft }, command.time);
   enforceProjects({ before, after: draft }, command);
-  enforceSites({ before, after: draft });
+  enforceSites({ before, after: draft }, command.time);
   return value;
 }
 

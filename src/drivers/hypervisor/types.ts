@@ -120,6 +120,8 @@ export interface GuestSpec {
    * guest has a real model instead.
    */
   readonly group_cpus?: readonly CpuSupport[];
+  /** The VM generation ID, which the guest sees if it has the device. A migration must keep it. */
+  readonly generation_id?: string;
   readonly helper?: Helper;
   /**
    * The contents of the cloud-init volume. They are included only when the specification is sent to the

@@ -9,8 +9,10 @@ import { hash, randomBytes } from 'node:crypto';
 import { globSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { bootSector } from '../../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
 import { imageNames } from '../../cluster/image-names.ts';
 import { type Lab, rows, sleep, submitAndWait, waitForJob, waitUntil } from '../../cluster/support.ts';
+import { generationIdOf } from '../support/generation-id.ts';
 import { backUp, moreRecords, skein } from '../support/record-backups.ts';
 import { withTwoSites } from '../support/two-sites.ts';
 import { restored, sumsOf } from './rounds/kinds.ts';
@@ -123,4 +125,41 @@ test('the last transfer of a switch uses bitmaps on storage that cannot prove th
   const seed = await waitUntil(async () => (await replicasAt(prod))[0]!.points[0], 'the saved disks');
   const last = (await replicasAt(dr))[0]!.points.at(-1)!;
   assert.equal(sumsOf(await restored(dr, 'web', last.id)), sumsOf(await restored(prod, 'web', seed.id)));
+});
+
+test('the VM generation ID changes with older or copied disks, and only then', async (t) => {
+  const { prod, dr } = await withTwoSites(t, { nodes: 2, hypervisor: 'kvm', lease: 'default' });
+  await skein(prod, `backup target add vault ${prod.dir}/vault --shared`);
+  await skein(
+    prod,
+    'instance add -t sharedfile -s 1 -n n1 -B memory=16m -H vmgenid=true --no-nics --no-install --no-start web',
+  );
+  await writeAt((await diskPaths(prod, 'web'))[0]!, bootSector('login: ', 'tick'), 0);
+  const seen: string[] = [];
+  async function isNewAfter(lab: Lab, name: string, ...lines: readonly string[]): Promise<void> {
+    for (const line of [...lines, `instance startup ${name}`]) await skein(lab, line);
+    const id = await generationIdOf(lab, name);
+    assert.ok(!seen.includes(id), `the ID is not new after ${lines.at(-1)}`);
+    seen.push(id);
+  }
+  await isNewAfter(prod, 'web');
+  assert.match(await skein(prod, 'instance info web'), new RegExp(`Generation ID:? +${seen[0]}`));
+  for (const line of [
+    'instance migrate -f -n n2 web',
+    'snapshot create web first',
+    'backup create --target vault web',
+    'instance reboot --type full --shutdown-timeout 0 web',
+    'instance failover -f --shutdown-timeout 0 -n n1 web',
+  ]) {
+    await skein(prod, line);
+    assert.equal(await generationIdOf(prod, 'web'), seen[0], line);
+  }
+  const stop = 'instance shutdown --timeout 0 web';
+  await isNewAfter(prod, 'web', stop, 'snapshot rollback -f web first');
+  await isNewAfter(prod, 'web', stop, 'backup restore -f --target vault web');
+  await isNewAfter(prod, 'copy', 'backup restore --target vault --as copy web');
+  await isNewAfter(prod, 'clone', 'instance clone web clone');
+  await skein(prod, 'replication add --to dr --instances web --every 1h');
+  await skein(prod, 'replication run');
+  await isNewAfter(dr, 'web', 'site promote -f prod web');
 });

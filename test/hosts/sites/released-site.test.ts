@@ -15,6 +15,7 @@ import { type CleanUp, killAgent, submitAndWait, waitUntil } from '../../cluster
 import { guestProcesses } from '../../cluster/support-guest.ts';
 import { whyNoRelease } from '../../cluster/support-old-keeper.ts';
 import { buildRelease, level_4_release } from '../../cluster/support-upgrade.ts';
+import { generationIdOf } from '../support/generation-id.ts';
 import { moreRecords, skein } from '../support/record-backups.ts';
 import type { SiteName } from '../support/site-relay.ts';
 import { type TwoSites, withTwoSites } from '../support/two-sites.ts';
@@ -83,6 +84,7 @@ async function assertStatus(sites: MixedSites, primary: SiteName, name: string):
 async function replicate(sites: MixedSites, from: SiteName, name: string): Promise<void> {
   const [{ relay }, to] = [sites, other(from)];
   await addTwoDiskGuest(sites[from], name, `-t file -n n1 --tags ${name}`, bulk);
+  if (from === 'dr') await sites.run(from, `instance modify -H vmgenid=true ${name}`);
   const until_bytes = relay.bytes[to] + (4 << 20);
   const points = async () => (await replicasAt(sites[to])).find((each) => each.name === name)!.points;
   relay.mbit = 16;
@@ -131,6 +133,8 @@ async function switchAndReturn(sites: MixedSites, home: SiteName, name: string):
     assert.ok(assertOneInstant(arrived.slice(0, 2)) >= acknowledged);
     await assertStatus(sites, other(from), name);
   }
+  // The old release does not know the parameter, which the guest must have again at home.
+  if (home === 'dr') await generationIdOf(sites.dr, name);
 }
 
 async function promoteAndRelease(sites: MixedSites, from: SiteName, name: string): Promise<void> {

@@ -9,6 +9,8 @@ import { type DiskLimits, limitsIn } from '../../../config/disks/disk-limits.ts'
 import { pausesOnError } from '../../../config/disks/switched.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
+import { generationId } from '../../../config/instances/generation-id.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { CpuSupport, Instance, Network } from '../../../config/model.ts';
 import { ratesIn } from '../../../config/networks/nic-rates.ts';
 import { fillBeParams, fillHvParams, fillNicParams, paramsOfDisk } from '../../../config/params.ts';
@@ -119,6 +121,9 @@ export function guestSpec(
     nics: nicSpecs(state, instance, instance.owner.node),
     tags: instance.tags,
     protected: instance.guarded,
+    ...(levelHas(cluster.feature_level, 'a VM generation ID') && {
+      generation_id: generationId(cluster, instance),
+    }),
     ...(cluster.uid_pool && { uid_pool: cluster.uid_pool }),
     ...exclusiveOn(state, instance, instance.owner.node),
   };

@@ -26,7 +26,12 @@ import {
   recordedSettings,
 } from '../instance/create/create-params.ts';
 import type { FillTarget } from '../instance/create/data-source.ts';
-import { createInstance, instanceCreate, withBackupDefaults } from '../instance/create/instance-create.ts';
+import {
+  createInstance,
+  instanceCreate,
+  warnOfNewer,
+  withBackupDefaults,
+} from '../instance/create/instance-create.ts';
 import { withFreeAddresses } from './restore-addresses.ts';
 import { hostSettings } from './restore-checks.ts';
 import { withoutLocalVnc } from './restore-console.ts';
@@ -242,6 +247,7 @@ export async function createFromBackup(
       'warning',
     );
   for (const warning of droppedTagWarnings(settings.tags, given)) await ctx.log(warning, 'warning');
+  await warnOfNewer(ctx, settings);
   const lost = same_cluster ? [] : Object.keys(osparams_private);
   if (lost.length > 0)
     await ctx.log(

@@ -266,3 +266,14 @@ test('pruning leaves the unreadable backups of a removed instance alone', async 
   );
   assert.equal(called(world, 'backup.delete'), false);
 });
+
+test('a cluster below level 6 restores a newer backup, and names the parameters that it leaves out', async () => {
+  const world = newWorld();
+  world.apply({ type: 'cluster-set', time: 1, changes: { enabled_hypervisors: ['kvm'], feature_level: 5 } });
+  const found = saved({ hypervisor: 'kvm', hvparams: { vmgenid: true, nic_type: 'e1000' } });
+  assert.match(
+    await run(world, { ...restore, new_name: 'copy' }, { 'backup.find': found }),
+    /^success.*feature level: vmgenid/,
+  );
+  assert.equal(named(world, 'copy').hvparams['nic_type'], 'e1000');
+});

@@ -14,6 +14,7 @@ import {
   withAccelerator,
   wordsOf,
 } from '../../../../config/hypervisors/kvm-extra.ts';
+import { hasGenerationId } from '../../../../config/hypervisors/kvm-generation-id.ts';
 import { isUrl } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../../types.ts';
 import { openingNode } from '../disks/emulated-fua.ts';
@@ -304,6 +305,10 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
   ];
 }
 
+/** The device takes no PCI slot. Only a trial start has no ID, and lets QEMU choose one. */
+const generationDevice = ({ hvparams, generation_id = 'auto' }: GuestSpec): readonly string[] =>
+  hasGenerationId(hvparams) ? ['-device', `vmgenid,guid=${generation_id}`] : [];
+
 /** QEMU's argument list for a guest whose parameters were validated. */
 export function kvmArguments(input: KvmArguments): readonly string[] {
   const { qemu, guest } = input;
@@ -324,6 +329,7 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     flag(guest.hvparams, 'use_localtime', false) ? 'base=localtime' : 'base=utc',
     ...(str(guest.hvparams, 'reboot_behavior', 'reboot') === 'exit' ? ['-no-reboot'] : []),
     ...kernel(input),
+    ...generationDevice(guest),
     ...channels(input),
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
     ...(likeGaneti(guest.hvparams) ? ganetiDevices(attached) : namedDevices(attached)),

@@ -5,6 +5,8 @@ import { toGanetiTemplate, volumePath } from '../../../../config/disk-templates.
 import { comparisonProblem, lastCompared } from '../../../../config/disks/comparisons.ts';
 import { stateDisks } from '../../../../config/disks/state-disks.ts';
 import { rolesInUse } from '../../../../config/hypervisors/kvm-firmware.ts';
+import { hasGenerationId } from '../../../../config/hypervisors/kvm-generation-id.ts';
+import { generationId } from '../../../../config/instances/generation-id.ts';
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import { addressesOf } from '../../../../config/networks/pool.ts';
 import { attachmentOf, preferredAddress } from '../../../../config/networks/way-out.ts';
@@ -456,6 +458,14 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'number',
     'Boot number of the primary node when the instance was assigned to it',
     ({ instance }) => instance.owner.boot,
+  ),
+  field(
+    'generation_id',
+    'GenerationID',
+    'text',
+    'VM generation ID that the guest gets when it starts (needs vmgenid)',
+    ({ context, instance, hvparams }) =>
+      hasGenerationId(hvparams) ? generationId(context.cluster, instance) : null,
   ),
 ];
 

@@ -5,6 +5,7 @@
  */
 
 import { volumeSpec } from '../../../../config/disks/volume.ts';
+import { newer_note, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { backupEnv, instanceHooks, paramEnv } from '../../../hooks/declare-hooks.ts';
@@ -113,6 +114,7 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
   const node = instance.primary_node;
   const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
   if (open_screen) await ctx.log(open_screen, 'warning');
+  if (found) await warnOfNewer(ctx, found.backup);
   for (const text of replacedNicWarnings(found?.backup.nics ?? [], instance.nics))
     await ctx.log(text, 'warning');
   const trunk = trunkWarning(ctx.state, instance, instance.nics);
@@ -211,6 +213,12 @@ async function install(
   }
 }
 
+/** Names the parameters that {@link withBackupDefaults} leaves out. */
+export async function warnOfNewer(ctx: RunContext, backup: FoundBackup['backup']): Promise<void> {
+  const { lost } = withoutNewer(backup.hypervisor, backup.hvparams, clusterOf(ctx.state).feature_level);
+  if (lost.length > 0) await ctx.log(`${newer_note}: ${lost.join(', ')}`, 'warning');
+}
+
 /** Settings that the request leaves out come from the backup. */
 export function withBackupDefaults(
   ctx: RunContext,
@@ -219,12 +227,13 @@ export function withBackupDefaults(
 ): CreateParams {
   if (asked.commit) return intoReserved(ctx.state, asked, backup);
   const { os, disk_template, hypervisor } = backup;
+  const usable = withoutNewer(hypervisor, backup.hvparams, clusterOf(ctx.state).feature_level);
   return {
     ...asked,
     disk_template: asked.disk_template ?? (disk_template || null),
     hypervisor: asked.hypervisor ?? hypervisor,
     os_type: asked.os_type ?? (os === '' ? null : os),
-    hvparams: { ...backup.hvparams, ...asked.hvparams },
+    hvparams: { ...usable.hvparams, ...asked.hvparams },
     beparams: { ...backup.beparams, ...asked.beparams },
     osparams: { ...backup.osparams, ...asked.osparams },
     osparams_private: { ...backup.osparams_private, ...asked.osparams_private },

@@ -4,6 +4,7 @@
  */
 
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import { newer_note } from '../../../../config/hypervisors/newer-parameters.ts';
 import type { Params } from '../../../../config/model.ts';
 
 /**
@@ -14,6 +15,7 @@ export const notes = {
   tags: 'tags for placement and repair are not replicated',
   host: 'it has the values of its own site for these host settings',
   renamed: 'it keeps its own name, although the primary site calls it',
+  newer: newer_note,
   unchecked: 'its start was not checked',
 } as const;
 

@@ -8,7 +8,8 @@ import type { StateView } from '../../../../config/api.ts';
 import { findByIdentity } from '../../../../config/backups/backup-owner.ts';
 import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
 import { isSafeValue, parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
-import { hypervisorTraits, withoutDispensable } from '../../../../config/hypervisors/index.ts';
+import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import { newerParameters, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
 import { valueProblem } from '../../../../config/hypervisors/parameter.ts';
 import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
@@ -104,12 +105,16 @@ function paramsOf(
     !filled['cdrom_image_path'] && { boot_order: 'disk' };
   if (from_disk)
     scene.warn('it has boot_order=disk instead of cdrom, because CD-ROM images are not replicated');
-  const usable = withoutDispensable(hypervisor, guest.hvparams, cluster.feature_level);
-  const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...usable, ...from_disk }));
+  const usable = withoutNewer(hypervisor, guest.hvparams, cluster.feature_level);
+  if (usable.lost.length > 0) scene.warn(`${notes.newer}: ${usable.lost.join(', ')}`);
+  // An instance that returns from an older site keeps the parameters which that site has left out.
+  const unknown_there = newerParameters(hypervisor, guest.feature_level);
+  const known_there = hv_names.filter((name) => !unknown_there.includes(name));
+  const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...usable.hvparams, ...from_disk }));
   checkValues(hypervisor, sent_hv);
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
   return {
-    hvparams: merged(hv_names, sent_hv, own.hvparams, filled),
+    hvparams: merged(known_there, sent_hv, own.hvparams, filled),
     beparams: merged(guest_beparams, sent_be, own.beparams, { ...fillBeParams(cluster, own) }),
     osparams: merged(os_names, only(os_names, osparams), own.osparams, own.osparams),
   };

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { covers } from '../../../../config/backups/backup-coverage.ts';
-import type { OpInput } from '../../../../config/model.ts';
+import { generationId } from '../../../../config/instances/generation-id.ts';
+import type { OpInput, Params } from '../../../../config/model.ts';
 import { expiredPoints, needsReceive } from '../../../../config/sites/standby.ts';
 import { blocksDowngrade } from '../../../../config/snapshots/commands.ts';
 import { planSnapshotVolume } from '../../../../config/snapshots/snapshots.ts';
@@ -28,6 +29,7 @@ import {
 } from '../../../testing/standby-scenarios.ts';
 import { NodeCallError } from '../../../types.ts';
 import { opcodes } from '../../registry.ts';
+import { isDifference } from './differences.ts';
 import { guardStandby } from './guard.ts';
 
 function world(t: TestContext, prepare: (w: FakeWorld) => void = addStandby, hooks: Hooks = {}): FakeWorld {
@@ -406,3 +408,36 @@ for (const [disk_template, method, detached] of [
     });
     assert.equal(w.state.find('instances', 'name copy')[0]?.disks.length, 2, String(cloned));
   });
+
+test('a promotion changes the VM generation ID, although it writes nothing', (t) => {
+  const w = world(t);
+  const before = generationId({ uuid: '' }, web(w)!);
+  w.apply({
+    type: 'replica-promote',
+    time: 1,
+    instance: 'inst-web',
+    point: replicaOf(w).applied,
+    start: true,
+  });
+  assert.notEqual(generationId({ uuid: '' }, web(w)!), before);
+});
+
+test('parameters of level 6 do not stop the replication to an older site, and survive the way back', async (t) => {
+  const w = world(t, addProd);
+  let points = 0;
+  async function received(hvparams: Params, sender: { feature_level?: number }): Promise<unknown> {
+    const nics = [{ link: 'br0', groups: [], source_check: false }];
+    const guest = { hvparams, beparams: {}, project: null, nics, ...sender };
+    deliver(w, ++points, { hypervisor: 'kvm' }, { guest });
+    assert.equal(await runOp(w, receive), pointNumber(points));
+    return web(w)!.hvparams['vmgenid'];
+  }
+  w.apply({ type: 'cluster-set', time: 1, changes: { enabled_hypervisors: ['kvm'], feature_level: 5 } });
+  assert.equal(await received({ vmgenid: true, pvpanic: true }, { feature_level: 6 }), undefined);
+  assert.ok(replicaOf(w).warnings!.some((text) => /level: vmgenid$/.test(text) && !isDifference(text)));
+  w.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 6 } });
+  assert.equal(await received({ vmgenid: true }, { feature_level: 6 }), true);
+  assert.equal(await received({}, {}), true);
+  assert.equal(await received({}, { feature_level: 5 }), true);
+  assert.equal(await received({}, { feature_level: 6 }), undefined);
+});
