@@ -13,6 +13,7 @@ import {
 } from './defaults.ts';
 import { disk_roles } from './disks/state-disks.ts';
 import { default_hvparams } from './hypervisors/index.ts';
+import { hasProfile, profile_defaults, withPinnedMachine } from './hypervisors/kvm-profile.ts';
 import { cluster_key } from './keys.ts';
 import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
 import { bmcUrl } from './nodes/bmc.ts';
@@ -28,15 +29,16 @@ export function osBase(os: string): string {
 }
 
 /**
- * Returns an instance's hypervisor parameters. The layers are: built-in defaults, cluster, OS, OS variant,
- * instance.
+ * Returns an instance's hypervisor parameters. The layers are: built-in defaults, hardware profile, cluster,
+ * OS, OS variant, instance.
  */
 export function fillHvParams(cluster: HvDefaults, instance: HvUser): Params {
-  const filled: Record<string, Params[string]> = Object.assign({}, ...hvLayers(cluster, instance));
+  const layers = hvLayers(cluster, instance);
+  const filled: Record<string, Params[string]> = Object.assign({}, ...layers);
   // The firmware parameters are only inherited when the instance is created, because an installed guest might
   // not boot with another firmware.
   for (const name of disk_roles) if (!(name in instance.hvparams)) delete filled[name];
-  return filled;
+  return hasProfile(filled) ? withPinnedMachine(filled, layers) : filled;
 }
 
 /** Returns the hypervisor parameters that the instance would inherit if it were created now. */
@@ -46,7 +48,7 @@ export function inheritedHvParams(cluster: HvDefaults, instance: HvUser): Params
 
 /**
  * Returns one value of {@link fillHvParams} more cheaply, for loops over all instances. Do not use it for
- * `uefi`, `secure_boot` and `tpm`, which are not inherited.
+ * `uefi`, `secure_boot` and `tpm`, which are not inherited, or for `machine_version`.
  */
 export function fillHvParam(cluster: HvDefaults, instance: HvUser, name: string): Params[string] | undefined {
   return hvLayers(cluster, instance).findLast((layer) => layer?.[name] !== undefined)?.[name];
@@ -59,12 +61,17 @@ function hvLayers(
   cluster: HvDefaults,
   { hypervisor, os, hvparams }: HvUser,
 ): readonly (Params | undefined)[] {
-  return [
-    default_hvparams[hypervisor],
+  const given = [
     cluster.hvparams[hypervisor],
     cluster.os_hvp[osBase(os)]?.[hypervisor],
     cluster.os_hvp[os]?.[hypervisor],
     hvparams,
+  ];
+  const profile = given.findLast((layer) => layer?.['hardware_profile'] !== undefined);
+  return [
+    default_hvparams[hypervisor],
+    profile && hasProfile(profile) ? profile_defaults : undefined,
+    ...given,
   ];
 }
 

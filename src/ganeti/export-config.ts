@@ -167,6 +167,7 @@ export function splitHvParams({ hypervisor, hvparams }: ExportConfig): readonly 
   const known = traits?.toGaneti?.(hvparams) ?? hvparams;
   const isTheirs = ([key]: readonly [string, unknown]): boolean =>
     Object.hasOwn(known, key) &&
+    hvparams[key] !== null &&
     traits?.params[key]?.level === undefined &&
     !traits?.params[key]?.choice_levels?.has(hvparams[key]!) &&
     !cluster_wide.includes(key);

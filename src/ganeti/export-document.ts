@@ -161,6 +161,8 @@ function hvParamsThere(hypervisor: string, params: Params, about: string, notes:
     notes.add(about, `hypervisor parameter ${name} is not exported: Ganeti has no such parameter`);
   const kept = Object.fromEntries(Object.entries(params).filter(([name]) => !left_out.includes(name)));
   for (const [name, value] of Object.entries(kept)) {
+    // Ganeti needs a value where a hardware profile leaves the choice to the host.
+    if (value === null) kept[name] = table[name]?.default ?? null;
     if (!table[name]?.choice_levels?.has(value)) continue;
     kept[name] = table[name].default;
     notes.add(

@@ -4,7 +4,9 @@
  */
 import { isTakenInPlace } from '../config/disk-templates.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
+import { keptProfile } from '../config/hypervisors/kvm-profile.ts';
 import type { Node, Params } from '../config/model.ts';
+import { fillHvParams } from '../config/params.ts';
 import { type TakenDisks, takeDisks } from './disks.ts';
 import type { GanetiDocument, GanetiInstance } from './document.ts';
 import { takePrivateParams } from './parameters.ts';
@@ -96,7 +98,7 @@ export function inOrder({ instances, nodes }: GanetiDocument): readonly GanetiIn
 
 /** Returns the command that adds the instance, or a message that says why the instance cannot be imported. */
 export function additionOf(
-  { document, notes }: Planning,
+  { document, present, notes }: Planning,
   given: GanetiInstance,
   node: Node | undefined,
   disks: TakenDisks | string,
@@ -106,7 +108,10 @@ export function additionOf(
     return `it uses the hypervisor ${given.hypervisor}, which is not supported`;
   if (node === undefined)
     return `its node ${document.nodes[given.primary_node]?.name ?? ''} has not joined this cluster yet`;
-  return typeof disks === 'string' ? disks : takeInstance(document, given, node, disks, notes);
+  if (typeof disks === 'string') return disks;
+  const { instance, ...addition } = takeInstance(document, given, node, disks, notes);
+  const hvparams = { ...instance.hvparams, ...keptProfile({}, fillHvParams(present.cluster, instance)) };
+  return { ...addition, instance: { ...instance, hvparams } };
 }
 
 /**

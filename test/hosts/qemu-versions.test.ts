@@ -12,6 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { findProgram, requireProgram } from '../../src/drivers/process/program-path.ts';
 import { withHookedLab } from '../cluster/jobs-support.ts';
 import { cli, cliOk, rowOf, waitUntil } from '../cluster/support.ts';
+import { addGuest, countedOn, countOnConsole, runInGuest } from '../cluster/support-guest.ts';
 import { debianMirror, programDirectory, qemu10Programs } from './qemu10.ts';
 
 type Hosts = 'QEMU 10' | 'QEMU 7.2 to 10';
@@ -136,4 +137,59 @@ esac
   await run('instance', 'modify', '-H', 'machine_version=pc-i440fx-10.0', 'web');
   await run('instance', 'failover', '-f', '--shutdown-timeout', '0', 'web');
   assert.equal((await web())['pnode'], 'n3');
+});
+
+test('guests with the hardware profile are copied, changed and migrated on both versions', {
+  skip: skip || (!has_7_2 && 'needs QEMU 7.2 on this machine, as on Debian 12'),
+}, async (t) => {
+  const dir = programDirectory(t);
+  const script = `#!/bin/sh
+case "$*" in
+  *[/-]n3/*) exec '${qemu10Programs(mirror!)}/qemu-system-x86_64' "$@" ;;
+  *) exec '${own_qemu}' "$@" ;;
+esac
+`;
+  writeFileSync(join(dir, 'qemu-system-x86_64'), script, { mode: 0o755 });
+  const env = { PATH: `${dir}:${process.env['PATH']}` };
+  const lab = await withHookedLab(t, { hypervisor: 'kvm', lease: 'default' }, env);
+  const run = (line: string) => cliOk(lab, 'n1', line.split(' '), { timeout_ms: 120_000 });
+  const inGuest = (command: string) => runInGuest(lab, 'n1', 'web', command);
+  const shows = (name: string, text: RegExp) =>
+    waitUntil(async () => text.test(await run(`instance info ${name}`)), `${name} to have ${text}`);
+  await run('cluster modify -H kvm:hardware_profile=tuned-1');
+  await run(`backup target add vault ${lab.dir}/vault --node n1`);
+  await addGuest(lab, 'n1', 'web', 'n2', { template: 'file' });
+
+  // This one boots on the newer QEMU.
+  const windows = 'machine_version=q35,disk_type=sata,hyperv=true,use_localtime=true';
+  await run(`instance add -t sharedfile -s 1m --no-install -B memory=32m,vcpus=2 -H ${windows} -n n3 q35`);
+  await run('instance startup q35');
+  await run('instance migrate -f -n n2 q35');
+  await shows('q35', /pc-q35-7\.2.*Queues per NIC: +2/s);
+  await run('instance shutdown --timeout 0 q35');
+
+  await countOnConsole(lab, 'n1', 'web', 1);
+  // The running guest must keep its hardware.
+  await run('instance modify -H virtio_rng=false,free_page_reporting=false,virtio_net_queues=3 web');
+  for (const [threads, disk, target] of [
+    [0, 'vdb', 'n3'],
+    [1, 'vdc', 'n2'],
+  ] as const) {
+    await shows('web', new RegExp(`virtio_rng, free_page_reporting.*I/O threads: +${threads}`, 's'));
+    await run('instance modify --disk add:size=4m,total-iops=500 web');
+    await run(`instance grow-disk web ${threads + 1} 4m`);
+    const grown = `until grep -qs 16384 /sys/block/${disk}/size; do sleep 0.2; done`;
+    await inGuest(`${grown}; echo ${disk} >/dev/${disk}; sync`);
+    await run('backup create web');
+    await run(`snapshot create web with-${disk}`);
+    if (threads > 0) {
+      await run('snapshot remove -f web with-vdb with-vdc');
+      await run('instance modify --disk 1:remove web');
+    }
+    await run(`instance migrate -f -n ${target} web`);
+    assert.match(await inGuest(`head -n 1 /dev/${disk}`), new RegExp(`^${disk}$`, 'm'));
+    countedOn(lab, target, 'web');
+  }
+  await shows('web', /I\/O threads: +0/);
+  await run('backup verify web');
 });

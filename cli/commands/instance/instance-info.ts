@@ -100,6 +100,31 @@ const space_texts: Readonly<Record<string, string>> = {
   nothing: 'no',
 };
 
+function diskAccess(row: Row, uuid: unknown): string {
+  const disk = list(record(row.oper_hardware).disks)
+    .map(record)
+    .find((each) => each.uuid === uuid);
+  if (disk === undefined) return '';
+  return joined([
+    disk.direct ? 'direct' : "through the host's cache",
+    `aio=${disk.aio}`,
+    disk.discard ? 'discard=unmap' : '',
+  ]);
+}
+
+function hardware(row: Row): readonly Fact[] {
+  const running = record(row.oper_hardware);
+  const configured = String(record(row.hvparams).hardware_profile ?? '');
+  return [
+    ['Hardware profile', configured && withCurrent(configured, String(running.profile ?? ''))],
+    ['Machine type', running.machine],
+    ['Features', joined(list(running.features))],
+    ['Queues per NIC', running.nic_queues],
+    ['I/O threads', running.io_threads],
+    ['Warning', running.warning],
+  ];
+}
+
 function disks(row: Row): readonly Fact[] {
   const each = list(row['disk.sizes']).flatMap((mib, at): readonly Fact[] => {
     const of = (field: string): unknown => list(row[`disk.${field}`])[at];
@@ -114,6 +139,7 @@ function disks(row: Row): readonly Fact[] {
       ],
       ['  Path', of('paths')],
       ['  UUID', of('uuids')],
+      ['  Access', diskAccess(row, of('uuids'))],
       ['  Write path', of('write_paths')],
       ['  Frees space', space_texts[String(of('space_freed_by'))]],
       ['  Parameters', assignments(own)],
@@ -166,6 +192,7 @@ export function instanceInfoLines(row: Row): readonly string[] {
       ['Exclusive CPUs', row.exclusive_cpus],
       ['NUMA node', joined(list(row.numa_nodes).map(String))],
       ['CPU model', row.oper_cpu_type],
+      ...hardware(row),
       ['Console port', row.network_port],
     ]),
     // Show only the parameters set on this instance. KVM has about sixty, and all of them would scroll the

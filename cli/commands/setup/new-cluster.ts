@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import { setup_templates, templateOf, usesDrbd } from '../../../src/config/disk-templates.ts';
 import { hypervisorHas } from '../../../src/config/hypervisors/index.ts';
+import { newest_profile } from '../../../src/config/hypervisors/kvm-profile.ts';
 import type { IPolicy } from '../../../src/config/model.ts';
 import { default_host_settings } from '../../../src/node/base/api/api-data.ts';
 import { canonicalDir } from '../../lab/layout.ts';
@@ -16,7 +17,7 @@ const gib = 1024;
 const tib = 1024 * gib;
 
 const beparams = { minmem: 2 * gib, maxmem: 2 * gib, vcpus: 2 };
-const qemu_params = { use_guest_agent: true, disk_discard: 'unmap' };
+const qemu_params = { use_guest_agent: true, disk_discard: 'unmap', hardware_profile: newest_profile };
 
 const ipolicy: Partial<IPolicy> = {
   minmax: [

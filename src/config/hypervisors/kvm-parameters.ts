@@ -8,6 +8,7 @@ import { cpu_mask_grammar, parseCpuMask } from './cpu-mask.ts';
 import { extraWords, splitAtSpaces } from './kvm-extra.ts';
 import { firmware_parameters } from './kvm-firmware.ts';
 import { hotplug_parameters } from './kvm-hotplug.ts';
+import { profile_parameters } from './kvm-profile.ts';
 import {
   default_downtime_ms,
   isUrl,
@@ -273,6 +274,7 @@ export const kvm_parameters: ParameterTable = {
     'PCI slots reserved for devices other than disks and NICs',
   ),
   ...hotplug_parameters,
+  ...profile_parameters,
   mem_path: parameter('host', path, '', 'Directory that backs guest memory, such as /dev/hugepages'),
   migration_bandwidth: parameter(
     'host',

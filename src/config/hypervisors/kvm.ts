@@ -38,7 +38,8 @@ export function kvmParameterConflict(params: Params): Conflict | null {
   if (['multifd', 'postcopy-ram'].every((each) => String(params['migration_caps']).includes(each)))
     return conflict(params, 'migration_caps', 'may contain only one of multifd and postcopy-ram');
   const on_sata = ['disk_type', 'cdrom_disk_type'].find((name) => params[name] === 'sata');
-  const needs_pci = on_sata ?? (params['watchdog'] === true ? 'watchdog' : undefined);
+  const needs_pci =
+    on_sata ?? ['watchdog', 'virtio_rng', 'free_page_reporting'].find((name) => params[name] === true);
   if (needs_pci && !isPc(params)) return conflict(params, needs_pci, 'requires the machine type pc or q35');
   const privileged = isSandboxed(params) ? needsRoot(params) : null;
   if (privileged)

@@ -45,6 +45,11 @@ export interface GuestDisk {
   readonly slot?: number;
   readonly limits?: DiskLimits;
   /**
+   * Set by the hypervisor if the hardware profile bypasses this host's page cache for the volume. With
+   * `native`, it also uses Linux AIO.
+   */
+  readonly access?: 'direct' | 'native';
+  /**
    * Set for a disk that holds UEFI variables or TPM state. The guest does not see it as a disk, so it has no
    * place on a bus.
    */
@@ -95,6 +100,8 @@ export interface GuestSpec {
   readonly memory_modules?: readonly MemoryModule[];
   /** Set by the hypervisor once SCSI disks were hotplugged: the SCSI ID of the first CD-ROM. */
   readonly first_cdrom_id?: number;
+  /** The number of I/O threads on this host, set by the hypervisor. */
+  readonly io_threads?: number;
   /**
    * The balloon's target, or undefined if none was ever set. If a guest is started with a target, it is
    * applied before the guest runs.
@@ -658,6 +665,26 @@ export interface GuestDetails {
   readonly addresses: readonly string[] | null;
   /** Absent if cloud-init has printed nothing on this host. */
   readonly boot?: BootReport;
+  /** Releases up to 0.2.0 do not send it. */
+  readonly hardware?: RunningHardware;
+}
+
+/** What a running guest has of the hardware that a profile can choose. */
+export interface RunningHardware {
+  readonly profile: string;
+  readonly machine: string;
+  /** The names of the boolean hypervisor parameters that are in effect. */
+  readonly features: readonly string[];
+  readonly nic_queues: number;
+  readonly io_threads: number;
+  readonly disks: readonly {
+    readonly uuid: string;
+    readonly direct: boolean;
+    readonly aio: string;
+    readonly discard: boolean;
+  }[];
+  /** Says which parameter is ignored on this host, and why. */
+  readonly warning: string | null;
 }
 
 /** What cloud-init has printed on a guest's serial console during its last boot. It is not verified. */

@@ -23,7 +23,14 @@ export const lookups = {
   statfs: (path: string) =>
     fs
       .statfs(path)
-      .then(({ bsize, blocks, bavail, files, ffree }) => ({ bsize, blocks, bavail, files, ffree })),
+      .then(({ type, bsize, blocks, bavail, files, ffree }) => ({
+        type,
+        bsize,
+        blocks,
+        bavail,
+        files,
+        ffree,
+      })),
   realpath: (path: string) => fs.realpath(path),
   readdir: async (path: string) =>
     (await fs.readdir(path, { withFileTypes: true })).map((entry) => ({

@@ -1,5 +1,6 @@
 /** Installing, renaming and removing instances, and the image catalog. */
 import { join } from 'node:path';
+import { newest_profile } from '../../../src/config/hypervisors/kvm-profile.ts';
 import { os_image_param, os_iso_param } from '../../../src/config/instances/os-parameters.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { checkInstance } from '../checks/disks.ts';
@@ -27,6 +28,16 @@ interface Plan {
   readonly contents: readonly Content[];
 }
 
+/** Most guests have the hardware profile. It gives mirrored disks no I/O threads, so some ask for them. */
+const hardware = [
+  {},
+  { hardware_profile: newest_profile },
+  { hardware_profile: newest_profile },
+  { hardware_profile: newest_profile },
+  { hardware_profile: newest_profile, disk_iothreads: 1 },
+  { hardware_profile: newest_profile, disk_iothreads: 2 },
+];
+
 export function plan(
   walk: Walk,
   data: Buffer,
@@ -48,6 +59,7 @@ export function plan(
     beparams: { memory: 16 },
     ...placement(walk),
     ...params,
+    hvparams: { ...dice.pick(hardware), ...(params['hvparams'] as object | undefined) },
   };
   return { name, op, contents: sizes.map((size, at) => (at === 0 ? fresh(data, size) : blank(size))) };
 }

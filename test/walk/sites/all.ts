@@ -7,7 +7,7 @@ import { whyNoShiftedClock } from '../../hosts/support/shifted-clock.ts';
 import { whyNoUmlHosts } from '../../hosts/support/uml-hosts.ts';
 import type { OpenSite } from '../site.ts';
 import { openFiles, openFilesWithStall } from './files.ts';
-import { openMirror, whyNoMixedQemu } from './mirror.ts';
+import { openMirror, openMixed, whyNoMixedQemu } from './mirror.ts';
 import { openPaired } from './paired.ts';
 import { openRbd, prepareRbd } from './rbd.ts';
 import { openDrbd, openPlain } from './uml.ts';
@@ -37,6 +37,7 @@ export const sites = {
     rounds_per_s: 16,
   },
   mirror: { prepare: async () => (await whyNoLab()) || whyNoMixedQemu(), open: openMirror, rounds_per_s: 16 },
+  mixed: { prepare: async () => (await whyNoLab()) || whyNoMixedQemu(), open: openMixed, rounds_per_s: 16 },
   paired: { prepare: whyNoLab, open: openPaired, rounds_per_s: 16 },
   plain: { prepare: async () => (await whyNoLab()) || whyNoUmlHosts(), open: openPlain, rounds_per_s: 2 },
   drbd: { prepare: async () => (await whyNoLab()) || whyNoDrbd(), open: openDrbd, rounds_per_s: 2 },

@@ -49,6 +49,7 @@ import {
 } from './migration/migration-features.ts';
 import { createSentGuests } from './migration/sent-guests.ts';
 import { createPoolUsers } from './pool-users.ts';
+import { createHardwareChoice, type HardwareChoice } from './profile/hardware-choice.ts';
 import { createKvmRemains } from './remains.ts';
 import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
@@ -129,7 +130,12 @@ async function capabilities(choice: QemuChoice, networks: Networks): Promise<Cap
 }
 
 /** Builds the driver's methods that check what this host could run. None of them affects a guest. */
-function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuModels): HostChecks {
+function hostChecks(
+  options: KvmDriverOptions,
+  choice: QemuChoice,
+  models: CpuModels,
+  hardware: HardwareChoice,
+): HostChecks {
   const checkPlatform = createPlatformCheck(options.run_dir);
   return {
     capabilities: () => capabilities(choice, options.network),
@@ -161,7 +167,7 @@ function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuMo
     async dryStart(guest) {
       await checkFiles({ ...withHardware(guest), disks: [] });
       screenAddress(guest.hvparams);
-      return await dryStart(choice, await models.decide(guest));
+      return await dryStart(choice, await models.decide(await hardware.forBoot(guest)));
     },
   };
 }
@@ -206,6 +212,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const guests = new GuestProcesses(run_dir, options.keeper, hangs);
   const choice = createQemuChoice(run_dir, options.accel ?? 'auto', options.emulation_allowed);
   const models = createCpuModels(run_dir, choice, onWarning);
+  const hardware = createHardwareChoice(run_dir, onWarning);
   const cpus = createCpuBinding({ onWarning, running: () => claims(guests) });
   const users = createPoolUsers(async () => (await claims(guests)).map(({ uid }) => uid));
   const isOrphaned = createOrphanCheck();
@@ -219,6 +226,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     networks,
     choice,
     models,
+    hardware,
     cpus,
     users,
     spice_dir,
@@ -246,7 +254,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
 
   return {
     name: 'kvm',
-    ...hostChecks(options, choice, models),
+    ...hostChecks(options, choice, models, hardware),
     resources: linuxResources,
     variableTemplate,
     start: (guest, { paused, here = false, opened }) => starter.boot(guest, paused, here, opened),

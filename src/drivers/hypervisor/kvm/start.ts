@@ -44,6 +44,8 @@ import type { CpuModels } from './host/cpu-support.ts';
 import type { QemuChoice } from './host/qemu-choice.ts';
 import { forgetKey } from './migration/migration.ts';
 import type { createPoolUsers } from './pool-users.ts';
+import { lacksNativeAio } from './profile/disk-access.ts';
+import type { HardwareChoice } from './profile/hardware-choice.ts';
 import type { QmpClient } from './qmp.ts';
 import { sendTarget } from './resources/balloon.ts';
 import type { CpuBinding } from './resources/cpu-binding.ts';
@@ -65,6 +67,7 @@ export interface StarterDeps {
   readonly networks: Networks;
   readonly choice: QemuChoice;
   readonly models: Pick<CpuModels, 'decide'>;
+  readonly hardware: HardwareChoice;
   readonly cpus: CpuBinding;
   readonly users: ReturnType<typeof createPoolUsers>;
   readonly spice_dir: string;
@@ -94,10 +97,10 @@ export class GuestStarter {
 
   /** @param here If true, only finish an earlier start, and fail if the guest's process no longer exists. */
   boot(given: GuestSpec, paused: boolean, here: boolean, opened?: DisksOpened): Promise<void> {
-    const { guests } = this.#deps;
+    const { guests, models, hardware } = this.#deps;
     return guests.turns.take(given.name, async () => {
       if (here && !(await guests.exists(given.name))) throw stoppedMeanwhile(given.name);
-      const guest = withSlots(withHardware(asBooted(await this.#deps.models.decide(given))));
+      const guest = withSlots(withHardware(await models.decide(await hardware.forBoot(asBooted(given)))));
       await this.#start({ guest, paused }, async (client, files) => {
         await opened?.();
         await this.#run(client, files, guest, paused);
@@ -115,15 +118,18 @@ export class GuestStarter {
     );
   }
 
-  async #start<T>(wanted: Wanted, finish: Finish<T>): Promise<T> {
+  async #start<T>(wanted: Wanted, finish: Finish<T>, has = { quorum: true, native_aio: true }): Promise<T> {
+    const guest = await this.#deps.hardware.forProcess(wanted.guest, has.native_aio);
     try {
-      return await this.#startOnce({ ...wanted, emulates_fua: true }, finish);
+      return await this.#startOnce({ ...wanted, guest, ...(has.quorum && { emulates_fua: true }) }, finish);
     } catch (error) {
-      if (!lacksQuorum(error)) throw error;
+      if (lacksNativeAio(error) && guest.disks.some(({ access }) => access === 'native'))
+        return await this.#start(wanted, finish, { ...has, native_aio: false });
+      if (!has.quorum || !lacksQuorum(error)) throw error;
       // This QEMU lacks the block driver `quorum`, so start without the workaround that makes FUA (force unit
       // access) writes durable (disks/emulated-fua.ts). The health checks report the guest if that puts its
       // data at risk.
-      return await this.#startOnce(wanted, finish);
+      return await this.#start(wanted, finish, { ...has, quorum: false });
     }
   }
 

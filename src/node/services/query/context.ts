@@ -2,6 +2,8 @@
  * The context that all rows of one query share: the state and the node reports, and lookup tables over them
  * that are built on first use.
  */
+
+import { profile_inputs } from '../../../config/hypervisors/kvm-profile.ts';
 import type { Cluster, Instance, Node, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { LiveNode } from '../../../ops/types.ts';
@@ -109,17 +111,20 @@ export function createContext(world: QueryWorld): QueryContext {
     protectionOf: (instance) => (world.stale ? 'unknown' : judge()(instance)),
     hvparamsOf(instance) {
       const { hypervisor, os, hvparams } = instance;
-      const key = JSON.stringify([hypervisor, os]);
+      const inputs = Object.entries(hvparams).filter(([name]) => profile_inputs.includes(name));
+      const key = JSON.stringify([hypervisor, os, inputs]);
       let filled = inherited.get(key);
       if (filled === undefined) {
         const all: Record<string, Params[string]> = {
-          ...fillHvParams(this.cluster, { hypervisor, os, hvparams: {} }),
+          ...fillHvParams(this.cluster, { hypervisor, os, hvparams: Object.fromEntries(inputs) }),
         };
         for (const name of global_hvparams) delete all[name];
         filled = all;
         inherited.set(key, filled);
       }
-      return Object.keys(hvparams).length === 0 ? filled : { ...filled, ...hvparams };
+      if (Object.keys(hvparams).length === 0) return filled;
+      const { machine_version } = filled;
+      return { ...filled, ...hvparams, ...(machine_version !== undefined && { machine_version }) };
     },
   };
 }

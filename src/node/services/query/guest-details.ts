@@ -61,6 +61,17 @@ export const guest_detail_fields: readonly Field<InstanceRow>[] = [
     (row) => detail(row, wantsCommonCpu(row.hvparams), ({ cpu_type }) => cpu_type),
     { live: true },
   ),
+  field(
+    'oper_hardware',
+    'Hardware',
+    'other',
+    'Virtual hardware of the running guest, if hardware_profile or disk_iothreads is set',
+    (row) => {
+      const applies = Boolean(row.hvparams['hardware_profile'] || row.hvparams['disk_iothreads']);
+      return detail(row, applies, ({ hardware }) => hardware ?? null);
+    },
+    { live: true },
+  ),
 ];
 
 /**

@@ -8,6 +8,7 @@ import { DriverError } from '../../../types.ts';
 import type { DiskMoveProgress, DiskMoves, GuestDisk } from '../../types.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
+import { withAccessIn } from '../profile/disk-access.ts';
 import type { QmpClient } from '../qmp.ts';
 import type { GuestStatus } from '../status.ts';
 import {
@@ -60,8 +61,10 @@ async function begin(
     const problem = problemOf(record, [...volumes.keys()]);
     if (problem !== null)
       throw new DriverError('unsupported', `cannot move the disks of ${record.guest.name}: ${problem}`);
-    const moves = record.guest.disks.map((old) => [old.uuid, targetFor(old, volumes.get(old.uuid)!)]);
-    record = { ...record, moves: Object.fromEntries(moves) };
+    const moves: Record<string, GuestDisk> = {};
+    for (const old of record.guest.disks)
+      moves[old.uuid] = await withAccessIn(record.guest, targetFor(old, volumes.get(old.uuid)!));
+    record = { ...record, moves };
     await writeGuestRecord(files, record);
   }
   for (const moving of movingDisks(record)) await startCopy(client, moving);

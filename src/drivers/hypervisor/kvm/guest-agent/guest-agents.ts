@@ -8,6 +8,7 @@ import { BootWatch } from '../boot-report.ts';
 import type { GuestRecord } from '../guest-directory.ts';
 import { type GuestProcesses, guestName } from '../guest-processes.ts';
 import { flag, str } from '../hardware/guest-devices.ts';
+import { runningHardware } from '../profile/running-hardware.ts';
 import { withoutFreeze } from './freezer.ts';
 import { GuestAgent } from './guest-agent.ts';
 
@@ -83,7 +84,7 @@ export class GuestAgents implements FileSystemFreeze {
       const cpu_type = str(hvparams, 'cpu_type', record.accel === 'kvm' ? 'host' : 'qemu64');
       const addresses = this.#agentOf(process, record)?.addresses ?? null;
       const boot = await this.#bootOf(process, record);
-      return [{ uuid, cpu_type, addresses, ...(boot && { boot }) }];
+      return [{ uuid, cpu_type, addresses, hardware: runningHardware(record), ...(boot && { boot }) }];
     });
     return (await Promise.all(found)).flat();
   }

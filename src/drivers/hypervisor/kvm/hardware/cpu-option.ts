@@ -19,6 +19,8 @@ const enlightenments = [
   'hv-stimer',
   'hv-ipi',
 ];
+/** Those that `hyperv_extended=true` adds. */
+const extended = ['hv-tlbflush', 'hv-frequencies', 'hv-stimer-direct'];
 
 /**
  * Returns the value of `-cpu`, or an empty string for QEMU's default. Only KVM implements the Hyper-V
@@ -29,5 +31,6 @@ export function cpuOption(params: GuestSpec['hvparams'], accel: 'kvm' | 'tcg'): 
   if (accel !== 'kvm' || !flag(params, 'hyperv', false)) return type;
   // The flags of cpu_type come last, so that they win.
   const [model, ...flags] = type.split(',');
-  return [model, ...enlightenments, ...flags].join(',');
+  const more = flag(params, 'hyperv_extended', false) ? extended : [];
+  return [model, ...enlightenments, ...more, ...flags].join(',');
 }

@@ -27,7 +27,7 @@ export function withPanicDevice({ pvpanic, ...params }: Params): Params {
 export const hasWatchdog = (params: Params): boolean => flag(params, 'watchdog', false);
 
 /**
- * Returns QEMU's arguments for the guest's watchdog device. They must be the last arguments: QEMU creates
+ * Returns QEMU's arguments for the guest's watchdog device. They must follow disks and NICs: QEMU creates
  * JSON devices last and in order, so no other device changes its slot. The trace logs QEMU's changes of run
  * state, which watchdog-log.ts reads.
  */

@@ -61,16 +61,31 @@ export const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test
 export const keepsHoles = ({ path, shared, role }: GuestDisk): boolean =>
   role === undefined && shared !== true && !isBlockDevice(path) && !isDiskUri(path);
 
+export const isMirrorDisk = (disk: GuestDisk): boolean =>
+  disk.mirror !== undefined || disk.awaits_mirror === true;
+
+/**
+ * Returns whether a disk bypasses the host's page cache. Shared disks and block devices always do. The cache
+ * would accept a write that a full thin pool refuses later, when QEMU can no longer retry it.
+ */
+export const isUncached = (hvparams: Params, disk: GuestDisk | undefined): boolean =>
+  disk?.shared === true ||
+  disk?.access !== undefined ||
+  isBlockDevice(disk?.path ?? '') ||
+  hvparams['disk_cache'] === 'none';
+
+export const aioOf = (hvparams: Params, disk: GuestDisk): string =>
+  str(hvparams, 'disk_aio', disk.access === 'native' ? 'native' : 'threads');
+
+export const ioThreadId = (index: number): string => `skein-io${index}`;
+
 /** Returns the cache and discard options that all block nodes of a disk share. */
 function cacheOptions(
   hvparams: GuestSpec['hvparams'],
   disk: GuestSpec['disks'][number] | undefined,
 ): Options {
-  // Shared disks and block devices bypass the host's page cache. The cache would accept a write that a full
-  // thin pool refuses later, when QEMU can no longer retry it.
-  const uncached = disk?.shared === true || isBlockDevice(disk?.path ?? '');
   return {
-    cache: { direct: uncached || str(hvparams, 'disk_cache', 'default') === 'none', 'no-flush': false },
+    cache: { direct: isUncached(hvparams, disk), 'no-flush': false },
     discard: str(hvparams, 'disk_discard', 'ignore') === 'unmap' ? 'unmap' : 'ignore',
   };
 }
@@ -80,9 +95,7 @@ function cacheOptions(
  * instead.
  */
 const freesZeros = (hvparams: GuestSpec['hvparams'], disk: GuestDisk): boolean =>
-  hvparams['disk_discard'] === 'unmap' &&
-  (disk.mirror !== undefined || disk.awaits_mirror === true) &&
-  keepsHoles(disk);
+  hvparams['disk_discard'] === 'unmap' && isMirrorDisk(disk) && keepsHoles(disk);
 
 /**
  * The disks for UEFI variables and TPM state are named by their role, because their index changes when
@@ -135,7 +148,7 @@ export const scsiAddress = (params: Params, id: number | undefined): Options => 
  * guest sees.
  */
 export function diskParts(
-  guest: Pick<GuestSpec, 'hvparams' | 'disks' | 'protected'>,
+  guest: Pick<GuestSpec, 'hvparams' | 'disks' | 'protected' | 'io_threads'>,
   index: number,
 ): { readonly file: Options; readonly node: Options; readonly device: Options } {
   const { hvparams } = guest;
@@ -147,7 +160,7 @@ export function diskParts(
     'node-name': fileName(disk, index),
     driver: isBlockDevice(disk.path) ? 'host_device' : 'file',
     filename: disk.path,
-    aio: str(hvparams, 'disk_aio', 'threads'),
+    aio: aioOf(hvparams, disk),
     // Two guests must never write to the same image. For a protected guest (one that can fail over
     // automatically), the lease rules ensure that. QEMU's file lock is then turned off, because the lock of a
     // frozen process on a lost host would only prevent the guest's restart elsewhere.
@@ -166,6 +179,7 @@ export function diskParts(
     drive: name,
     serial: (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20),
     'write-cache': str(hvparams, 'disk_cache', 'default') === 'writethrough' ? 'off' : 'on',
+    ...(guest.io_threads && { iothread: ioThreadId(numberOf(disk, index) % guest.io_threads) }),
     ...(disk.pauses_on_error && { werror: 'stop', rerror: 'stop' }),
     ...(type.startsWith('scsi') ? scsiAddress(hvparams, disk.slot) : pciAddress(hvparams, disk.slot)),
     ...(boot === null ? {} : { bootindex: boot }),

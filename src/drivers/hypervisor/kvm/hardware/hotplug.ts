@@ -15,6 +15,7 @@ import { limitNewDisks } from '../disks/throttle.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { announce, command_timeout_ms, pause } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
+import { withAccessIn } from '../profile/disk-access.ts';
 import type { QmpClient } from '../qmp.ts';
 import { deviceId, diskName, diskParts, netName, nicParts } from './guest-devices.ts';
 import { forTap, type Networks, networkOf } from './guest-nics.ts';
@@ -207,7 +208,8 @@ async function plugOne(
 ): Promise<void> {
   const before = await needGuestRecord(files);
   const had = placeOf(before.guest, device.uuid) !== null;
-  let record = had ? before : placed(before, kind, device);
+  const chosen = had || 'mac' in device ? device : await withAccessIn(before.guest, device);
+  let record = had ? before : placed(before, kind, chosen);
   if (!had) await writeGuestRecord(files, record);
   const place = placeOf(record.guest, device.uuid)!;
   try {

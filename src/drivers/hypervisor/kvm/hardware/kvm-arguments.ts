@@ -28,6 +28,7 @@ import {
   diskParts,
   escaped,
   flag,
+  ioThreadId,
   keepsHoles,
   likeGaneti,
   nicParts,
@@ -221,10 +222,28 @@ const nics = (input: KvmArguments): readonly string[] =>
   input.guest.nics.flatMap((_spec, index) => nic(input, index));
 
 /** Returns the balloon device, unless `kvm_extra` already has one. QEMU accepts only one balloon. */
-const balloon = (guest: GuestSpec): readonly string[] =>
-  guest.balloon && !str(guest.hvparams, 'kvm_extra').includes('virtio-balloon')
-    ? ['-device', 'virtio-balloon-pci,id=balloon0']
-    : [];
+function balloon(guest: GuestSpec): readonly string[] {
+  if (!guest.balloon || str(guest.hvparams, 'kvm_extra').includes('virtio-balloon')) return [];
+  const reporting = flag(guest.hvparams, 'free_page_reporting', false) ? ',free-page-reporting=on' : '';
+  return ['-device', `virtio-balloon-pci,id=balloon0${reporting}`];
+}
+
+function clock(params: Params): readonly string[] {
+  const base = flag(params, 'use_localtime', false) ? 'base=localtime' : 'base=utc';
+  return ['-rtc', flag(params, 'rtc_driftfix', false) ? `${base},driftfix=slew` : base];
+}
+
+const ioThreads = ({ io_threads = 0 }: GuestSpec): readonly string[] =>
+  [...Array(io_threads).keys()].flatMap((index) => ['-object', `iothread,id=${ioThreadId(index)}`]);
+
+/**
+ * This must be the last PCI device, so that no other one changes its slot. The limit of 1 MiB a second keeps
+ * a guest from occupying QEMU's main thread.
+ */
+function randomSource(params: Params): readonly string[] {
+  const device = { driver: 'virtio-rng-pci', id: 'skein-rng', 'max-bytes': 1 << 20, period: 1000 };
+  return flag(params, 'virtio_rng', false) ? ['-device', JSON.stringify(device)] : [];
+}
 
 /**
  * Returns the device arguments of hardware revision 1. Their order decides the devices' PCI slots, so running
@@ -325,8 +344,8 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     'timestamp=on',
     ...machine(guest.hvparams),
     ...processor(input),
-    '-rtc',
-    flag(guest.hvparams, 'use_localtime', false) ? 'base=localtime' : 'base=utc',
+    ...clock(guest.hvparams),
+    ...ioThreads(guest),
     ...(str(guest.hvparams, 'reboot_behavior', 'reboot') === 'exit' ? ['-no-reboot'] : []),
     ...kernel(input),
     ...generationDevice(guest),
@@ -335,5 +354,6 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...(likeGaneti(guest.hvparams) ? ganetiDevices(attached) : namedDevices(attached)),
     ...firmwareArguments(guest, dirname(input.files.qmp), input.emulates_fua),
     ...watchdogArguments(guest.hvparams),
+    ...randomSource(guest.hvparams),
   ];
 }

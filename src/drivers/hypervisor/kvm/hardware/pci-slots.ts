@@ -81,6 +81,7 @@ function ownSlots(params: Params): number {
     params['usb_mouse'] || params['usb_devices'],
     params['use_guest_agent'] || params['spice_bind'],
     params['watchdog'],
+    params['virtio_rng'],
     ...soundCards(String(params['soundhw'] ?? '')),
     ...(cdrom === 'paravirtual' ? [params['cdrom_image_path'], params['cdrom2_image_path']] : []),
   ];
@@ -89,6 +90,14 @@ function ownSlots(params: Params): number {
   if (params['hardware_revision']) others.push(!others[0], params['use_guest_agent'] && params['spice_bind']);
   const sata = params['disk_type'] === 'sata' ? most_sata_controllers : Number(cdrom === 'sata');
   return chipset_and_balloon + sata + others.filter(Boolean).length;
+}
+
+/** Returns whether one more device fits into the reserved slots, so that no disk or NIC has to move. */
+export function hasReservedSlot(params: Params): boolean {
+  const extra = extraOptions(String(params['kvm_extra'] ?? '')).filter(({ name }) => name === '-device');
+  // Ganeti's set of devices takes the most slots.
+  const taken = ownSlots({ ...params, hardware_revision: 2 }) + extra.length;
+  return taken < Number(params['kvm_pci_reservations'] ?? 12);
 }
 
 function firstSlot(params: Params): number {

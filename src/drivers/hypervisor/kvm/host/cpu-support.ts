@@ -102,6 +102,10 @@ export function createCpuModels(
       cpuOption(hvparams, accel),
     ]);
     if (typeof answer !== 'string') return hvparams;
+    if (hvparams['hyperv_extended'] === true) {
+      onWarning?.(`${name} starts without hyperv_extended: ${answer}`);
+      return await withUsableHyperv(name, { ...hvparams, hyperv_extended: false });
+    }
     onWarning?.(`${name} starts without Hyper-V enlightenments: ${answer}`);
     return { ...hvparams, hyperv: false };
   }

@@ -14,9 +14,15 @@ const differing = (own: Params, inherited: Params): Params =>
 export function withoutDefaults(cluster: Cluster, own: Own): Own {
   const bare = { ...own, hvparams: {}, beparams: {}, osparams: {} };
   const nicparams = { ...fillNicParams(cluster, { nicparams: {} }) };
+  // The defaults depend on the instance's own hardware profile.
+  const { hardware_profile } = own.hvparams;
+  const profile = differing(hardware_profile ? { hardware_profile } : {}, fillHvParams(cluster, bare));
   return {
     ...own,
-    hvparams: differing(own.hvparams, fillHvParams(cluster, bare)),
+    hvparams: {
+      ...differing(own.hvparams, fillHvParams(cluster, { ...bare, hvparams: profile })),
+      ...profile,
+    },
     beparams: differing(own.beparams, { ...fillBeParams(cluster, bare) }),
     osparams: differing(own.osparams, fillOsParams(cluster, bare)),
     nics: own.nics.map((nic) =>

@@ -9,6 +9,7 @@ import { findByIdentity } from '../../../../config/backups/backup-owner.ts';
 import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
 import { isSafeValue, parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
+import { keptProfile } from '../../../../config/hypervisors/kvm-profile.ts';
 import { newerParameters, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
 import { valueProblem } from '../../../../config/hypervisors/parameter.ts';
 import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
@@ -110,11 +111,18 @@ function paramsOf(
   // An instance that returns from an older site keeps the parameters which that site has left out.
   const unknown_there = newerParameters(hypervisor, guest.feature_level);
   const known_there = hv_names.filter((name) => !unknown_there.includes(name));
-  const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...usable.hvparams, ...from_disk }));
+  const is_profile_unknown = had !== undefined && unknown_there.includes('hardware_profile');
+  const profile = is_profile_unknown ? {} : keptProfile(usable.hvparams, filled);
+  // The profile changes the defaults with which the other parameters are compared.
+  const inherited = {
+    ...fillHvParams(cluster, { ...own, hvparams: { ...own.hvparams, ...profile } }),
+    hardware_profile: filled['hardware_profile'] ?? 'none',
+  };
+  const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...usable.hvparams, ...profile, ...from_disk }));
   checkValues(hypervisor, sent_hv);
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
   return {
-    hvparams: merged(known_there, sent_hv, own.hvparams, filled),
+    hvparams: merged(known_there, sent_hv, own.hvparams, inherited),
     beparams: merged(guest_beparams, sent_be, own.beparams, { ...fillBeParams(cluster, own) }),
     osparams: merged(os_names, only(os_names, osparams), own.osparams, own.osparams),
   };

@@ -441,3 +441,25 @@ test('parameters of level 6 do not stop the replication to an older site, and su
   assert.equal(await received({}, { feature_level: 5 }), true);
   assert.equal(await received({}, { feature_level: 6 }), undefined);
 });
+
+test("a standby has the hardware profile of its original, and not that of its site's defaults", async (t) => {
+  const w = world(t, addProd);
+  const kvm = { hardware_profile: 'tuned-1' };
+  w.apply({ type: 'cluster-set', time: 1, changes: { enabled_hypervisors: ['kvm'], hvparams: { kvm } } });
+  const nics = [{ link: 'br0', groups: [], source_check: false }];
+  for (const [point, hvparams, sender, expected] of [
+    [1, {}, {}, 'none'],
+    [2, {}, { feature_level: 6 }, 'none'],
+    [3, kvm, { feature_level: 6 }, 'tuned-1'],
+    [4, {}, {}, 'tuned-1'],
+  ] as const) {
+    deliver(
+      w,
+      point,
+      { hypervisor: 'kvm' },
+      { guest: { hvparams, beparams: {}, project: null, nics, ...sender } },
+    );
+    assert.equal(await runOp(w, receive), pointNumber(point));
+    assert.equal(web(w)!.hvparams['hardware_profile'], expected);
+  }
+});
