@@ -33,6 +33,8 @@ export interface BenchContext {
   readonly nodes?: number | undefined;
   /** The number of running instances per node for the `scale` benchmark. Undefined means the default. */
   readonly guests?: number | undefined;
+  /** The size of the disk for the `backup` benchmark. Undefined means the default. */
+  readonly disk_mib?: number | undefined;
   readonly emit: Emit;
   /** Prints a progress message for the user. */
   readonly say: (line: string) => void;

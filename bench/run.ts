@@ -86,6 +86,7 @@ const help = `Usage: npm run bench -- [options]
   --minutes N     of the test that no election happens, and of the idle phase of scale (10)
   --nodes N       agents in the cluster of scale (200)
   --guests N      running instances on each node of that cluster (20)
+  --disk-mib N    size of the disk of backup (2048)
   --quick         few rounds: shows that it works, figures are not to be quoted
   --json FILE     appends one line of JSON for each measurement
 ${figures.map((figure) => `  ${figure.name.padEnd(15)}  ${figure.summary}`).join('\n')}
@@ -103,6 +104,7 @@ interface Options {
   readonly minutes: number;
   readonly nodes: number | undefined;
   readonly guests: number | undefined;
+  readonly disk_mib: number | undefined;
   readonly quick: boolean;
   readonly json: string | null;
   readonly headline: boolean;
@@ -125,6 +127,7 @@ function readOptions(argv: readonly string[]): Options | null {
       minutes: { type: 'string' },
       nodes: { type: 'string' },
       guests: { type: 'string' },
+      'disk-mib': { type: 'string' },
       quick: { type: 'boolean', default: false },
       json: { type: 'string' },
       headline: { type: 'boolean', default: false },
@@ -149,6 +152,8 @@ function readOptions(argv: readonly string[]): Options | null {
     minutes: whole(values.minutes ?? (quick ? '1' : '10'), '--minutes', 1, 1_440),
     nodes: values.nodes === undefined ? undefined : whole(values.nodes, '--nodes', 8, most_nodes),
     guests: values.guests === undefined ? undefined : whole(values.guests, '--guests', 1, 20),
+    disk_mib:
+      values['disk-mib'] === undefined ? undefined : whole(values['disk-mib'], '--disk-mib', 16, 16_384),
     quick,
     json: values.json ?? null,
     headline,
@@ -211,10 +216,10 @@ async function main(): Promise<number> {
       say(jsonLine(measurement));
       if (options.json !== null) appendFileSync(options.json, `${jsonLine(measurement)}\n`);
     };
-    const { minutes, nodes, guests, quick } = options;
+    const { minutes, nodes, guests, disk_mib, quick } = options;
     const trials = options.trials ?? (quick ? quick_trials : (figure.usual_trials ?? usual_trials));
     try {
-      await figure.run({ trials, minutes, nodes, guests, quick, emit, say, signal: stop.signal });
+      await figure.run({ trials, minutes, nodes, guests, disk_mib, quick, emit, say, signal: stop.signal });
     } catch (error) {
       failures += 1;
       say(`${figure.name}: failed: ${(error as Error).stack}`);

@@ -82,6 +82,7 @@ const since = {
   'a snapshot of a removed disk': 6,
   'the machine of a node': 6,
   'a VM generation ID': 6,
+  'backup format 2': 6,
   'downloading an image by name': 6,
   'the repair of partial failures': 6,
   'the reason of a failed job': 6,

@@ -3,6 +3,7 @@
  * still work.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { runTool } from '../../cli/lab/run-tool.ts';
@@ -49,6 +50,17 @@ export async function assertUpgradesWithBackups(t: TestContext, commit: string):
     await skein(lab, 'instance startup records');
     const next = await backUp(lab, 'records', 'vault');
     assert.equal(next.kind, 'incremental');
+    await assertRestores(lab, 'records', next);
+  });
+
+  await t.test('its chain is continued in format 2', async () => {
+    await skein(lab, 'backup target modify vault --format 2');
+    const next = await backUp(lab, 'records', 'vault');
+    assert.equal(next.kind, 'incremental');
+    assert.match(
+      readFileSync(`${lab.dir}/vault/records/${next.id}.json`, 'utf8'),
+      /"sha256".*"blocks_sha256"/s,
+    );
     await assertRestores(lab, 'records', next);
   });
 

@@ -13,6 +13,7 @@ import { test } from 'node:test';
 import { parseAgeKey } from '../../src/text/age-key.ts';
 import { cli, cliOk, type Lab, withLab } from '../cluster/support.ts';
 import { imagesOf } from '../long/add-record-guest.ts';
+import { manualCommands } from './support/manual-commands.ts';
 import { diskOf, skein } from './support/record-backups.ts';
 import { S3Server, whyNoS3 } from './support/s3-server.ts';
 
@@ -59,6 +60,7 @@ test('encrypted backups', { skip: whyNoS3 }, async (t) => {
     const add = `backup target add far ${server.url} --access-key skein --secret-key-file - --compress ${withKey(key)}`;
     await cliOk(lab, 'n1', add.split(' '), { input: server.secret_key, timeout_ms: 120_000 });
     await backUp(lab, 'far', 'full');
+    await skein(lab, 'backup target modify far --format 2');
     await backUp(lab, 'far', 'incremental');
     assert.equal(filesWith(marker, server.directory), '');
     await skein(lab, 'backup prune web --target far --keep-last 1');
@@ -115,6 +117,15 @@ test('encrypted backups', { skip: whyNoS3 }, async (t) => {
     writeFileSync(path, good.subarray(0, -1));
     await refuses(other, 'backup verify web', /wrong size/);
     writeFileSync(path, good);
+  });
+
+  await t.test('the commands of the guide also restore one of format 2', async () => {
+    await skein(lab, 'backup target modify vault --format 2');
+    const env = { PATH: process.env.PATH, folder, key, id: await backUp(lab, 'vault', 'incremental') };
+    const guide = readFileSync(new URL('../../docs/guide/backup-encryption.md', import.meta.url), 'utf8');
+    const unpack = /^folder=.*\n([^`]+\n).*\n.*\n```/m.exec(guide)![1]!;
+    execFileSync('sh', ['-ec', unpack + manualCommands().format_2], { cwd: dir, env });
+    assert.ok(readFileSync(`${dir}/disk0.raw`).equals(await diskOf(lab, 'web')));
   });
 
   await t.test('nothing is pruned without the key, even if the mark is lost', async () => {

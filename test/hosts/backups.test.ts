@@ -20,7 +20,6 @@ import {
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
-import { packageRoot } from '../../cli/lab/host.ts';
 import {
   allMembers,
   cli,
@@ -36,6 +35,7 @@ import {
   withLab,
 } from '../cluster/support.ts';
 import { addRecordGuest, imagesOf } from '../long/add-record-guest.ts';
+import { manualCommands } from './support/manual-commands.ts';
 import { useOwnTmpdir } from './support/own-tmpdir.ts';
 import {
   assertRestores,
@@ -77,12 +77,11 @@ async function addLargeGuest(lab: Lab, node: string): Promise<void> {
 }
 
 /** Runs the commands of the manual on a copy of the instance's folder. */
-function restoreByManual(lab: Lab, folder: string, id: string): Buffer {
-  const manual = readFileSync(join(packageRoot(), 'docs/guide/backup.md'), 'utf8');
-  const script = /## Restore without Skein.*?```sh\n(.*?)```/s.exec(manual)![1]!;
+function restoreByManual(lab: Lab, folder: string, id: string, script = manualCommands().format_1): Buffer {
   const cwd = join(lab.dir, 'by-hand');
+  rmSync(cwd, { recursive: true, force: true });
   execFileSync('cp', ['-r', folder, cwd]);
-  execFileSync('sh', ['-ec', script.replace(/^cd .*/m, '').replace(/^id=.*/m, `id=${id}`)], { cwd });
+  execFileSync('sh', ['-ec', script], { cwd, env: { PATH: process.env.PATH, id } });
   for (const file of globSync(join(cwd, '*.qcow2'))) execFileSync('qemu-img', ['check', '-f', 'qcow2', file]);
   return readFileSync(join(cwd, 'disk0.raw'));
 }
@@ -122,6 +121,13 @@ test('a mirrored guest and a directory on another node', async (t: TestContext) 
     );
   });
 
+  await t.test('a damaged checksum file is reported, and does not prevent the restore below', async () => {
+    overwrite(join(folder, `${third.id}.disk0.qcow2.sums`), Buffer.from('damage'), 40);
+    const { code, stderr } = await cli(lab, 'n1', ['backup', 'verify', 'web'], { timeout_ms: 120_000 });
+    assert.equal(code, 0);
+    assert.match(stderr, new RegExp(`damaged or missing: ${third.id}.disk0.qcow2.sums;`));
+  });
+
   await t.test('a restore in place needs a stopped guest, and reaches both replicas', async () => {
     assert.match(await fails(lab, 'backup restore web -f'), /instance web is running; stop it first/);
     const later = await moreRecords(lab, 'web');
@@ -141,11 +147,21 @@ test('a mirrored guest and a directory on another node', async (t: TestContext) 
   });
 
   await t.test('a damaged backup overwrites nothing, and the next backup is full', async () => {
+    await skein(lab, 'backup target modify vault --format 2');
     const fresh = await backUp(lab, 'web', 'vault');
     assert.equal(fresh.kind, 'incremental');
     assert.ok(fresh.compare_reason, 'no bitmap outlasts a restore');
     await assertRestores(lab, 'web', fresh);
+    const { format_2, format_2_fast } = manualCommands();
+    for (const script of [format_2, format_2_fast])
+      assertUnbroken(
+        restoreByManual(lab, folder, fresh.id, script),
+        fresh.acknowledged,
+        await diskOf(lab, 'web'),
+      );
     overwrite(join(folder, `${fresh.id}.disk0.qcow2`), Buffer.from('damage'), fresh.size_bytes - 100);
+    for (const script of [format_2, format_2_fast])
+      assert.throws(() => restoreByManual(lab, folder, fresh.id, script), { status: 1 });
     assert.match(await fails(lab, 'backup verify web'), /checksum is wrong/);
     const next = await backUp(lab, 'web', 'vault');
     assert.equal(next.full_reason, `backup ${fresh.id} failed its verification`);
@@ -217,7 +233,7 @@ test('an S3 server', { skip: whyNoS3 }, async (t: TestContext) => {
   server = s3;
   await s3.start();
   await addLargeGuest(lab, 'n3');
-  const add = `backup target add s3 ${s3.url}/site --access-key ${s3.access_key} --secret-key-file - --timeout 30`;
+  const add = `backup target add s3 ${s3.url}/site --access-key ${s3.access_key} --secret-key-file - --timeout 30 --format 2`;
   assert.match(await fails(lab, add, 'wrong-key'), /SignatureDoesNotMatch|Forbidden/);
   await cliOk(lab, 'n1', add.split(' '), { input: s3.secret_key });
   const interrupted = () =>

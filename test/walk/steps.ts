@@ -37,8 +37,8 @@ function replayCommand({ on, seed, only, faults }: WalkOptions, steps: number): 
 async function prepare(walk: Walk): Promise<void> {
   // A busy machine may have lost a host while the lab started, and a target needs its node.
   await walk.allHealthy();
-  for (const { name, params } of walk.site.targets) {
-    await walk.cluster.must({ OP_ID: 'OP_BACKUP_TARGET_ADD', target: name, ...params });
+  for (const [at, { name, params }] of walk.site.targets.entries()) {
+    await walk.cluster.must({ OP_ID: 'OP_BACKUP_TARGET_ADD', target: name, format: 2 - (at % 2), ...params });
     const schedule = { schedule_name: name, target: name, at: 'monthly', all: true, paused: true };
     await walk.cluster.must({ OP_ID: 'OP_BACKUP_SCHEDULE_ADD', ...schedule });
   }

@@ -1,6 +1,6 @@
 /** `skein backup target`: manages the directories and S3 buckets that store backups. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
@@ -22,7 +22,13 @@ export interface TargetOptions extends EncodingOptions {
   readonly secretKeyFile?: string;
   readonly region?: string;
   readonly timeout?: string;
+  readonly format?: string;
 }
+
+const formatOption = (): Option =>
+  new Option('--format <number>', 'format of new backups: 2 is faster, and Skein 0.2.0 reads only 1').choices(
+    ['1', '2'],
+  );
 
 function readSecretKey(path: string): string {
   const hint = 'a file with the secret key on one line, or - for standard input';
@@ -67,6 +73,7 @@ export function targetAddOp(target: string, given: string, options: TargetOption
     location: given.replace(/(?<=[^/])\/+$/, ''),
     ...(/^\w+:\/\//.test(given) ? s3Params(options) : directoryParams(options)),
     ...encodingParams(options),
+    ...(options.format !== undefined && { format: Number(options.format) }),
     ...(options.timeout !== undefined && { timeout: parseDuration(options.timeout, '--timeout') }),
   };
 }
@@ -76,16 +83,20 @@ function modify(
   target: string,
   options: TargetOptions & SubmitOptions,
 ): Promise<ExitStatus> {
-  const { accessKey, secretKeyFile, region, timeout } = options;
+  const { accessKey, secretKeyFile, region, timeout, format } = options;
   if (accessKey !== undefined && secretKeyFile === undefined)
     throw usageError('a new access key needs its secret key', '--secret-key-file FILE');
-  if ((secretKeyFile ?? region ?? timeout ?? options.encryptionKeyFile ?? options.compress) === undefined)
+  if (
+    (secretKeyFile ?? region ?? timeout ?? format ?? options.encryptionKeyFile ?? options.compress) ===
+    undefined
+  )
     throw usageError('nothing to change', 'skein backup target modify --help');
   const changes = {
     ...encodingParams(options),
     ...(accessKey !== undefined && { access_key: accessKey }),
     ...(secretKeyFile !== undefined && { s3_key_secret: readSecretKey(secretKeyFile) }),
     ...(region !== undefined && { region }),
+    ...(format !== undefined && { format: Number(format) }),
     ...(timeout !== undefined && { timeout: parseDuration(timeout, '--timeout') }),
   };
   return submitJobs(session, [[{ OP_ID: 'OP_BACKUP_TARGET_SET_PARAMS', target, ...changes }]], options);
@@ -111,6 +122,7 @@ function addChangeCommands(parent: Command, wrap: Wrap): void {
     .option('--secret-key-file <file>', 'file with the new S3 secret key, or - for standard input')
     .option('--region <region>', 'S3 region')
     .option('--timeout <time>', 'fail a transfer that makes no progress for this long')
+    .addOption(formatOption())
     .action(wrap(modify));
   addSubmitOptions(addExamples(parent.command('take-over'), 'skein backup target take-over vault'))
     .description('make this cluster the owner of a target that another cluster has used')
@@ -149,6 +161,7 @@ export function addTargetCommands(backup: Command, wrap: Wrap): void {
     .option('--secret-key-file <file>', 'file with the S3 secret key, or - for standard input')
     .option('--region <region>', 'S3 region (default: us-east-1)')
     .option('--timeout <time>', 'fail a transfer that makes no progress for this long (default: 2m)')
+    .addOption(formatOption())
     .action(
       wrap((session, name: string, location: string, options: TargetOptions & SubmitOptions) =>
         submitJobs(session, [[targetAddOp(name, location, options)]], options),
@@ -165,16 +178,17 @@ export function addTargetCommands(backup: Command, wrap: Wrap): void {
           { headers, separator }: { readonly headers: boolean; readonly separator?: string },
         ) => {
           const { targets } = await session.call('backup.list', { targets_only: true });
-          const columns = ['Target', 'Kind', 'Node', 'Location', 'Encrypted', 'Compressed'].map(
+          const columns = ['Target', 'Kind', 'Node', 'Location', 'Encrypted', 'Compressed', 'Format'].map(
             (title): Column => ({ title, align: 'left' }),
           );
-          const rows = targets.map(({ name, kind, node, location, encrypted, compress }) => [
+          const rows = targets.map(({ name, kind, node, location, encrypted, compress, format = 1 }) => [
             name,
             kind,
             node ?? '-',
             location,
             encrypted ? 'yes' : 'no',
             compress ? 'yes' : 'no',
+            String(format),
           ]);
           if (session.globals.json)
             session.printJson(targets.map(({ error: _error, warning: _warning, ...target }) => target));

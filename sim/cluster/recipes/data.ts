@@ -11,7 +11,7 @@ const snapshot = { snapshot_name: 'before' };
 const image = { image_name: 'debian' };
 const unknown_id = '20270101T000000Z-000000';
 
-const add_spare = recipe('BACKUP_TARGET_ADD', { ...spare, kind: 'shared', location: '/spare' });
+const add_spare = recipe('BACKUP_TARGET_ADD', { ...spare, kind: 'shared', location: '/spare', format: 2 });
 const add_safe = recipe('BACKUP_TARGET_ADD', {
   ...safe,
   kind: 'shared',

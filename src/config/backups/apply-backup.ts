@@ -2,13 +2,14 @@
 
 import { runOfName } from '../burnin/names.ts';
 import * as is from '../field-schemas.ts';
-import { requireLevel } from '../levels.ts';
+import { checkLevel, requireLevel } from '../levels.ts';
 import { refuseReserved } from '../sites/site-target.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import {
   type BackupStatus,
+  type BackupTarget,
   backupStatusKey,
   backupSuccess,
   backupTarget,
@@ -17,6 +18,12 @@ import {
   hasBucketInHost,
   usesEncoding,
 } from './backups.ts';
+
+/** Format 1 is not stored, so that a release without formats can use the target after a downgrade. */
+function putTarget(draft: Draft, { format, ...target }: BackupTarget): void {
+  if (format !== undefined) checkLevel('backup format 2', draft.cluster().feature_level);
+  draft.put('backup_targets', target.name, format === 2 ? { ...target, format } : target);
+}
 
 export const backup_commands = {
   'backup-target-add': command({
@@ -35,7 +42,7 @@ export const backup_commands = {
       if ((kind === 'local') !== (node !== null) || (kind === 's3') !== (target.s3 !== undefined))
         refuse('invalid', 'only a local target has a node, and only an S3 target has credentials');
       if (node !== null) draft.node(node);
-      draft.put('backup_targets', name, { ...target, ctime: time });
+      putTarget(draft, { ...target, ctime: time });
     },
   }),
   /** Changes the settings of a target. */
@@ -45,12 +52,12 @@ export const backup_commands = {
     apply(draft, { name, changes }): void {
       const target = draft.get('backup_targets', name);
       if (target === undefined) refuse('not-found', `there is no backup target ${shown(name)}`);
-      if (usesEncoding(changes)) refuseReserved(draft, name);
+      if (usesEncoding(changes) || changes.format === 2) refuseReserved(draft, name);
       if (changes.s3 !== undefined && target.kind !== 's3')
         refuse('invalid', 'only an S3 target has credentials');
       if (changes.encryption_key !== undefined && target.encryption_key !== undefined)
         refuse('invalid', `backup target ${name} already has an encryption key`);
-      draft.put('backup_targets', name, { ...target, ...changes });
+      putTarget(draft, { ...target, ...changes });
     },
   }),
   'backup-target-remove': command({

@@ -55,6 +55,8 @@ export const backupTarget = z.strictObject({
    */
   encryption_key: z.exactOptional(z.string().max(limits.sealed_chars)),
   compress: z.exactOptional(z.boolean()),
+  /** The format of new backups. The default is 1, which is not stored. */
+  format: z.exactOptional(z.literal([1, 2])),
   /** A transfer fails when it has made no progress for this long. */
   timeout_s: is.ordinal,
 });
@@ -64,6 +66,7 @@ export const backupTargetChanges = backupTarget.pick({
   timeout_s: true,
   encryption_key: true,
   compress: true,
+  format: true,
 });
 
 /**

@@ -46,13 +46,27 @@ function faultOfFile(error: Error, task: TransferTask): Error {
   return error;
 }
 
-async function hasChecksums(series: Series, { checksums }: Layer, task: TransferTask): Promise<boolean> {
-  if (checksums === undefined) return false;
-  const checked = withChecksumSources(series, [checksums], ([source]) =>
-    runTransfer({ checksums: source! }, task),
+async function hasChecksums(
+  { store, folder }: Series,
+  { checksums: file, stored }: Layer,
+  task: TransferTask,
+): Promise<boolean> {
+  if (file === undefined) return false;
+  const checked = store.withReader(
+    folder,
+    file.name,
+    (from) => runTransfer({ checksums: { from, file } }, task),
+    stored?.suffix ?? '',
   );
   return (await checked.catch((error: Error) => faultOfFile(error, task))) === null;
 }
+
+export const damagedChecksums: BackupStoreDriver['damagedChecksums'] = async (series, chain, task) => {
+  const names: string[] = [];
+  for (const layer of chain)
+    if (layer.checksums && !(await hasChecksums(series, layer, task))) names.push(layer.checksums.name);
+  return names;
+};
 
 export const completeChecksums: BackupStoreDriver['completeChecksums'] = async (
   series,

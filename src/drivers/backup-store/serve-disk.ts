@@ -11,6 +11,7 @@ import { accessPath, type DiskAccess } from '../storage/types.ts';
 import { uriFileName } from '../storage/uri/disk-uri.ts';
 import { close_timeout_ms, open_timeout_ms, startQemuTool } from '../storage/uri/open-uri.ts';
 import { makeSocketDirectory } from './socket-directory.ts';
+import { prefersDirect } from './transfer/local-file.ts';
 
 export interface ServeOptions {
   readonly writable: boolean;
@@ -19,6 +20,11 @@ export interface ServeOptions {
 }
 
 const poll_ms = 5;
+/**
+ * qemu-nbd allocates a buffer for each request. By default glibc returns large ones to the kernel, and the
+ * page faults of the next request then take half of the program's time.
+ */
+const keep_buffers = `GLIBC_TUNABLES=glibc.malloc.mmap_threshold=${8 << 20}:glibc.malloc.trim_threshold=${64 << 20}`;
 
 function fileNameOf(access: DiskAccess): string {
   if (access.kind === 'uri') return uriFileName(access.uri);
@@ -37,13 +43,17 @@ export async function withServedDisk<T>(
 ): Promise<T> {
   // Bypass the page cache for disks that another host can take over, because a cached write could land after
   // that host's writes. Also bypass it for block devices, whose cache is stale if another host, or a process
-  // that bypasses the cache, has written to them.
-  const cache = admit !== undefined || access.kind !== 'file' ? 'none' : 'writeback';
+  // that bypasses the cache, has written to them. Writing to other files is merely faster without it.
+  const is_direct =
+    admit !== undefined || access.kind !== 'file' || (writable && (await prefersDirect(access.path)));
+  const cache = is_direct ? 'none' : 'writeback';
   const mode = writable ? '--discard=unmap' : '--read-only';
   const file = fileNameOf(access);
   const directory = await makeSocketDirectory();
   const [socket, ready] = [join(directory, 'socket'), join(directory, 'ready')];
   const argv = [
+    'env',
+    keep_buffers,
     'qemu-nbd',
     '--persistent',
     mode,

@@ -5,7 +5,12 @@
 
 import type { DiskExport } from '../nbd/disk-reader.ts';
 import type { DiskAccess } from '../storage/types.ts';
-import { checksumsName, completeChecksums, withChecksumSources } from './chain-checksums.ts';
+import {
+  checksumsName,
+  completeChecksums,
+  damagedChecksums,
+  withChecksumSources,
+} from './chain-checksums.ts';
 import { createDirectoryStore } from './directory-store.ts';
 import { createEncodedStore } from './encoding/encoded-store.ts';
 import { keepingReserve } from './keep-reserve.ts';
@@ -73,15 +78,19 @@ export const backup_store_driver: BackupStoreDriver = {
   relay: createRelayStore,
   encoded: createEncodedStore,
   completeChecksums,
+  damagedChecksums,
 
-  async save({ access, size_bytes, changes = null }, series, name, task) {
+  async save({ access, size_bytes, changes = null }, series, name, task, format = 1) {
     const { store, folder } = series;
     const saveFrom = (from: DiskExport) =>
       withChecksumSources(series, changes?.checksums ?? [], (earlier) =>
         store.withWriter(folder, checksumsName(name), (checksums_to) =>
           store.withWriter(folder, name, (to) =>
             keepingReserve(task, (watched) =>
-              runTransfer({ save: { from, size_bytes, changes, earlier, to, checksums_to } }, watched),
+              runTransfer(
+                { save: { from, size_bytes, changes, earlier, format, to, checksums_to } },
+                watched,
+              ),
             ),
           ),
         ),
@@ -99,7 +108,7 @@ export const backup_store_driver: BackupStoreDriver = {
           withConsumer(consume, (blocks_to) => {
             const blocks = { to: blocks_to, end_cluster };
             return runTransfer(
-              { save: { from, size_bytes, changes, earlier, to, checksums_to: null, blocks } },
+              { save: { from, size_bytes, changes, earlier, format: 1, to, checksums_to: null, blocks } },
               task,
             );
           }),

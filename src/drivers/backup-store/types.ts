@@ -142,8 +142,19 @@ export interface HashedFile extends StoredFile {
   readonly sha256: string;
 }
 
+/** The formats have the same files, and differ in the checksum of a qcow2 file ({@link FileSum}). */
+export type BackupFormat = 1 | 2;
+
+/** The checksum of a qcow2 file. Exactly one of the fields is present. */
+export interface FileSum {
+  /** Format 1: the sum of the file, which only one core can compute. */
+  readonly sha256?: string;
+  /** Format 2: the sum of a list that has one line for each 64 KiB of the file, with its hexadecimal sum. */
+  readonly blocks_sha256?: string;
+}
+
 /** One qcow2 file of a chain. */
-export interface Layer extends HashedFile {
+export interface Layer extends StoredFile, FileSum {
   /** The checksums of its clusters. A restore does not need them, and earlier releases wrote none. */
   readonly checksums?: HashedFile;
   /**
@@ -253,7 +264,8 @@ export interface BackupStoreDriver {
   relay(remote: RemoteDirectory): BackupStore;
   /** Adds compression and encryption to a store. */
   encoded(store: BackupStore, encoding: Encoding): BackupStore;
-  save(disk: DiskSource, to: Series, name: string, task: TransferTask): Promise<Layer>;
+  /** @param format The default is 1, which every release can read. */
+  save(disk: DiskSource, to: Series, name: string, task: TransferTask, format?: BackupFormat): Promise<Layer>;
   /**
    * Like `save`, and with the same result, but it writes only the qcow2 metadata to the store. The data of
    * the clusters before `end_cluster` goes to `consume`.
@@ -289,6 +301,8 @@ export interface BackupStoreDriver {
     prefix: string,
     task: TransferTask,
   ): Promise<readonly Layer[] | string>;
+  /** Returns the names of the chain's checksum files that are damaged or cannot be read. */
+  damagedChecksums(series: Series, chain: readonly Layer[], task: TransferTask): Promise<readonly string[]>;
   /** Computes a digest from the checksum files of a chain. Chains with the same data have the same digest. */
   digest(
     from: Series,

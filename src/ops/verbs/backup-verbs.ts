@@ -105,9 +105,13 @@ export const backup_verbs = {
   }),
   /**
    * Reads every file that the backup needs. A failure is always recorded in the target, and a success with
-   * `record`.
+   * `record`. With `record`, the checksum files are read too. A restore does not need them, so their damage
+   * is only reported.
    */
-  'backup.verify': verb<BackupRef & { record: boolean }, Recorded>({
+  'backup.verify': verb<
+    BackupRef & { record: boolean },
+    Recorded & { damaged_checksums?: readonly string[] }
+  >({
     lease: false,
     abortable: true,
     attempt_minutes: 60,

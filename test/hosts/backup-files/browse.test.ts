@@ -54,7 +54,7 @@ function parsersOf(lab: Lab): string[] {
 async function backUpBothVersions(lab: Lab): Promise<string> {
   await makeGuestDisks(lab.dir);
   execFileSync('age-keygen', ['-o', join(lab.dir, 'key')], { stdio: 'ignore' });
-  const encoding = '--compress --encryption-key-file key --key-saved';
+  const encoding = '--format 2 --compress --encryption-key-file key --key-saved';
   await skein(lab, `backup target add vault ${lab.dir}/vault --node n3 ${encoding}`);
   await skein(
     lab,

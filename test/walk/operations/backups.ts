@@ -206,6 +206,20 @@ export const backups: readonly Operation[] = [
     },
   },
   {
+    name: 'change-backup-format',
+    weight: 3,
+    opcodes: ['OP_BACKUP_TARGET_SET_PARAMS'],
+    async run(walk) {
+      const { name: target } = walk.dice.pick(walk.site.targets);
+      const { targets } = await walk.cluster.call('backup.list', { target, targets_only: true });
+      await walk.job({
+        OP_ID: 'OP_BACKUP_TARGET_SET_PARAMS',
+        target,
+        format: targets[0]!.format === 1 ? 2 : 1,
+      });
+    },
+  },
+  {
     name: 'delete-backup',
     weight: 6,
     opcodes: ['OP_BACKUP_DELETE'],

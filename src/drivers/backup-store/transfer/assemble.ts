@@ -11,6 +11,7 @@ import type { Assembly } from '../types.ts';
 import { ChecksumWriter } from './checksum-file.ts';
 import { cluster_bytes } from './cluster-map.ts';
 import { openSink, openSource } from './endpoints.ts';
+import { createFileHash, formatOf, isSameSum } from './file-hash.ts';
 import { Hasher } from './hasher.ts';
 import { readMetadata } from './load.ts';
 import { forEachBatch, inOrder, type Piece } from './pipelining.ts';
@@ -46,6 +47,7 @@ async function readHeld(held: string, { bytes, offset: start }: Piece): Promise<
 export async function assemble(job: Assembly, report: Report): Promise<null> {
   const { layer, paths } = job;
   const hasher = new Hasher(layer.size_bytes);
+  const hash = createFileHash(formatOf(layer), layer.size_bytes, hasher);
   let [done_bytes, next_check_bytes] = [0, 0];
   const alive = (): void => report(done_bytes, layer.size_bytes);
   const source = await openSource({ kind: 'file', path: paths.metadata });
@@ -55,7 +57,7 @@ export async function assemble(job: Assembly, report: Report): Promise<null> {
       await needSpace(paths.file, layer.size_bytes - done_bytes);
       next_check_bytes = done_bytes + space_check_bytes;
     }
-    await Promise.all([sink.write(bytes), hasher.update(bytes)]);
+    await Promise.all([sink.write(bytes), hash.update(bytes)]);
     done_bytes += bytes.length;
     alive();
   }
@@ -77,7 +79,7 @@ export async function assemble(job: Assembly, report: Report): Promise<null> {
   });
   await sink.end();
   const { sha256 } = await checksums.end();
-  if ((await hasher.digest()) !== layer.sha256 || sha256 !== layer.checksums?.sha256)
+  if (!isSameSum(await hash.digest(), layer) || sha256 !== layer.checksums?.sha256)
     throw new Error('its SHA-256 checksum is wrong; the next transfer sends the damaged blocks again');
   return null;
 }

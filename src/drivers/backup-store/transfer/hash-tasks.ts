@@ -6,7 +6,10 @@ import { recordsOf } from '../../nbd/block-checksums.ts';
 export type HashTask =
   | { readonly kind: 'update'; readonly bytes: Uint8Array }
   | { readonly kind: 'digest' }
-  | { readonly kind: 'blocks'; readonly bytes: Uint8Array; readonly offset: number };
+  | {
+      readonly kind: 'blocks';
+      readonly pieces: readonly { readonly bytes: Uint8Array; readonly offset: number }[];
+    };
 
 /**
  * Returns a function that runs the tasks. Its result is empty for `update`, the SHA-256 of all updates for
@@ -22,7 +25,10 @@ export function createTaskRunner(): (task: HashTask) => Uint8Array {
       case 'digest':
         return hash.digest();
       case 'blocks':
-        return recordsOf(task.bytes, task.offset);
+        // The copy has its own memory. A pooled buffer would be sent to the main thread with its whole pool.
+        return new Uint8Array(
+          Buffer.concat(task.pieces.map(({ bytes, offset }) => recordsOf(bytes, offset))),
+        );
     }
   };
 }

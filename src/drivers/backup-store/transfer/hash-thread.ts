@@ -1,4 +1,4 @@
-/** The worker thread of a `Hasher` (hasher.ts). It answers the tasks in order. */
+/** A worker thread of hasher.ts. It answers the tasks in order. */
 
 import { parentPort } from 'node:worker_threads';
 import { createTaskRunner, type HashTask } from './hash-tasks.ts';

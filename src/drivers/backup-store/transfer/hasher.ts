@@ -3,7 +3,7 @@
 import { Worker } from 'node:worker_threads';
 import { type BlockChecksum, readRecords } from '../../nbd/block-checksums.ts';
 import { createTaskRunner, type HashTask } from './hash-tasks.ts';
-import type { Piece } from './pipelining.ts';
+import { hash_threads, type Piece } from './pipelining.ts';
 
 type Runner = (task: HashTask) => Uint8Array | Promise<Uint8Array>;
 
@@ -39,34 +39,31 @@ function startThread(): Runner {
   };
 }
 
+/** Starts a runner of hashing tasks that suits a file of this size. */
+export const startRunner = (size_bytes: number): Runner =>
+  size_bytes < threaded_from_bytes ? createTaskRunner() : startThread();
+
 /**
- * Computes the checksums of a file and of its blocks. Shared buffers are not copied, so they must not change
+ * Computes the checksums of blocks on several cores. Shared buffers are not copied, so they must not change
  * until the call has resolved.
  */
 export class Hasher {
-  readonly #start: () => Runner;
-  readonly #runForFile: Runner;
-  /** Computes the checksums of blocks. It is started on demand, because a restore does not need them. */
-  #runForBlocks: Runner | undefined;
+  readonly #size_bytes: number;
+  readonly #runners: { readonly run: Runner; tasks: number }[] = [];
 
   constructor(size_bytes: number) {
-    this.#start = size_bytes < threaded_from_bytes ? createTaskRunner : startThread;
-    this.#runForFile = this.#start();
-  }
-
-  /** Adds to the sum of the file, in the order of the calls. */
-  async update(bytes: Buffer): Promise<void> {
-    await this.#runForFile({ kind: 'update', bytes });
-  }
-
-  /** The SHA-256 sum of the file, in hexadecimal. */
-  async digest(): Promise<string> {
-    return Buffer.from(await this.#runForFile({ kind: 'digest' })).toString('hex');
+    this.#size_bytes = size_bytes;
   }
 
   async checksumsOf(pieces: readonly Piece[]): Promise<BlockChecksum[]> {
-    this.#runForBlocks ??= this.#start();
-    const records = pieces.map((piece) => this.#runForBlocks!({ kind: 'blocks', ...piece }));
-    return readRecords(Buffer.concat(await Promise.all(records)));
+    const runners = this.#runners;
+    // A thread costs memory, so another one starts only when all are busy.
+    if (runners.length < hash_threads && runners.every(({ tasks }) => tasks > 0))
+      runners.push({ run: startRunner(this.#size_bytes), tasks: 0 });
+    const runner = runners.reduce((best, each) => (each.tasks < best.tasks ? each : best));
+    runner.tasks++;
+    const records = await runner.run({ kind: 'blocks', pieces });
+    runner.tasks--;
+    return readRecords(Buffer.from(records));
   }
 }

@@ -10,6 +10,7 @@ import type { Endpoint, Layer } from '../types.ts';
 import { ChecksumWriter, type Written } from './checksum-file.ts';
 import { type ClusterMap, cluster_bytes, cluster_states } from './cluster-map.ts';
 import { openSource } from './endpoints.ts';
+import { createFileHash, formatOf, isSameSum } from './file-hash.ts';
 import { Hasher } from './hasher.ts';
 import { Flusher, forEachBatch, inOrder } from './pipelining.ts';
 import { layoutOf, metadata, readClusterMap } from './qcow2.ts';
@@ -74,6 +75,7 @@ export async function load(job: LoadJob, report: Report): Promise<Written | null
   const { layer } = job;
   const source = await openSource(job.from);
   const hasher = new Hasher(layer.size_bytes);
+  const hash = createFileHash(formatOf(layer), layer.size_bytes, hasher);
   let done_bytes = 0;
   async function read(into: Buffer): Promise<void> {
     done_bytes += into.length;
@@ -81,7 +83,7 @@ export async function load(job: LoadJob, report: Report): Promise<Written | null
       throw new Error('it is missing or too short');
     report(done_bytes, layer.size_bytes);
   }
-  const map = await readMetadata(job, (into) => read(into).then(() => hasher.update(into)));
+  const map = await readMetadata(job, (into) => read(into).then(() => hash.update(into)));
   const disk = job.to && (await NbdConnection.open(job.to));
   if (disk) await writeZeroes(disk, map, job, () => report(done_bytes, layer.size_bytes));
   const flusher = new Flusher(async () => disk?.flush());
@@ -90,16 +92,17 @@ export async function load(job: LoadJob, report: Report): Promise<Written | null
   const [nextRead, nextSums] = [inOrder(), inOrder()];
   await forEachBatch(map, async (buffer, pieces) => {
     await nextRead(() => read(buffer));
+    const sums = checksums && hasher.checksumsOf(pieces);
     await Promise.all([
-      hasher.update(buffer),
-      checksums && nextSums(async () => checksums.add(await hasher.checksumsOf(pieces))),
+      hash.update(buffer, sums),
+      sums && nextSums(async () => checksums.add(await sums), sums),
       ...pieces.map(({ bytes, offset }) => disk?.write(bytes, offset)),
     ]);
     await flusher.wrote(buffer.length);
   });
   if ((await source.read(Buffer.alloc(1))) > 0) throw new Error('it is longer than the manifest says');
   await source.close();
-  if ((await hasher.digest()) !== layer.sha256) throw new Error('its SHA-256 checksum is wrong');
+  if (!isSameSum(await hash.digest(), layer)) throw new Error('its SHA-256 checksum is wrong');
   await flusher.finish();
   disk?.close();
   return checksums ? await checksums.end() : null;

@@ -30,6 +30,15 @@ async function reopenDirect(file: FileHandle, flags: number): Promise<FileHandle
   }
 }
 
+/** Whether another program should use direct I/O for this file. False if it cannot be opened. */
+export async function prefersDirect(path: string): Promise<boolean> {
+  const file = await open(path).catch(() => null);
+  const direct = file && (await reopenDirect(file, constants.O_RDONLY));
+  await direct?.close();
+  await file?.close();
+  return direct !== null;
+}
+
 /**
  * Tries a request with direct I/O. If the kernel refuses it because it is not aligned for the device, it is
  * repeated through the page cache.

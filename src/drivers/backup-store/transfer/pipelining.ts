@@ -1,11 +1,15 @@
 /** Lets reading, hashing and writing overlap, in a fixed amount of memory. */
 
+import { availableParallelism } from 'node:os';
 import type { Extent } from '../../nbd/nbd-connection.ts';
 import { allocateShared } from '../../storage/shared-buffer.ts';
 import type { ClusterMap } from './cluster-map.ts';
 
 export const batch_bytes = 2 << 20;
-const batches_in_flight = 6;
+/** The limit leaves most cores of a large host to its guests. The main thread could not feed more threads. */
+export const hash_threads = Math.min(availableParallelism(), 8);
+/** Each thread has one batch to hash and one that waits. The others are being read or written. */
+const batches_in_flight = 2 * hash_threads + 8;
 const flush_bytes = 128 << 20;
 
 /** A range of the disk, and the part of a buffer that holds its data. */

@@ -5,12 +5,13 @@
 
 import { type BlockChecksum, isZero } from '../../nbd/block-checksums.ts';
 import { type DiskExport, DiskReader } from '../../nbd/disk-reader.ts';
-import type { Changes, Endpoint } from '../types.ts';
+import type { BackupFormat, Changes, Endpoint, FileSum } from '../types.ts';
 import { writeBlocks } from './block-stream.ts';
 import { type ChecksumSource, ChecksumWriter, readChecksums, type Written } from './checksum-file.ts';
 import { ClusterMap, type ClusterState, cluster_bytes, cluster_states } from './cluster-map.ts';
 import { keepDifferences } from './compare.ts';
 import { openSink } from './endpoints.ts';
+import { createFileHash } from './file-hash.ts';
 import { Hasher } from './hasher.ts';
 import { forEachBatch, inOrder, type Piece } from './pipelining.ts';
 import { layoutOf, metadata } from './qcow2.ts';
@@ -24,6 +25,7 @@ export interface SaveJob {
    * names.
    */
   readonly earlier: readonly ChecksumSource[];
+  readonly format: BackupFormat;
   readonly to: Endpoint;
   readonly checksums_to: Endpoint | null;
   /**
@@ -33,7 +35,8 @@ export interface SaveJob {
   readonly blocks?: { readonly to: Endpoint; readonly end_cluster: number | null };
 }
 
-export interface Saved extends Written {
+export interface Saved extends FileSum {
+  readonly size_bytes: number;
   /** The size of the file after compression and encryption. */
   readonly stored_bytes: number;
   readonly checksums: Written;
@@ -112,33 +115,33 @@ export async function save(job: SaveJob, report: Report): Promise<Saved> {
   const layout = layoutOf(map);
   const size_bytes = layout.end * cluster_bytes;
   const hasher = new Hasher(size_bytes);
+  const hash = createFileHash(job.format, size_bytes, hasher);
   let done_bytes = 0;
   const sink = await openSink(job.to, size_bytes, () => report(done_bytes, size_bytes));
   const block_sink = blocks && (await openSink(blocks.to, size_bytes, () => report(done_bytes, size_bytes)));
   const isWanted = ({ cluster }: BlockChecksum): boolean => cluster < (blocks?.end_cluster ?? map.clusters);
-  async function append(bytes: Buffer, sums?: readonly BlockChecksum[]): Promise<void> {
-    await (block_sink && sums ? writeBlocks(block_sink, bytes, sums, isWanted) : sink.write(bytes));
+  async function append(bytes: Buffer, sums?: Promise<readonly BlockChecksum[]>): Promise<void> {
+    await (block_sink && sums ? writeBlocks(block_sink, bytes, await sums, isWanted) : sink.write(bytes));
     done_bytes += bytes.length;
     report(done_bytes, size_bytes);
   }
   for (const part of metadata(map, layout, changes?.backing ?? null))
-    await Promise.all([append(part), hasher.update(part)]);
-  const [nextHash, nextWrite] = [inOrder(), inOrder()];
+    await Promise.all([append(part), hash.update(part)]);
+  const [nextHash, nextWrite, nextSums] = [inOrder(), inOrder(), inOrder()];
   const release = ({ bytes, offset }: Piece): Promise<void> => disk.release({ offset, length: bytes.length });
   const checksums = new ChecksumWriter(job.checksums_to, map, () => report(done_bytes, size_bytes));
   await forEachBatch(map, async (buffer, pieces) => {
     const read = Promise.all(pieces.map(({ bytes, offset }) => disk.read(bytes, offset)));
     const released = read.then(() => Promise.all(pieces.map(release)));
-    const hashed = nextHash(() => hasher.update(buffer), read);
     const sums = read.then(() => hasher.checksumsOf(pieces));
-    const written = nextWrite(async () => {
-      await append(buffer, await sums);
-      await checksums.add(await sums);
-    }, sums);
-    await Promise.all([released, hashed, written]);
+    // An update waits only for the start of the one before it, so that no thread runs out of work.
+    const hashed = nextHash(async () => undefined, read).then(() => hash.update(buffer, sums));
+    const written = nextWrite(() => append(buffer, sums), read);
+    const listed = nextSums(async () => checksums.add(await sums), sums);
+    await Promise.all([released, hashed, written, listed]);
   });
   disk.close();
   await block_sink?.end();
   const stored_bytes = (await sink.end()) ?? size_bytes;
-  return { size_bytes, stored_bytes, sha256: await hasher.digest(), checksums: await checksums.end() };
+  return { size_bytes, stored_bytes, ...(await hash.digest()), checksums: await checksums.end() };
 }

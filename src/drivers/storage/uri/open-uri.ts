@@ -72,7 +72,7 @@ export function startQemuTool(
     .then((why) => {
       running = false;
       if (kill.signal.aborted) return kill.signal.reason as DriverError;
-      const hint = /Unknown (driver|protocol)|failed to execute/.test(why)
+      const hint = /Unknown (driver|protocol)|failed to execute|^env: /.test(why)
         ? 'install qemu-utils and qemu-block-extra'
         : '';
       return new DriverError('failed', `cannot use ${uri}: ${why}`, hint);

@@ -2,7 +2,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { BackupStore } from '../../../drivers/backup-store/types.ts';
 import { chooseBase, entriesOf, garbageOf, needBackup, readCatalog } from './catalog.ts';
-import { diskFileName, type Manifest, max_incrementals, newBackupId } from './manifest.ts';
+import {
+  diskFileName,
+  type Manifest,
+  manifestText,
+  max_incrementals,
+  newBackupId,
+  parseManifest,
+} from './manifest.ts';
 
 const disks = [{ uuid: 'disk-1', size: 64, mode: 'rw', name: null }] as const;
 const start_s = 1_772_331_300;
@@ -90,6 +97,29 @@ test('the next backup builds on the newest one only if its chain is whole', asyn
   const whole = await catalogOf(chain(1, 2));
   assert.match(chooseBase(whole, 'web-2', disks) as string, /another instance/);
   assert.match(chooseBase(whole, 'web-1', [{ ...disks[0], size: 128 }]) as string, /resized/);
+});
+
+function mixedManifest(): Manifest {
+  const layer = { name: data(2), size_bytes: 4, blocks_sha256: '1'.repeat(64) };
+  return { ...manifest(1, 2), format: 'skein-backup-2', chains: [[...manifest(1, 1).chains[0]!, layer]] };
+}
+
+test('format 2 continues a chain of format 1, but not the other way round', async () => {
+  assert.deepEqual(chooseBase(await catalogOf(chain(1, 2)), 'web-1', disks, 2), manifest(1, 2));
+  const mixed = await catalogOf({ ...chain(1, 2), [`${id(2)}.json`]: manifestText(mixedManifest()) });
+  assert.deepEqual(chooseBase(mixed, 'web-1', disks, 2), mixedManifest());
+  assert.match(chooseBase(mixed, 'web-1', disks, 1) as string, /format was changed/);
+});
+
+test('damage to any byte of a manifest of format 2 is found', () => {
+  const text = manifestText(mixedManifest());
+  const damaged = [`${text}\n`, text.replace('skein-backup-2', 'skein-backup-1'), text.replace(/\n.*/, '')];
+  for (let at = 0; at < text.length; at++)
+    damaged.push(
+      text.slice(0, at),
+      text.slice(0, at) + String.fromCharCode(text.charCodeAt(at) ^ 1) + text.slice(at + 1),
+    );
+  for (const each of damaged) assert.equal(typeof parseManifest(id(2), each), 'string', each);
 });
 
 test('only files of Skein that no backup needs are garbage', async () => {

@@ -7,7 +7,13 @@
 import type { StateView } from '../../../config/api.ts';
 import { isDatedAhead } from '../../../config/backups/backup-dates.ts';
 import { isOfAnother, otherInstanceRefusal } from '../../../config/backups/backup-owner.ts';
-import type { BackupEntry, Series, StoredFile, Verification } from '../../../drivers/backup-store/types.ts';
+import type {
+  BackupEntry,
+  BackupFormat,
+  Series,
+  StoredFile,
+  Verification,
+} from '../../../drivers/backup-store/types.ts';
 import {
   idOfFile,
   type Manifest,
@@ -154,6 +160,7 @@ export function chooseBase(
   catalog: Catalog,
   instance_uuid: string,
   disks: readonly { readonly uuid: string; readonly size: number }[],
+  format: BackupFormat = 1,
 ): Manifest | string {
   const last = entriesOf(catalog).at(-1);
   if (last === undefined) return 'the target has no earlier backup under this name';
@@ -163,6 +170,8 @@ export function chooseBase(
     return 'the instance was re-created after the previous backup, or that backup is of another instance';
   if (base.chains.flat().some(({ stored }) => (stored?.suffix ?? '') !== (catalog.suffix ?? '')))
     return "the target's encryption or compression was changed";
+  // Format 1 promises that earlier releases can read the whole chain.
+  if (format === 1 && base.format !== 'skein-backup-1') return "the target's format was changed to 1";
   const shapeOf = (all: typeof disks): string => all.map(({ uuid, size }) => `${uuid}:${size}`).join();
   if (shapeOf(base.instance.disks) !== shapeOf(disks))
     return 'disks were added, removed, replaced or resized';

@@ -22,6 +22,7 @@ import {
   diskFileName,
   type Manifest,
   manifestName,
+  manifestText,
   max_manifest_bytes,
   newBackupId,
   ownBytes,
@@ -57,7 +58,7 @@ async function saveDisks(
     };
     chains.push([
       ...earlier,
-      await storeDriver(world.drivers).save(disk, series, diskFileName(id, at), task),
+      await storeDriver(world.drivers).save(disk, series, diskFileName(id, at), task, series.target.format),
     ]);
   }
   return chains;
@@ -110,7 +111,7 @@ function capture(
     const full_reason = typeof earlier === 'string' ? earlier : null;
     const project = instance.project && world.state.get('projects', instance.project)?.uuid;
     return {
-      format: 'skein-backup-1',
+      format: `skein-backup-${series.target.format ?? 1}` as const,
       id,
       time,
       full_reason,
@@ -137,7 +138,7 @@ export async function publish(
   manifest: Manifest,
   signal: AbortSignal,
 ): Promise<void> {
-  const text = `${JSON.stringify(manifest, null, 2)}\n`;
+  const text = manifestText(manifest);
   // An encrypted manifest is stored in base64, which makes it larger.
   const growth = store.suffix?.endsWith('.age') ? 1.4 : 1;
   const again =
@@ -162,7 +163,9 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
   await removeGarbage(world, series, catalog, started_s, ctx.signal);
   const instance = { ...configured, disks: [...(await disksOfGuest(world, configured))] };
   const { disks } = backupOf(state, instance, started_s);
-  const base = args.full ? 'a full backup was requested' : chooseBase(catalog, instance.uuid, disks);
+  const base = args.full
+    ? 'a full backup was requested'
+    : chooseBase(catalog, instance.uuid, disks, series.target.format);
   const id = newBackupId(started_s, env.uuid());
   const { compare_reason, ...manifest } = await capture(
     world,

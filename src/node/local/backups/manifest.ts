@@ -4,6 +4,7 @@
  * A manifest that is read from a backup target is untrusted input. This file does no I/O.
  */
 
+import { hash } from 'node:crypto';
 import * as z from 'zod';
 import { disk_roles } from '../../../config/disks/state-disks.ts';
 import * as is from '../../../config/field-schemas.ts';
@@ -83,25 +84,37 @@ const settings = z.object({
     .max(64),
 }) satisfies z.ZodType<InstanceBackup>;
 
+const sum = z.string().regex(/^[0-9a-f]{64}$/);
 const hashedFile = (suffix: string) =>
   z.object({
     name: z.string().refine((name) => name.endsWith(suffix) && idOfFile(name) !== undefined),
     size_bytes: is.count,
-    sha256: z.string().regex(/^[0-9a-f]{64}$/),
+    sha256: sum,
   });
 
 /**
  * One qcow2 file in a disk's chain. Earlier releases ignore `checksums`, and do not touch the checksum files.
  */
-const layer = hashedFile('.qcow2').extend({
-  checksums: z.exactOptional(hashedFile('.sums')),
-  disk_bytes: z.exactOptional(is.ordinal.max(max_disk_mib * bytes_per_mib)),
-  stored: z.exactOptional(z.object({ suffix: z.enum(file_suffixes), size_bytes: is.count })),
-});
+const layer = hashedFile('.qcow2')
+  .extend({
+    sha256: z.exactOptional(sum),
+    blocks_sha256: z.exactOptional(sum),
+    checksums: z.exactOptional(hashedFile('.sums')),
+    disk_bytes: z.exactOptional(is.ordinal.max(max_disk_mib * bytes_per_mib)),
+    stored: z.exactOptional(z.object({ suffix: z.enum(file_suffixes), size_bytes: is.count })),
+  })
+  .refine(
+    (file) => (file.sha256 === undefined) !== (file.blocks_sha256 === undefined),
+    'expected either sha256 or blocks_sha256',
+  );
 
 const manifest = z
   .object({
-    format: z.literal('skein-backup-1'),
+    /**
+     * Releases that know only format 1 list a backup of format 2 as broken, and then remove no disk files
+     * from its folder. Hiding it from them would let them prune the files of format 1 that it builds on.
+     */
+    format: z.enum(['skein-backup-1', 'skein-backup-2']),
     id: is.id,
     time: is.time,
     /**
@@ -133,6 +146,11 @@ const manifest = z
   .refine(
     ({ instance, chains }) => chains.length === instance.disks.length,
     'expected one chain for each disk',
+  )
+  .refine(
+    ({ format, chains }) =>
+      format !== 'skein-backup-1' || chains.flat().every((file) => file.sha256 !== undefined),
+    'expected the sha256 of each file',
   );
 
 export type Manifest = Omit<z.infer<typeof manifest>, 'instance' | 'guest'> & {
@@ -153,10 +171,23 @@ export function parsed<T>(schema: z.ZodType<T>, text: string): T | string {
   }
 }
 
+/** Inserts the checksum of a manifest's lines as its second line, so that damage to the settings is found. */
+const withOwnSum = (lines: readonly string[]): string =>
+  lines.toSpliced(1, 0, `  "manifest_sha256": "${hash('sha256', lines.join('\n'))}",`).join('\n');
+
+/** Returns the contents of a manifest's file. */
+export function manifestText(described: Manifest): string {
+  const text = `${JSON.stringify(described, null, 2)}\n`;
+  return described.format === 'skein-backup-1' ? text : withOwnSum(text.split('\n'));
+}
+
 /** Returns the manifest, or a string that says why it is invalid. */
 export function parseManifest(id: string, text: string): Manifest | string {
   const found = parsed(manifest, text);
-  return typeof found === 'string' || found.id === id ? found : 'it describes another backup';
+  if (typeof found === 'string') return found;
+  if (found.format !== 'skein-backup-1' && text !== withOwnSum(text.split('\n').toSpliced(1, 1)))
+    return 'its SHA-256 checksum is wrong';
+  return found.id === id ? found : 'it describes another backup';
 }
 
 export function parseVerification(text: string): Verification | null {

@@ -17,7 +17,9 @@ export const markerText = (
   token: string,
 ): string => `This is a backup target of Skein (${token}). Do not delete this file.
 Each folder holds the backups of one instance, and each ID.json describes one backup.
-Its "chains" list the qcow2 files of each disk, with their SHA-256 sums.
+Its "chains" list the qcow2 files of each disk, with their checksums.
+"sha256" is the result of: sha256sum FILE
+"blocks_sha256" is the result of: split -b 64K --filter=sha256sum FILE | cut -c -64 | sha256sum
 To restore a disk: qemu-img convert -f qcow2 -O raw ID.disk0.qcow2 disk0.raw
 `;
 

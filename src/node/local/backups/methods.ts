@@ -214,18 +214,21 @@ export const backup_methods = {
       );
       return {
         backups: inListOrder(found, now_s).filter(({ other_instance }) => !(own_only && other_instance)),
-        targets: targets.map(({ name, kind, location, node, encryption_key, compress = false }, at) => ({
-          name,
-          kind,
-          location,
-          encrypted: encryption_key !== undefined,
-          compress,
-          node: node === null ? null : (state.get('nodes', node)?.name ?? node),
-          reserved: whyReserved(state.list('sites'), name) !== null,
-          warning: warningOf(state, targets[at]!),
-          error: listings[at]!.status === 'rejected' ? (listings[at]!.reason as Error).message : null,
-          ...(projects && hiddenLocation(listings[at]!.status === 'rejected')),
-        })),
+        targets: targets.map(
+          ({ name, kind, location, node, encryption_key, compress = false, format = 1 }, at) => ({
+            name,
+            kind,
+            location,
+            encrypted: encryption_key !== undefined,
+            compress,
+            format,
+            node: node === null ? null : (state.get('nodes', node)?.name ?? node),
+            reserved: whyReserved(state.list('sites'), name) !== null,
+            warning: warningOf(state, targets[at]!),
+            error: listings[at]!.status === 'rejected' ? (listings[at]!.reason as Error).message : null,
+            ...(projects && hiddenLocation(listings[at]!.status === 'rejected')),
+          }),
+        ),
       };
     },
   }),

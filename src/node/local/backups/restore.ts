@@ -73,7 +73,14 @@ export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) =
     if (!ctx.signal.aborted) await note((error as Error).message);
     throw error;
   }
-  return { not_recorded: args.record ? await note(null) : null };
+  if (!args.record) return { not_recorded: null };
+  const task = series.task('verifying the checksum files');
+  const damaged_checksums = await storeDriver(world.drivers).damagedChecksums(
+    series,
+    manifest.chains.flat(),
+    task,
+  );
+  return { not_recorded: await note(null), ...(damaged_checksums.length > 0 && { damaged_checksums }) };
 };
 
 interface DiskLoad extends Required<Pick<DiskDestination, 'is_new' | 'first'>> {

@@ -17,6 +17,9 @@ export interface TargetSettings extends Pick<BackupTarget, 'name' | 'kind' | 'lo
   readonly access_key: string | null;
   readonly encrypted: boolean;
   readonly compress: boolean;
+  readonly format: NonNullable<BackupTarget['format']>;
+  /** Whether the target's schedules also save the cluster's configuration. */
+  readonly config_backup: boolean;
   /** In seconds. */
   readonly timeout: number;
   readonly warning: string | null;
@@ -45,6 +48,8 @@ function settingsOf(state: StateView, target: BackupTarget): TargetSettings {
     access_key: s3?.access_key ?? null,
     encrypted: target.encryption_key !== undefined,
     compress: target.compress ?? false,
+    format: target.format ?? 1,
+    config_backup: target.config_backup !== undefined,
     timeout: timeout_s,
     warning: warningOf(state, target),
   };

@@ -63,7 +63,7 @@ export const settings_of = {
     networks: namesOf(state, 'networks', project.networks),
     groups: project.groups === null ? 'all' : namesOf(state, 'groups', project.groups),
   }),
-  backup_targets: (target) => pick(target, 'kind location compress timeout_s s3 encryption_key'),
+  backup_targets: (target) => pick(target, 'kind location compress format timeout_s s3 encryption_key'),
   backup_schedules: (schedule, state) => ({
     ...pick(schedule, 'target cron timezone tags keep parallel paused'),
     groups: namesOf(state, 'groups', schedule.groups),

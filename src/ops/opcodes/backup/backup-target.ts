@@ -13,6 +13,7 @@ import {
   hasBucketInHost,
 } from '../../../config/backups/backups.ts';
 import { levelHasCommand } from '../../../config/commands.ts';
+import { levelHas } from '../../../config/levels.ts';
 import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import {
@@ -38,7 +39,17 @@ const encoding_params = {
   /** The caller confirms that a copy of the key is kept outside the cluster. */
   key_saved: optional(flag, false),
   compress: nullable(flag),
+  /** The format of new backups. Format 2 is faster, and every release can read format 1. */
+  format: nullable(integer(1, 2)),
 };
+
+function needFormat({ state }: RunContext, format: number | null): void {
+  if (format === 2 && !levelHas(clusterOf(state).feature_level, 'backup format 2'))
+    throw wrongInput(
+      'backup format 2 needs feature level 6; run skein cluster upgrade',
+      invalidParameter('format'),
+    );
+}
 
 function needSavedKey(given: { encryption_key_secret: string | null; key_saved: boolean }): void {
   if (given.encryption_key_secret === null || given.key_saved) return;
@@ -70,6 +81,7 @@ function probingNodes(ctx: RunContext, given: AddParams): readonly string[] {
   const { target, kind, location, node_name } = given;
   if (given.encryption_key_secret !== null || given.compress)
     needLevel(ctx, 'an encrypted or compressed target');
+  needFormat(ctx, given.format);
   if (hasBucketInHost(location)) needLevel(ctx, 'a bucket in the host name');
   if (!levelHasCommand(clusterOf(state).feature_level, 'backup-target-add'))
     throw wrongInput('backup targets need feature level 3; run skein cluster upgrade');
@@ -129,6 +141,7 @@ export const backupTargetAdd: Opcode<AddParams> = {
       timeout_s: given.timeout,
       ...(given.encryption_key_secret !== null && { encryption_key: given.encryption_key_secret }),
       ...(given.compress && { compress: true }),
+      ...(given.format === 2 && { format: 2 as const }),
     };
     const probe = { target, token: await ctx.uuid('token') };
     const undo = { verb: 'backup.probe', args: { ...probe, mode: 'undo' } } as const;
@@ -164,13 +177,13 @@ const parseModify = parser({
 type ModifyParams = ReturnType<typeof parseModify>;
 
 /**
- * Returns the changes to encryption and compression. The key can be set only once, because replacing it would
- * make the existing encrypted backups unreadable.
+ * Returns the changes to encryption, compression and the format. The key can be set only once, because
+ * replacing it would make the existing encrypted backups unreadable.
  */
 function encodingChanges(
   old: Omit<BackupTarget, 'ctime'>,
-  { encryption_key_secret, compress }: ModifyParams,
-): Pick<BackupTarget, 'encryption_key' | 'compress'> {
+  { encryption_key_secret, compress, format }: ModifyParams,
+): Pick<BackupTarget, 'encryption_key' | 'compress' | 'format'> {
   if (encryption_key_secret !== null && old.encryption_key !== undefined)
     throw wrongInput(
       `backup target ${old.name} already has an encryption key; for a new key, add a target in another location`,
@@ -179,6 +192,7 @@ function encodingChanges(
   return {
     ...(encryption_key_secret !== null && { encryption_key: encryption_key_secret }),
     ...(compress !== null && compress !== (old.compress ?? false) && { compress }),
+    ...((format === 1 || format === 2) && format !== (old.format ?? 1) && { format }),
   };
 }
 
@@ -211,7 +225,9 @@ function planModify(
   given: ModifyParams,
 ): { target: Omit<BackupTarget, 'ctime'>; node: string | null } {
   needLevel(ctx, 'modifying a backup target');
-  if (given.encryption_key_secret !== null || given.compress) needUnreserved(ctx.state, given.target);
+  needFormat(ctx, given.format);
+  if (given.encryption_key_secret !== null || given.compress || given.format === 2)
+    needUnreserved(ctx.state, given.target);
   // The node that holds a local target may be down, because only the configuration changes.
   const { ctime: _ctime, ...old } =
     ctx.state.get('backup_targets', given.target) ?? needTarget(ctx.state, given.target);
@@ -242,9 +258,10 @@ export const backupTargetSetParams: Opcode<ModifyParams> = {
         given.s3_key_secret ??
         given.timeout ??
         given.encryption_key_secret ??
+        given.format ??
         given.compress) === null
     )
-      throw wrongInput('nothing to change: expected a key, a region, a timeout or compress');
+      throw wrongInput('nothing to change: expected a key, a region, a timeout, a format or compress');
     return given;
   },
   summary: ({ target }) => summary('OP_BACKUP_TARGET_SET_PARAMS', target),
@@ -255,12 +272,13 @@ export const backupTargetSetParams: Opcode<ModifyParams> = {
     const { encryption_key_secret: encryption_key } = given;
     if (encryption_key !== null || given.compress)
       await prepareEncoding(ctx, target, encryption_key !== null);
-    const { s3, timeout_s, compress } = target;
+    const { s3, timeout_s, compress, format } = target;
     const changes = {
       timeout_s,
       ...(s3 && { s3 }),
       ...(encryption_key !== null && { encryption_key }),
       ...(compress !== undefined && { compress }),
+      ...(given.format && format !== undefined && { format }),
     };
     ctx.pointOfNoReturn();
     await ctx.commit('set', [{ type: 'backup-target-set', time: ctx.wall(), name: target.name, changes }]);

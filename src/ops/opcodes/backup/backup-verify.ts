@@ -111,7 +111,14 @@ export const backupVerify: Opcode<VerifyParams> = {
     const located = await locateBackup(ctx, given);
     const { backup, node } = located;
     const checked = await ctx.step('verify', node, 'backup.verify', { ...backup, record: true });
-    await ctx.log(`all files of backup ${backup.id} have the right checksums`);
+    const { damaged_checksums } = checked;
+    if (damaged_checksums === undefined)
+      await ctx.log(`all files of backup ${backup.id} have the right checksums`);
+    else
+      await ctx.log(
+        `backup ${backup.id} can be restored, but these checksum files are damaged or missing: ${damaged_checksums.join(', ')}; check the target's storage`,
+        'warning',
+      );
     const not_recorded = given.boot ? await bootCopy(ctx, located, given) : checked.not_recorded;
     if (not_recorded !== null)
       await ctx.log(`the result cannot be recorded in the target: ${not_recorded}`, 'warning');

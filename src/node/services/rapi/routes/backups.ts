@@ -39,6 +39,7 @@ const target: Schemas<Listing['targets'][number]> = {
   node: text_or_null,
   encrypted: { type: 'boolean' },
   compress: { type: 'boolean' },
+  format: { type: 'integer', description: 'The format of new backups.' },
   reserved: { type: 'boolean', description: 'It stores only the recovery points from another site.' },
   warning: text_or_null,
   error: text_or_null,

@@ -22,6 +22,8 @@ const target: Readonly<Record<keyof TargetSettings, object>> = {
   access_key: text_or_null,
   encrypted: { type: 'boolean' },
   compress: { type: 'boolean' },
+  format: { type: 'integer', description: 'The format of new backups.' },
+  config_backup: { type: 'boolean' },
   timeout: integer,
   warning: text_or_null,
 };
