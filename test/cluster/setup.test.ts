@@ -1,5 +1,6 @@
 /** `skein setup` on the hosts of a lab that starts without a cluster. The tests build on each other. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -149,6 +150,25 @@ describe('skein setup', { skip: process.getuid?.() !== 0 && 'needs root' }, () =
     assert.deepEqual(JSON.parse(out).failed, ['backups']);
     assert.equal(await list('backup schedule list -o target'), 'backups-2');
     assert.deepEqual((await run('alert target list')).match(/127\.0\.0\.\d/g), ['127.0.0.2']);
+  });
+
+  test('its targets have format 2, and the backups of the configuration follow the schedule', async () => {
+    const targets = () => lab().node('n1').call('backup-target.list', {});
+    const saving = async () => (await targets()).flatMap((each) => (each.config_backup ? each.name : []));
+    assert.deepEqual(
+      (await targets()).map(({ format }) => format),
+      [2, 2],
+    );
+    execFileSync('age-keygen', ['-o', at('key')], { stdio: 'ignore' });
+    const key = `--encryption-key-file ${at('key')} --key-saved`;
+    await run(`setup --backups ${at('other')} ${key}`);
+    await run(`backup target modify backups ${key}`);
+    assert.deepEqual(await saving(), ['backups-2']);
+    await run(`setup --backups ${at('vault')}`);
+    assert.deepEqual(await saving(), ['backups']);
+    await run('backup schedule add second --target backups --at 05:00 --all');
+    await run(`setup --backups ${at('other')}`);
+    assert.deepEqual(await saving(), ['backups', 'backups-2']);
   });
 
   test('a guest does not get local disks because the other hosts are unavailable', async () => {

@@ -1,4 +1,5 @@
 /** The part of `skein setup` that adds a backup target and a nightly schedule. It never removes a backup. */
+import { levelHas } from '../../../src/config/levels.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import type { Row } from '../../output/fields.ts';
 import { CliError } from '../../runtime/exit-status.ts';
@@ -67,8 +68,20 @@ async function summary(session: Session, target: string): Promise<readonly strin
   return [`All instances are backed up ${when}.`, `The backups go to ${place}.`];
 }
 
+async function fastestFormat(session: Session): Promise<{ readonly format?: number }> {
+  const [cluster] = await session.query('cluster', [], false);
+  return levelHas(Number(cluster?.feature_level), 'backup format 2') ? { format: 2 } : {};
+}
+
+/** Only the cluster's own schedules save the configuration. Without one, its backup would become overdue. */
+async function disableUnscheduledConfigBackups(session: Session, target: string): Promise<void> {
+  const schedules = await session.query('schedule', [], false);
+  if (!schedules.some((each) => each.target === target && !each.project))
+    await session.callAgain('config-backup.set', { target, enabled: false });
+}
+
 async function setUpBackups(session: Session, add: OpInput): Promise<readonly string[]> {
-  const { targets } = await session.call('backup.list', { targets_only: true });
+  const targets = await session.call('backup-target.list', {});
   const schedule = await findSchedule(session);
   const previous = targets.find(({ name }) => name === schedule?.target);
   const known = [previous, ...targets].find((target) => target?.location === add.location);
@@ -80,17 +93,20 @@ async function setUpBackups(session: Session, add: OpInput): Promise<readonly st
     );
   const target = known?.name ?? freeTargetName(targets);
   await runJob(session, [
-    ...(known ? changeOps(target, add) : [{ ...add, target }]),
+    ...(known ? changeOps(target, add) : [{ ...add, target, ...(await fastestFormat(session)) }]),
     ...scheduleOps(schedule, target),
   ]);
-  // The configuration contains secrets, so only an encrypted target takes it.
-  if (has_key) await session.callAgain('config-backup.set', { target, enabled: true });
+  // The configuration contains secrets, so only an encrypted target takes it. If the administrator has turned
+  // its backups off, only a new key turns them on again.
+  const is_turned_off = previous?.encrypted && !previous.config_backup;
+  const is_moved = previous?.name !== target;
+  const saves_config = has_key || (is_moved && known?.encrypted && !is_turned_off);
+  if (saves_config) await session.callAgain('config-backup.set', { target, enabled: true });
+  if (is_moved && previous?.config_backup) await disableUnscheduledConfigBackups(session, previous.name);
   return [
     ...(await summary(session, target)),
-    ...(has_key ? ['They are encrypted, and include the cluster’s configuration.'] : []),
-    ...(previous && previous.name !== target
-      ? [`The earlier backups stay in the target ${previous.name}.`]
-      : []),
+    ...(saves_config ? ['They are encrypted, and include the cluster’s configuration.'] : []),
+    ...(previous && is_moved ? [`The earlier backups stay in the target ${previous.name}.`] : []),
   ];
 }
 
