@@ -7,6 +7,8 @@ import { PassThrough } from 'node:stream';
 import { describe, test } from 'node:test';
 import { runCommandLine } from '../../cli/command-line.ts';
 import { labPowerOff } from '../../cli/lab/faults.ts';
+import { hostArgv } from '../../cli/lab/host.ts';
+import { runTool } from '../../cli/lab/run-tool.ts';
 import { processTerminal } from '../../cli/runtime/terminal.ts';
 import { allMembers, cli, cliOk, onClient, statusOf, suiteLab, waitUntil } from './support.ts';
 
@@ -169,6 +171,19 @@ describe('skein setup', { skip: process.getuid?.() !== 0 && 'needs root' }, () =
     await run('backup schedule add second --target backups --at 05:00 --all');
     await run(`setup --backups ${at('other')}`);
     assert.deepEqual(await saving(), ['backups', 'backups-2']);
+  });
+
+  test('a new bridge also applies to the network, unless instances use that', async () => {
+    for (const node of lab().nodes)
+      await runTool(hostArgv(node, 'ip link add br1 up type bridge'.split(' ')) as [string, ...string[]]);
+    await run('network connect --nic-parameters rate_in=10mbit default');
+    await run('setup --bridge br1');
+    await run('instance add -o noop -t diskless --no-start --net 0:network=default,ip=pool user');
+    assert.match(await list('instance list -o nic.link/0,nic.rate_in/0 user'), /^br1\|10/);
+    await refused('--bridge br0', /instances such as user use the network default on br1/);
+    await run('instance remove -f user');
+    await run('setup --bridge br0');
+    assert.match(await list('network list -o group_list'), /br0/);
   });
 
   test('a guest does not get local disks because the other hosts are unavailable', async () => {

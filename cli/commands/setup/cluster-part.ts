@@ -10,6 +10,7 @@ import { CliError, usageError } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';
 import type { InitSettings } from '../cluster/init-settings.ts';
 import { findingLines, hostFindings } from '../node/host.ts';
+import { reconnectOps } from './network-part.ts';
 import {
   checkDirectory,
   forEmulation,
@@ -134,7 +135,12 @@ export function changeCluster(
     if (name.endsWith('_dir')) checkDirectory(String(value), labOf(survey));
   return async () => {
     if (changes.length === 0) return [];
-    await runJob(session, [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', ...Object.fromEntries(changes) }]);
-    return [`Changed the cluster parameters: ${changes.map(([name]) => name).join(', ')}.`];
+    const { link = default_host_settings.bridge } = cluster.nicparams as Readonly<Record<string, string>>;
+    const reconnect = await reconnectOps(session, link, options.bridge ?? link);
+    await runJob(session, [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', ...Object.fromEntries(changes) }, ...reconnect]);
+    return [
+      `Changed the cluster parameters: ${changes.map(([name]) => name).join(', ')}.`,
+      ...(reconnect.length > 0 ? [`Connected the network default to ${options.bridge}.`] : []),
+    ];
   };
 }

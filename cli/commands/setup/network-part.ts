@@ -135,8 +135,46 @@ async function findNetwork(session: Session): Promise<Row | undefined> {
     'gateway',
     'reserved_ranges',
     'group_cnt',
+    'uuid',
+    'inst_list',
   ]);
   return rows.find(({ name }) => name === network_name);
+}
+
+/**
+ * Returns the opcodes that move the network along with the cluster's default bridge, because a network's
+ * connection overrides that default. A group that the administrator has connected to another link keeps it.
+ * @throws CliError if instances use the network, whose connection then cannot change
+ */
+export async function reconnectOps(session: Session, from: string, to: string): Promise<readonly OpInput[]> {
+  const row = from === to ? undefined : await findNetwork(session);
+  if (row === undefined) return [];
+  // Queries do not show the rate limits of a connection.
+  const groups = (await session.call('config.get', {})).groups.flatMap(({ name, networks }) => {
+    const params = networks?.[String(row.uuid)];
+    return params?.['mode'] === 'bridged' && params['link'] === from ? [[name, params] as const] : [];
+  });
+  const [user] = row.inst_list as readonly string[];
+  if (groups.length > 0 && user !== undefined)
+    throw new CliError(
+      `the bridge cannot change to ${to}, because instances such as ${user} use the network ${network_name} on ${from}`,
+      `the same command, after you have taken their NICs out of the network; skein network info ${network_name} lists them`,
+    );
+  return groups.flatMap(([group_name, { vlan, rate_in, rate_out }]) => [
+    { OP_ID: 'OP_NETWORK_DISCONNECT', group_name, network_name },
+    // A refusal for conflicts would leave the network disconnected, and its addresses do not change.
+    {
+      OP_ID: 'OP_NETWORK_CONNECT',
+      group_name,
+      network_name,
+      network_mode: 'bridged',
+      network_link: to,
+      network_vlan: vlan,
+      skein_rate_in: rate_in,
+      skein_rate_out: rate_out,
+      conflicts_check: false,
+    },
+  ]);
 }
 
 async function confirmDhcp(session: Session): Promise<readonly string[]> {
