@@ -38,6 +38,22 @@ test('below feature level 6, a running instance does not get mirrored disks', as
   assert.match((await run(world, op)).result, /web is running and must be stopped/);
 });
 
+test('a live conversion promises protection only with three hosts', async () => {
+  for (const nodes of [2, 3]) {
+    const world = createFakeWorld(nodes);
+    world.addInstance('web', { template: 'file', up: true });
+    const { log } = await run(
+      world,
+      modify({ disk_template: 'mirror', remote_node: 'n2', wait_for_sync: false }),
+    );
+    assert.deepEqual(
+      [/is protected once/.test(log), /needs three hosts/.test(log)],
+      [nodes === 3, nodes === 2],
+      log,
+    );
+  }
+});
+
 test('refused, and nothing is touched', async () => {
   const cases: readonly (readonly [string, boolean, Readonly<Record<string, unknown>>, RegExp])[] = [
     ['sharedfile', true, { disk_template: 'mirror' }, /web is running and must be stopped/],

@@ -6,6 +6,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { isLocal, isReplicated, isShared } from '../../../config/disk-templates.ts';
 import { templateThatNeedsStop } from '../../../config/disks/live-conversion.ts';
+import { tooFewHosts } from '../../../config/ha/protected.ts';
 import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
@@ -53,13 +54,18 @@ export async function convertLive(
   ]);
   ctx.pointOfNoReturn();
   await ctx.log(`converted instance ${name} to disk template ${disk_template}`);
-  if (isLocal(facts.disk_template) && isShared(disk_template))
+  const becomes_shared = isLocal(facts.disk_template) && isShared(disk_template);
+  if ((becomes_shared || isReplicated(disk_template)) && tooFewHosts(ctx.state.list('nodes')) !== '')
+    await ctx.log(
+      `instance ${name} cannot fail over automatically, because that needs three hosts that can vote; when the cluster has them, run skein ha protect ${name}`,
+    );
+  else if (becomes_shared)
     await ctx.log(
       `instance ${name} can fail over automatically only after its next migration or restart; run skein ha protect ${name}`,
       'warning',
     );
   // This is no warning, because `ha protect` itself converts to a mirror, and migrates the guest next.
-  if (isReplicated(disk_template))
+  else if (isReplicated(disk_template))
     await ctx.log(
       `instance ${name} is protected once its replica is in sync and it has migrated or restarted`,
     );
