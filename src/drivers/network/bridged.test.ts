@@ -54,6 +54,17 @@ test('VLANs as Ganeti writes them', () => {
 await inNamespaces(import.meta.url, ['bridge', 'tc'], () => {
   const driver = createBridgedNetworkDriver();
 
+  test('a check trusts a given listing only where that shows no fault', async () => {
+    await ip('link', 'add', 'br-gone', 'type', 'bridge');
+    const known = await driver.bridges!();
+    await ip('link', 'del', 'br-gone');
+    const link = { ...nic, link: 'br-gone' };
+    await driver.check(link, known);
+    await assert.rejects(driver.check(link), /does not exist/);
+    await assert.rejects(driver.check({ ...link, vlan: '7' }, known), /does not exist/);
+    await assert.rejects(driver.check(nic, known), /does not exist/);
+  });
+
   test('without the bridge: refused, naming it and the ones that exist', async () => {
     await assert.rejects(
       driver.up('web1', nic, []),

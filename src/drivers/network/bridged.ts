@@ -48,6 +48,14 @@ async function findBridge({ link, vlan = '' }: NicLink): Promise<Link> {
   return bridge;
 }
 
+/**
+ * A listing starts a program, which costs more than all other checks of a link. A fault is looked up again.
+ */
+async function check(nic: NicLink, known: Bridges = {}): Promise<void> {
+  const is_fit = Object.hasOwn(known, nic.link) && (!nic.vlan || known[nic.link]!.filters_vlans);
+  if (!is_fit) await findBridge(nic);
+}
+
 async function bridges({ script }: TapOptions): Promise<Bridges> {
   const has_script = script !== undefined && (await findProgram(script)) !== null;
   const all = await listed<Link>('ip', '-d', 'link', 'show');
@@ -165,9 +173,14 @@ async function inspect(tap: Device, nic: NicSpec, host: Listing): Promise<readon
 }
 
 export function createBridgedNetworkDriver(options: TapOptions = {}): NetworkDriver {
+  let last: Bridges | undefined;
   return {
-    ...createTapDriver({ mode: 'bridged', check: findBridge, attach, inspect, has_link_mtu: true }, options),
+    ...createTapDriver({ mode: 'bridged', check, attach, inspect, has_link_mtu: true }, options),
     mtuOf,
-    bridges: () => bridges(options),
+    async bridges() {
+      last = await bridges(options);
+      return last;
+    },
+    lastBridges: () => last,
   };
 }

@@ -13,7 +13,7 @@ import { interfaceExists, listed, removeInterface, run } from './host-commands.t
 import { noLinkLocal } from './ipv6.ts';
 import { checkCanLimit, forgetLimits, hasLimits, limitInterface } from './rate-limit.ts';
 import { type Device, isUp, type Listing } from './restore/listing.ts';
-import type { Fault, NetworkDriver, NicLink, NicSpec } from './types.ts';
+import type { Bridges, Fault, NetworkDriver, NicLink, NicSpec } from './types.ts';
 import { runVifScript } from './vif-script.ts';
 
 /** The operations of one NIC mode on a tap. Each must be safe to repeat. */
@@ -24,7 +24,7 @@ export interface Wiring {
    * elsewhere.
    */
   readonly attracts?: true;
-  check(link: NicLink): Promise<unknown>;
+  check(link: NicLink, listed?: Bridges): Promise<unknown>;
   /** Connects the tap to the NIC's link, and leaves it up. */
   attach(tap: string, nic: NicSpec): Promise<void>;
   /** How the tap differs from what {@link attach} set up, apart from its MTU. */
@@ -211,9 +211,9 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
       if (!existsSync('/dev/net/tun')) return no('/dev/net/tun is missing; load it: modprobe tun');
       return { available: true, reason: '', details: {} };
     },
-    async check(link) {
+    async check(link, listed) {
       // With an operator's script the link is not checked, because only the script knows what it means.
-      if ((await ownScript()) === null) await wiring.check(link);
+      if ((await ownScript()) === null) await wiring.check(link, listed);
       if (link.rates !== undefined) await checkCanLimit();
     },
     ...(wiring.attracts ? { prepare: makeTap } : {}),

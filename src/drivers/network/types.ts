@@ -63,9 +63,10 @@ export interface NetworkDriver {
   capabilities(): Promise<Capabilities>;
   /**
    * Checks that a NIC could be connected, without changing anything.
+   * @param listed The bridges, if the caller has just listed them. That may save another listing.
    * @throws DriverError if this host lacks the link, or a feature that the NIC needs
    */
-  check(link: NicLink): Promise<void>;
+  check(link: NicLink, listed?: Bridges): Promise<void>;
   /**
    * Returns the MTU of a bridge or switch, or undefined if this host lacks it. Modes whose link is not a
    * device omit this method.
@@ -73,6 +74,8 @@ export interface NetworkDriver {
   mtuOf?(link: string): Promise<number | undefined>;
   /** Returns the state of this host's bridges. Only the mode `bridged` has this method. */
   bridges?(): Promise<Bridges>;
+  /** Returns the very object that `bridges` has returned last. */
+  lastBridges?(): Bridges | undefined;
   /**
    * Creates only the tap, for a guest that still runs on another host. `up` is called once the guest runs
    * here. A mode omits this method if calling `up` early does no harm.

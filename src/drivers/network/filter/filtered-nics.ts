@@ -63,8 +63,8 @@ export class FilteredNics {
   wrap(mode: NetworkDriver): NetworkDriver {
     return {
       ...mode,
-      async check(link) {
-        await mode.check(link);
+      async check(link, listed) {
+        await mode.check(link, listed);
         if (link.filtered) await checkCanFilter();
         if (link.dhcp) await requireProgram('dnsmasq');
       },

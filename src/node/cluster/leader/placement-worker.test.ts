@@ -108,6 +108,15 @@ describe('placement worker', () => {
     await assert.rejects(endless, /nobody waits/);
   });
 
+  it('predicts the failovers of a small cluster without starting another thread', async () => {
+    const source =
+      "let count = 0; parentPort.on('message', ({ id }) => parentPort.postMessage({ id, answer: ++count }));";
+    worker = createPlacementWorker({ env, entry: program(source) });
+    await worker.answer(viewOf(large(3, 6)), ask('new'));
+    assert.equal(await worker.report(joinView(viewOf(large(3, 6))), { type: 'failovers', asks: [] }), 2);
+    assert.equal(await worker.report(joinView(viewOf(large(3, 101))), { type: 'failovers', asks: [] }), 1);
+  });
+
   it('reports on a thread of its own, one at a time', async () => {
     worker = createPlacementWorker({ env });
     const parts = viewOf(large(3, 6));

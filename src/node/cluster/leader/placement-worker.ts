@@ -2,7 +2,7 @@
  * Runs placement (the choice of nodes for instances) on worker threads, so that a search never delays leases,
  * the Raft log or calls between agents. One thread answers the requests to choose nodes, one at a time. It
  * keeps a copy of the cluster and receives only the changes. Each report runs on a thread of its own, which
- * ends with it.
+ * ends with it, unless starting that thread would take longer than the report.
  *
  * Every request ends with an answer or an error. After {@link answer_timeout_ms}, the thread is terminated
  * and its pending requests are rejected. A thread that has died is restarted for the next request, with a
@@ -42,6 +42,10 @@ const entry = new URL(
   import.meta.url.endsWith('.ts') ? './placement-thread.ts' : './placement-thread.mjs',
   import.meta.url,
 );
+
+/** Whether a report takes about as long as a few searches, so that a failover may wait behind it. */
+const isQuick = ({ cluster }: PlacementView, { type }: Report): boolean =>
+  type === 'failovers' && cluster.nodes.length <= 20 && cluster.instances.length <= 100;
 
 export interface PlacementWorkerOptions {
   readonly env: Pick<Env, 'after' | 'log' | 'now_ms'>;
@@ -176,6 +180,8 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
       return (await send(thread, request, options.timeout_ms ?? answer_timeout_ms)) as PlacementAnswer;
     },
     report(view, ask) {
+      if (choosing?.waiting.size === 0 && isQuick(view, ask))
+        return send(choosing, { view, report: ask }, answer_timeout_ms) as Promise<ReportOf<typeof ask>>;
       if (reports.size() >= max_reports)
         return Promise.reject(
           new Error(`${max_reports} reports are already being computed; try again later`),

@@ -11,7 +11,7 @@ import { type RateParams, ratesIn } from '../../../config/networks/nic-rates.ts'
 import { switchOfNode } from '../../../config/nodes/node-switch.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
 import { sameData } from '../../../config/store/canonical.ts';
-import type { NicLink } from '../../../drivers/network/types.ts';
+import type { Bridges, NicLink } from '../../../drivers/network/types.ts';
 import { takesParameter } from '../../../drivers/os/os-definition.ts';
 import { bmc_programs } from '../../../drivers/power/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
@@ -25,6 +25,7 @@ export async function checkLink(
   { drivers, measures }: ActionWorld,
   hypervisor: string,
   nic: NicLink & RateParams,
+  listed?: Bridges,
 ): Promise<void> {
   // Ganeti checks bridges even for a hypervisor that connects no NICs.
   if (!hypervisorHas(hypervisor, 'network') && nic.mode !== 'bridged') return;
@@ -35,7 +36,7 @@ export async function checkLink(
   // A hypervisor that connects no NICs needs no packet filter or DHCP server either.
   const { filtered: _filtered, dhcp: _dhcp, ...plain } = nic;
   const link = hypervisorHas(hypervisor, 'network') ? nic : plain;
-  if (driver !== undefined) return driver.check({ ...link, ...(rates && { rates }) });
+  if (driver !== undefined) return driver.check({ ...link, ...(rates && { rates }) }, listed);
   throw new DriverError(
     'unsupported',
     nic.mode === ''
@@ -77,7 +78,7 @@ export async function isUntrusted({ drivers }: ActionWorld, os: string): Promise
  * Returns a message for each NIC link that this host cannot provide. It covers all instances of the node's
  * group, because a failover may bring them here. Each link is checked once.
  */
-async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
+async function lackedLinks(world: ActionWorld, listed?: Bridges): Promise<readonly string[]> {
   const { state } = world;
   const cluster = clusterOf(state);
   const group = needGroup(state, needNode(state, world.node_uuid).group);
@@ -101,7 +102,7 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
       const key = keyOf(hypervisor, nic);
       if (seen.has(key)) continue;
       seen.add(key);
-      await checkLink(world, hypervisor, nic).catch((error: Error) =>
+      await checkLink(world, hypervisor, nic, listed).catch((error: Error) =>
         found.push(`cannot connect instances such as ${name}: ${error.message}`),
       );
     }
@@ -146,7 +147,10 @@ export async function lackedOobPrograms({ state, measures }: ActionWorld): Promi
 }
 
 /** Collects everything that is missing on this host, for `cluster verify`. */
-export async function lacksOf(world: ActionWorld): Promise<NonNullable<NodeVerifyReport['lacks']>> {
+export async function lacksOf(
+  world: ActionWorld,
+  listed?: Bridges,
+): Promise<NonNullable<NodeVerifyReport['lacks']>> {
   const node = world.state.get('nodes', world.node_uuid);
   const no_switch = await switchProblem(world.drivers, switchOfNode(world.state, world.node_uuid));
   const guest_networks = world.drivers.guest_networks?.problems.list() ?? [];
@@ -156,7 +160,7 @@ export async function lacksOf(world: ActionWorld): Promise<NonNullable<NodeVerif
     ...(guest_networks.length > 0 && { guest_networks }),
     links: [
       ...(no_switch === null ? [] : [`cannot set up its switch: ${no_switch}`]),
-      ...(node?.vm_capable ? await lackedLinks(world) : []),
+      ...(node?.vm_capable ? await lackedLinks(world, listed) : []),
     ],
     os: await lackedOs(world),
     oob_programs: node?.master_capable ? await lackedOobPrograms(world) : [],

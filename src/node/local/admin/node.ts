@@ -10,6 +10,7 @@ import { diskLabel } from '../../../config/disks/apply-detached.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import { known_levels } from '../../../config/levels.ts';
 import { switchOfNode } from '../../../config/nodes/node-switch.ts';
+import type { Bridges } from '../../../drivers/network/types.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { fieldsOf, infoOf, type Remark, remarkReason, remarkText } from '../../../errors/error-info.ts';
@@ -104,7 +105,7 @@ const absent =
     return { exists: false, path };
   };
 
-export async function verifyReport(world: ActionWorld): ReturnType<Actions['node.verify']> {
+export async function verifyReport(world: ActionWorld, listed?: Bridges): ReturnType<Actions['node.verify']> {
   const { orphan_files, free_mib, storage } = await lookAtDirectories(world);
   // A directory that does not work is reported once, not with each of its disks.
   const broken = Object.keys(storage).filter(
@@ -162,7 +163,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   }
   const accelerator = hostAccelerator(world.drivers.hypervisors);
   const resources = await hostResources(world.drivers.hypervisors, defaultHypervisor(world.state));
-  const lacks = await lacksOf(world);
+  const lacks = await lacksOf(world, listed);
   await world.prepareHash?.();
   return {
     guests,
@@ -186,12 +187,16 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
 }
 
 export async function verifyNode(world: ActionWorld): ReturnType<Actions['node.verify']> {
+  const bridged = world.drivers.network.get('bridged');
+  const earlier = bridged?.lastBridges?.();
   const probes = await world.probeNow?.();
+  // If the probes have just listed the bridges, the report does not list them again.
+  const listed = bridged?.lastBridges?.();
   const certificate = await world.certificate();
   const master_ip_problem = await world.masterIpProblem?.();
   const address_problems = (await world.addressProblems?.()) ?? [];
   return {
-    ...(await verifyReport(world)),
+    ...(await verifyReport(world, listed === earlier ? undefined : listed)),
     ...(address_problems.length > 0 && { address_problems }),
     ...(probes && { probes }),
     ...(certificate && { certificate }),

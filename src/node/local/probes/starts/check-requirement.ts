@@ -36,7 +36,7 @@ export async function checkRequirement(
     case 'program':
       return void (await world.measures.requireProgram?.(requirement.program));
     case 'link':
-      return await checkLink(world, requirement.hypervisor, requirement.nic);
+      return await checkLink(world, requirement.hypervisor, requirement.nic, bridges.own);
     case 'uplink':
       return checkUplink(bridges, requirement.bridge);
     case 'probed':
