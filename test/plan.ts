@@ -263,6 +263,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'sim/cluster/acts.test.ts': { seconds: 15, covers: ['simulator'] },
   'sim/cluster/runs/partial-failures.test.ts': { seconds: 60, covers: ['simulator'] },
   'sim/cluster/runs/run-shutdowns.test.ts': { seconds: 20, covers: ['power', 'simulator'] },
+  'sim/cluster/runs/balance-by-load.test.ts': { seconds: 75, covers: ['placement', 'simulator'] },
   'sim/cluster/runs/clocks.test.ts': { seconds: 20, covers: ['simulator'] },
   'sim/cluster/cluster.test.ts': { seconds: 47, covers: ['consensus', 'simulator'] },
   'sim/cluster/host/drbd/drbd.test.ts': { seconds: 2, covers: ['simulator'] },

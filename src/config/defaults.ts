@@ -70,6 +70,12 @@ export const default_balancing: Balancing = {
   allow_restart: false,
 };
 
+/** These settings are stored only while `measured_load` is on, because they need feature level 6. */
+export const default_load_balancing: Required<Pick<Balancing, 'measured_load' | 'busy_percent'>> = {
+  measured_load: false,
+  busy_percent: 60,
+};
+
 export const default_ha: HaParams = Object.fromEntries(
   ha_parameter_list.map(([name, row]) => [name, row.default]),
 ) as HaValues;

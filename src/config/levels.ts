@@ -83,6 +83,7 @@ const since = {
   'the machine of a node': 6,
   'a VM generation ID': 6,
   'backup format 2': 6,
+  'balancing by load': 6,
   'downloading an image by name': 6,
   'the repair of partial failures': 6,
   'the reason of a failed job': 6,

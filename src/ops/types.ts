@@ -16,6 +16,7 @@ import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/si
 import type { StorageHang } from '../drivers/hypervisor/storage-hangs.ts';
 import type { BrokenNic } from '../drivers/network/types.ts';
 import { type ErrorInfo, withInfo } from '../errors/error-info.ts';
+import type { PeriodLoads } from '../placement/balance/by-load.ts';
 import type { TaskEnv } from '../runtime/task.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
@@ -147,6 +148,8 @@ export interface OpsPorts {
    * @throws OpError
    */
   measuredLoad?(): Promise<Readonly<Record<string, number>>>;
+  /** Like `measuredLoad`, for each of several periods. */
+  periodLoads?(): Promise<PeriodLoads>;
   /**
    * Answers a query in Ganeti's format, from the leader's current knowledge.
    * @throws OpError
@@ -487,6 +490,7 @@ export interface OpContext {
     | 'voters'
     | 'leader'
     | 'measuredLoad'
+    | 'periodLoads'
     | 'sites'
   >;
 }

@@ -89,8 +89,9 @@ export const cluster_sections: readonly Section[] = [
     title: 'Placement',
     settings: [
       parameter('balancing', 'Automatic balancing', {
-        type: choice('off', 'on'),
-        help: 'The cluster migrates instances to even out the load.',
+        type: choice('off', 'on', 'load'),
+        words: { load: 'On, with measured load' },
+        help: 'The cluster migrates instances to spread them evenly. With measured load, it also relieves nodes whose CPUs stay busy.',
       }),
       ratio('vcpu-ratio', 'CPU overcommit', 'The maximum number of virtual CPUs per physical CPU.'),
       ratio('memory-ratio', 'Memory overcommit', 'The maximum ratio of instance memory to node memory.'),

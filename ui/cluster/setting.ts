@@ -28,7 +28,10 @@ export type ClusterRow = Readonly<Record<string, unknown>>;
 export type Change = readonly [Setting, Value];
 
 export function currentValue({ name, key, fallback }: Setting, cluster: ClusterRow): Value {
-  if (name === 'balancing') return cluster[name] ? 'on' : 'off';
+  if (name === 'balancing') {
+    if (!cluster[name]) return 'off';
+    return (cluster[name] as ClusterRow)['measured_load'] ? 'load' : 'on';
+  }
   const stored = key === undefined ? cluster[name] : (cluster[name] as ClusterRow | null)?.[key];
   return (stored ?? fallback) as Value;
 }
@@ -79,6 +82,12 @@ export function changeSettings(title: string, changes: readonly Change[]): Actio
   const params: Record<string, unknown> = {};
   const options = new Map<string, string>();
   for (const [{ name, key, flag }, value] of changes) {
+    if (name === 'balancing' && value !== 'off') {
+      // A plain `on` would keep the measured load.
+      params[name] = { measured_load: value === 'load' };
+      options.set(flag, `measured-load=${argumentOf(value === 'load')}`);
+      continue;
+    }
     const set = { ...(params[name] as object), [key ?? '']: value as string | number };
     params[name] = key === undefined ? value : set;
     // Each value of the instance policy has an option of its own.

@@ -46,7 +46,7 @@ const subjects: Readonly<Record<string, readonly ClusterParameterName[]>> = {
 
 function shownValue(row: Row, name: ClusterParameterName): unknown {
   const value = clusterParameter(row, name);
-  if (name === 'balancing') return value ?? 'off';
+  if (name === 'balancing') return value ? { measured_load: false, ...(value as object) } : 'off';
   if (name !== 'ha') return value === '' ? null : value;
   const entries = Object.entries(value ?? {});
   return Object.fromEntries(

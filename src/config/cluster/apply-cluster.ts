@@ -50,6 +50,7 @@ export const cluster_commands = {
         );
       }
       checkTemplateLevels(cluster);
+      if (hasLoadSettings(cluster.balancing)) checkLevel('balancing by load', cluster.feature_level);
       checkHypervisorLevels(hypervisorUses(cluster), cluster.feature_level);
       checkDrbdEnabled(cluster);
       checkInheritedParams(cluster.nicparams);
@@ -95,6 +96,7 @@ export const cluster_commands = {
       );
       for (const [name, { level }] of cluster_parameter_list)
         if (level !== undefined && name in changes) requireLevel(name, level, after.feature_level);
+      if (hasLoadSettings(changes.balancing)) checkLevel('balancing by load', after.feature_level);
       const network = after.instance_communication_network ?? '';
       if (network !== '' && ![...draft.values('networks')].some(({ name }) => name === network))
         refuse('not-found', `there is no network ${network}`);
@@ -178,6 +180,9 @@ function checkVolumeGroup({ enabled_disk_templates, volume_group_name = '' }: Cl
       invalidParameter('enabled_disk_templates'),
     );
 }
+
+export const hasLoadSettings = (balancing: Cluster['balancing']): boolean =>
+  balancing?.measured_load !== undefined || balancing?.busy_percent !== undefined;
 
 /** Fields that a lower feature level does not have, each with the value that means "not set". */
 const unset_values: readonly (readonly [keyof Cluster, unknown])[] = [

@@ -340,7 +340,7 @@ export const cluster_parameters = {
     default: null,
     optional: true,
     title: 'Balancing',
-    help: 'Automatic balancing: on, off, or settings such as moves-per-hour=6,allow-restart=yes or start-gain=0.1,min-gain=0.01',
+    help: 'Automatic balancing: on, off, or settings such as moves-per-hour=6,allow-restart=yes or start-gain=0.1,min-gain=0.01 or measured-load=yes,busy-percent=60',
     flag: '--balancing <on|off|params>',
   },
   require_authentication: {

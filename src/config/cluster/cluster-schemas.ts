@@ -56,6 +56,12 @@ export const balancing = z
     gain_per_down_s: gain,
     /** Whether instances that cannot be migrated may be stopped and started on another node. */
     allow_restart: z.boolean(),
+    /** Whether guests are moved off nodes on which they use more than `busy_percent` of the CPUs. */
+    measured_load: z.exactOptional(z.boolean()),
+    busy_percent: z.exactOptional(z.int().min(10).max(95)),
+  })
+  .refine((given) => !(given.measured_load && given.allow_restart), {
+    message: 'measured_load uses only live migrations, so allow_restart must be off',
   })
   .refine((given) => given.start_gain >= given.min_gain, {
     message: 'start_gain must not be less than min_gain',

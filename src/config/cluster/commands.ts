@@ -3,10 +3,11 @@
  * feature level.
  */
 
+import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { mergeUnique } from '../store/merge-unique.ts';
-import { cluster_commands } from './apply-cluster.ts';
+import { cluster_commands, hasLoadSettings } from './apply-cluster.ts';
 import { recover_commands } from './apply-recover.ts';
 import { tags_commands } from './apply-tags.ts';
 import { cluster_parameter_list } from './cluster-parameters.ts';
@@ -17,6 +18,8 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
   for (const [name, { level: needed = 1 }] of cluster_parameter_list)
     if (needed > 1 && level < needed && name in draft.cluster())
       yield [11, `the cluster parameter ${name}; reset it first`];
+  if (!levelHas(level, 'balancing by load') && hasLoadSettings(draft.cluster().balancing))
+    yield [11, 'balancing by load; run skein cluster modify --balancing measured-load=no'];
   if (level < 2 && 'rapi_pem' in draft.cluster())
     yield [21, 'custom API certificates (renew-crypto --rapi-certificate); remove them first'];
 }

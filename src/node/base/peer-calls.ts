@@ -311,6 +311,8 @@ export interface PeerMethods {
   /** Returns null if the node has no history of the node or instance with this UUID. */
   'usage.history': { params: { uuid: string; grid: Grid }; result: Series | null };
   'usage.load': { params: None; result: readonly LoadPart[] };
+  /** The same load in consecutive periods, the oldest first. */
+  'usage.load-periods': { params: None; result: readonly (readonly LoadPart[])[] };
   /** Counts a login on the leader. Returns the milliseconds that the client must wait, or 0. */
   'login.note': { params: LoginEvent; result: number };
   /**

@@ -19,7 +19,7 @@ import { startTask } from '../../runtime/task.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import { forecastFailures } from '../cluster/ha/what-if.ts';
 import { CommandRefused } from '../cluster/leader/command-refused.ts';
-import { measuredLoad } from '../services/monitor/measured-load.ts';
+import { measuredLoad, periodLoads } from '../services/monitor/measured-load.ts';
 import { surveyProviders } from '../services/query/fields/provider-fields.ts';
 import { answerJob } from '../services/query/for-jobs.ts';
 import { surveyOs } from '../services/query/os-survey.ts';
@@ -175,6 +175,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       return forecastFailures(view, nodes, (asks) => placement.report({ type: 'failovers', asks }));
     },
     measuredLoad: () => measuredLoad(deps),
+    periodLoads: () => periodLoads(deps),
     async query(question) {
       const { leader, configuration } = replica.status();
       const live = liveNodes();

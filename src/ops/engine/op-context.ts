@@ -247,6 +247,7 @@ function sessionPorts(session: Session): OpContext['ports'] {
     evidence: (node, instance) => ports.evidence(node, instance),
     barLease: (node) => session.barLease(node),
     measuredLoad: async () => session.wait(ports.measuredLoad?.() ?? Promise.resolve({})),
+    periodLoads: async () => session.wait(ports.periodLoads?.() ?? Promise.resolve({})),
     removeMember: (member) => session.wait(ports.removeMember(member)),
     ...(ports.forecast && { forecast: (nodes) => session.wait(ports.forecast!(nodes)) }),
     voters: () => ports.voters(),

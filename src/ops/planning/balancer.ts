@@ -9,11 +9,13 @@
  *   `min_gain`. A nearly balanced cluster is therefore left alone.
  * - It waits while a node is unhealthy or another job moves instances. After each of its own jobs that
  *   failed, it waits longer.
+ * - With `measured_load`, a busy node is relieved whatever the score gains (placement/balance/by-load.ts).
  */
 
 import type { StateView } from '../../config/api.ts';
+import { default_load_balancing } from '../../config/defaults.ts';
 import type { Balancing, Job } from '../../config/model.ts';
-import type { BalancePlan } from '../../placement/balance/balance-plan.ts';
+import { type BalancePlan, nextMove } from '../../placement/balance/balance-plan.ts';
 import { backoffDelay } from '../../runtime/backoff.ts';
 import { startTask } from '../../runtime/task.ts';
 import { counted } from '../../text/quantities.ts';
@@ -21,10 +23,11 @@ import { isFinal } from '../engine/job-runner.ts';
 import { troubleOf } from '../maintenance/trouble.ts';
 import { balance_id } from '../opcodes/cluster/balance-run.ts';
 import type { OpsPorts } from '../types.ts';
+import { loadFacts } from './load-facts.ts';
 
 export type BalancerDeps = Pick<
   OpsPorts,
-  'state' | 'propose' | 'placement' | 'live' | 'wall_s' | 'after' | 'log' | 'tasks'
+  'state' | 'propose' | 'placement' | 'live' | 'wall_s' | 'after' | 'log' | 'tasks' | 'periodLoads'
 >;
 
 export interface Balancer {
@@ -47,12 +50,16 @@ export function createBalancer(deps: BalancerDeps): Balancer {
     const slot_s = slotSeconds(settings);
     const slot = Math.floor(deps.wall_s() / slot_s);
     if (mayMove(deps, settings, slot) === null) return;
-    const { moves_per_hour, start_gain, ...limits } = settings;
+    const { moves_per_hour, start_gain, measured_load, busy_percent, ...limits } = {
+      ...default_load_balancing,
+      ...settings,
+    };
     const plan = await deps.placement.report({
       type: 'balance',
       group: null,
       max_moves: planned_moves,
       ...limits,
+      ...(measured_load && { by_load: await loadFacts(deps.state, deps, deps.wall_s(), busy_percent) }),
     });
     // Planning may take long, so check again. Meanwhile the leader or the parameters may have changed, or an
     // operator may have submitted a job.
@@ -60,10 +67,20 @@ export function createBalancer(deps: BalancerDeps): Balancer {
     const begun = mayMove(deps, settings, slot);
     if (begun === null) return;
     const gain = gainOf(plan);
-    if (gain === 0 || (!begun.going_on && gain < start_gain)) return;
+    const move = nextMove(plan);
+    if (!move?.relief && (gain === 0 || (!begun.going_on && gain < start_gain))) return;
     const { allow_restart, min_gain, gain_per_gib, gain_per_down_s } = limits;
-    const op = { OP_ID: balance_id, max_moves: 1, min_gain, gain_per_gib, gain_per_down_s, allow_restart };
-    const why = `automatic balancing: score can improve by ${gain.toFixed(4)}, at most ${counted(moves_per_hour, 'move')} per hour`;
+    const op = {
+      OP_ID: balance_id,
+      max_moves: 1,
+      min_gain,
+      gain_per_gib,
+      gain_per_down_s,
+      allow_restart,
+      ...(measured_load && { busy_percent }),
+    };
+    const cause = move?.relief ? `node ${move.from.name} is busy` : `score can improve by ${gain.toFixed(4)}`;
+    const why = `automatic balancing: ${cause}, at most ${counted(moves_per_hour, 'move')} per hour`;
     await deps.propose({
       type: 'job-submit',
       time: deps.wall_s(),

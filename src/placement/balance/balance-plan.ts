@@ -13,8 +13,17 @@ import { troubledNodes } from '../model/obstacles.ts';
 import { withOtherCpu } from '../model/same-cpu.ts';
 import { clusterScore } from '../model/score.ts';
 import { buildTable, cloneTable, type Table } from '../model/table.ts';
+import { keepsRedundancy } from '../redundancy/keeps-redundancy.ts';
 import { soundRules } from '../rules/table-rules.ts';
-import { type BalanceOptions, balance, default_balance, nodesOfGroup, type Step } from './balance.ts';
+import {
+  type BalanceOptions,
+  balance,
+  default_balance,
+  movableOn,
+  nodesOfGroup,
+  type Step,
+} from './balance.ts';
+import { type ByLoad, findRelief, NodeLoads, type Relief } from './by-load.ts';
 
 export interface BalancePlanRequest {
   /** The UUID of the group to balance, or null for all groups. */
@@ -34,6 +43,11 @@ export interface BalancePlanRequest {
   readonly cpu_load?: Readonly<Record<string, number>>;
   /** The UUIDs of the nodes to exclude from balancing. They do not count towards the score either. */
   readonly left_out?: readonly string[];
+  /**
+   * Adds the rules of by-load.ts. Only the first move of each group may then be made, because N+1 is not
+   * checked for the others, which serve to estimate the total gain.
+   */
+  readonly by_load?: ByLoad;
 }
 
 export interface PlannedMove {
@@ -47,6 +61,8 @@ export interface PlannedMove {
   readonly mib: number;
   /** The instance's estimated downtime. The brief pause of a live migration counts as 0. */
   readonly down_s: number;
+  /** Set if the move relieves a busy node. Its gain may then be negative. */
+  readonly relief?: Relief;
 }
 
 export interface GroupBalance {
@@ -109,6 +125,23 @@ function balanceGroup(
       return may && allowed && !instance.forthcoming ? [] : [index];
     }),
   );
+  const { by_load } = request;
+  const isSafe = (trial: Table): boolean =>
+    !by_load || moves.length > 0 || keepsRedundancy(table, trial, nodesOfGroup(table, at), by_load.loss);
+  if (by_load) {
+    for (const index of heldByLoad(cluster, by_load)) fixed.add(index);
+    const [movable, loads] = [movableOn(table, nodes, { fixed }), new NodeLoads(table, by_load)];
+    const found = findRelief(table, nodes, movable, loads, isSafe);
+    if (found !== null) {
+      const move = { ...described(table, found.step, before), relief: found.relief };
+      return { group, before, after: move.score, moves: [move], not_worth: 0 };
+    }
+    // Guests without any target would use up the moves that may be skipped.
+    for (const index of movable) {
+      const [secondary, guest] = [table.secondary[index]!, loads.ofGuest(index)];
+      if (!(secondary < 0 ? nodes : [secondary]).some((node) => loads.canTake(node, guest))) fixed.add(index);
+    }
+  }
   let score = before;
   let not_worth = 0;
   while (moves.length < request.max_moves && not_worth < max_skipped) {
@@ -121,12 +154,13 @@ function balanceGroup(
     };
     const best = bestStep(table, nodes, options);
     if (best === null) break;
-    const { trial, step } = onSameCpu(table, nodes, options, best.step) ?? best;
+    const avoided = avoidedNodes(table, nodes, best.step, by_load);
+    const { trial, step } = elsewhere(table, nodes, options, best.step, avoided) ?? best;
     const move = described(trial, step, score);
     const price =
       request.min_gain + (move.mib / 1024) * request.gain_per_gib + move.down_s * request.gain_per_down_s;
     const is_troubled = troubledNodes(cluster, step.instance).with_problem.has(step.primary);
-    if (!(move.gain >= price) || is_troubled || leavesItsCpu(table, nodes, step)) {
+    if (!(move.gain >= price) || is_troubled || avoided.has(step.primary) || !isSafe(trial)) {
       fixed.add(step.instance);
       not_worth += 1;
       continue;
@@ -136,6 +170,14 @@ function balanceGroup(
     table = trial;
   }
   return { group, before, after: score, moves, not_worth };
+}
+
+/** Returns the instances that balancing by load leaves where they are. */
+function heldByLoad({ instances }: PlacementCluster, { loads, resting }: ByLoad): readonly number[] {
+  const rests = new Set(resting);
+  return instances.flatMap((one, index) =>
+    howItMoves(one) !== 'migrates' || loads[one.uuid] === undefined || rests.has(one.uuid) ? [index] : [],
+  );
 }
 
 interface Tried {
@@ -151,33 +193,42 @@ function bestStep(table: Table, nodes: readonly number[], options: BalanceOption
 }
 
 /**
- * If `step` would give the guest a different CPU model, returns the best move of that instance that keeps the
- * model. Otherwise returns null.
+ * If `step` leads to an avoided node, returns the best other move of its instance. Otherwise returns null.
  */
-function onSameCpu(
+function elsewhere(
   table: Table,
   nodes: readonly number[],
   options: BalanceOptions,
   step: Step,
+  avoided: ReadonlySet<number>,
 ): Tried | null {
-  if (step.old_secondary >= 0 || !leavesItsCpu(table, nodes, step)) return null;
-  const unlike = withOtherCpu(table.cluster, step.instance, step.old_primary);
+  if (step.old_secondary >= 0 || !avoided.has(step.primary)) return null;
   const fixed = new Set([...table.cluster.instances.keys()].filter((other) => other !== step.instance));
   const found = bestStep(
     table,
-    nodes.filter((node) => !unlike.has(node)),
+    nodes.filter((node) => !avoided.has(node)),
     { ...options, fixed },
   );
   return found && { ...found, step: { ...found.step, score: clusterScore(found.trial, nodes) } };
 }
 
 /**
- * Returns whether the step changes the guest's CPU model although another node has the same model. Balancing
- * is optional, so it avoids such moves.
+ * Returns the nodes to which the step's instance should not move. Balancing is optional, so it does not
+ * change a guest's CPU model if another node has the same model, and it does not make a node busy.
  */
-function leavesItsCpu({ cluster }: Table, nodes: readonly number[], step: Step): boolean {
-  const unlike = withOtherCpu(cluster, step.instance, step.old_primary);
-  return unlike.has(step.primary) && nodes.some((node) => node !== step.old_primary && !unlike.has(node));
+function avoidedNodes(
+  table: Table,
+  nodes: readonly number[],
+  { instance, old_primary }: Step,
+  by_load: ByLoad | undefined,
+): ReadonlySet<number> {
+  const others = nodes.filter((node) => node !== old_primary);
+  const unlike = withOtherCpu(table.cluster, instance, old_primary);
+  const loads = by_load && new NodeLoads(table, by_load);
+  return new Set([
+    ...(others.some((node) => !unlike.has(node)) ? unlike : []),
+    ...others.filter((node) => loads && !loads.canTake(node, loads.ofGuest(instance))),
+  ]);
 }
 
 function described(table: Table, step: Step, before: number): PlannedMove {
@@ -195,6 +246,21 @@ function described(table: Table, step: Step, before: number): PlannedMove {
     mib: how === 'migrates' ? memory_mib : 0,
     down_s: how === 'restarts' ? restart_s : 0,
   };
+}
+
+/** Returns the move to make next: the one that relieves the busiest node, or else the one that gains most. */
+export function nextMove({ groups }: BalancePlan): PlannedMove | undefined {
+  const urgency = ({ relief }: PlannedMove): number => relief?.from_ratio ?? 0;
+  return groups
+    .flatMap(({ moves }) => moves.slice(0, 1))
+    .sort((a, b) => urgency(b) - urgency(a) || b.gain - a.gain)[0];
+}
+
+/** Says which load is the reason of a move. Returns null if the move is made for the score. */
+export function reliefText({ instance, from, to, relief }: PlannedMove): string | null {
+  if (relief === undefined) return null;
+  const percent = (ratio: number): string => `${Math.round(100 * ratio)} %`;
+  return `guests use ${percent(relief.from_ratio)} of the CPUs of ${from.name} and ${percent(relief.to_ratio)} of those of ${to.name}, and ${instance.name} uses ${relief.cpu_cores.toFixed(1)} CPUs`;
 }
 
 /** Formats the plan as lines of text for display. */

@@ -99,7 +99,7 @@ function groupOf(table: Table, node: number): number {
   return table.cluster.nodes[node]!.group;
 }
 
-const isOneNode = (loss: Loss): boolean => 'nodes' in loss && loss.nodes === 1;
+export const isOneNode = (loss: Loss): boolean => 'nodes' in loss && loss.nodes === 1;
 
 export function isRedundant(redundancy: Redundancy): boolean {
   return isOneNode(redundancy.loss)

@@ -5,13 +5,13 @@
 
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import { obstacleOn, obstacleText } from '../model/obstacles.ts';
-import { buildTable, mark, undoTo } from '../model/table.ts';
+import { buildTable, mark, type Table, undoTo } from '../model/table.ts';
 import { soundRules } from '../rules/table-rules.ts';
 import { takersOf } from './loss-capacity.ts';
 import { lossOf } from './node-loss.ts';
 import { allowedTargets, bears, liftHomeless, openRedundancy } from './redundancy.ts';
 import type { Redundancy } from './redundancy-model.ts';
-import { moveOut, RECREATED, type Resident, readResidents, TAKES_OVER } from './residents.ts';
+import { moveOut, RECREATED, type Resident, type Residents, readResidents, TAKES_OVER } from './residents.ts';
 
 /** A node whose failure would leave some of its guests without a working node. */
 export interface Stranded {
@@ -66,6 +66,16 @@ function barredOn(redundancy: Redundancy, node: number): readonly Shortfall[] {
   return found.sort((a, b) => a.cause.localeCompare(b.cause));
 }
 
+/** Returns the guests that need capacity on another node if their own fails. */
+export function restartedResidents(table: Table): Residents {
+  const residents = readResidents(table);
+  for (const [node, here] of residents.on.entries())
+    for (const { instance, rescue, demand } of [...here])
+      if (rescue === RECREATED || !instance.auto_balance || !demand.uses_memory)
+        moveOut(residents, node, instance);
+  return residents;
+}
+
 /**
  * Finds the guests that would not work after the failure of each given node. As in Ganeti, instances without
  * `auto_balance` and those with only local disks use capacity on their own node, but need none elsewhere.
@@ -77,11 +87,7 @@ export function shortfallsOf(
   judged: readonly string[],
 ): ReadonlyMap<string, readonly Shortfall[]> {
   const table = buildTable(cluster, { rules: soundRules(cluster) });
-  const residents = readResidents(table);
-  for (const [node, here] of residents.on.entries())
-    for (const { instance, rescue, demand } of [...here])
-      if (rescue === RECREATED || !instance.auto_balance || !demand.uses_memory)
-        moveOut(residents, node, instance);
+  const residents = restartedResidents(table);
   const redundancy = openRedundancy(table, residents, [...cluster.nodes.keys()], { only_online: true });
   const wanted = new Set(judged);
   const found = new Map<string, readonly Shortfall[]>();

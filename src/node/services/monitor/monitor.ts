@@ -13,7 +13,7 @@ import { gatherUsage } from './cluster-usage.ts';
 import { sharedFor } from './collector.ts';
 import { Histories } from './history.ts';
 import { readHistoryFile, writeHistoryFile } from './history-file.ts';
-import { ownLoadParts } from './measured-load.ts';
+import { ownLoadParts, ownPeriodParts } from './measured-load.ts';
 import { MondCollectors } from './mond/collectors.ts';
 import { answerMond } from './mond/routes.ts';
 import { startMondServer } from './mond/server.ts';
@@ -49,6 +49,7 @@ function servePeers(member: Member, sampler: Sampler, histories: Histories, pool
   });
   member.mesh.handle('usage.history', async (_from, { uuid, grid }) => histories.read(uuid, grid));
   member.mesh.handle('usage.load', async () => ownLoadParts(histories, member.env.wall_s()));
+  member.mesh.handle('usage.load-periods', async () => ownPeriodParts(histories, member.env.wall_s()));
 }
 
 export function startMonitor(member: Member): Monitor {

@@ -4,6 +4,8 @@
  * the cluster is not healthy.
  */
 
+import { levelHas } from '../../../config/levels.ts';
+import { nextMove, reliefText } from '../../../placement/balance/balance-plan.ts';
 import { counted } from '../../../text/quantities.ts';
 import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -12,6 +14,7 @@ import { cancelWanted } from '../../maintenance/hold.ts';
 import { lastingTrouble } from '../../maintenance/trouble.ts';
 import { flag, integer, name, nullable, number, optional, parser } from '../../params.ts';
 import { type GivenMove, given_moves } from '../../planning/given-moves.ts';
+import { loadFacts } from '../../planning/load-facts.ts';
 import { howItMoves, moveOp } from '../../planning/move-op.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -28,6 +31,7 @@ const parse = parser({
   allow_restart: optional(flag, false),
   skein_moves: given_moves,
   measured_load: optional(flag, false),
+  busy_percent: nullable(integer(10, 95)),
 });
 
 interface BalanceParams {
@@ -42,6 +46,8 @@ interface BalanceParams {
   readonly skein_moves: readonly GivenMove[] | null;
   /** If true, instances are weighted by their CPU load of the last ten minutes, instead of equally. */
   readonly measured_load: boolean;
+  /** If set, the rules of automatic balancing by load apply. A job of an older release lacks it. */
+  readonly busy_percent?: number | null;
 }
 
 export const balanceRun: Opcode<BalanceParams> = {
@@ -55,10 +61,16 @@ export const balanceRun: Opcode<BalanceParams> = {
   async run(ctx: RunContext, given) {
     // Completed moves are not rolled back.
     ctx.pointOfNoReturn();
-    const group = await ctx.learn('group', () =>
-      given.group_name === null ? null : needGroup(ctx.state, given.group_name).uuid,
-    );
-    const { min_gain, gain_per_gib, gain_per_down_s } = given;
+    const group = await ctx.learn('group', () => {
+      if (given.busy_percent && !levelHas(clusterOf(ctx.state).feature_level, 'balancing by load'))
+        throw new OpError(
+          'OpPrereqError',
+          'balancing by load needs feature level 6; run skein cluster upgrade',
+          'wrong_state',
+        );
+      return given.group_name === null ? null : needGroup(ctx.state, given.group_name).uuid;
+    });
+    const { min_gain, gain_per_gib, gain_per_down_s, busy_percent } = given;
     /** Nodes that have refused an instance take no further part in this job. */
     const left_out: string[] = [];
     for (let turn = 0; ; turn += 1) {
@@ -70,7 +82,11 @@ export const balanceRun: Opcode<BalanceParams> = {
         if (moves >= given.max_moves) return null;
         if (given.skein_moves) return givenMove(ctx, given.skein_moves[moves], given.allow_restart);
         const cpu_load = given.measured_load ? await ctx.ports.measuredLoad?.() : undefined;
+        const by_load = busy_percent
+          ? await loadFacts(ctx.state, ctx.ports, ctx.wall(), busy_percent)
+          : undefined;
         const request = {
+          ...(by_load && { by_load }),
           ...(cpu_load && { cpu_load }),
           type: 'balance' as const,
           group,
@@ -82,14 +98,20 @@ export const balanceRun: Opcode<BalanceParams> = {
           left_out,
         };
         const plan = await ctx.ports.placement.report(request);
-        const best = plan.groups.flatMap((each) => each.moves).sort((a, b) => b.gain - a.gain)[0];
+        const best = nextMove(plan);
         if (best === undefined) return null;
         const { instance, from, to, gain } = best;
         const now = ctx.state.get('instances', instance.uuid);
         // If the instance was removed in the meantime, the job of the move will report that.
         const how = now === undefined ? 'stays-down' : howItMoves(clusterOf(ctx.state), now);
-        const text = `instance ${instance.name} from ${from.name} to ${to.name}, gains ${gain.toFixed(8)}`;
-        return { text, op: moveOp(instance, to, how, given.allow_restart) };
+        const load = reliefText(best);
+        const why = load === null ? `gains ${gain.toFixed(8)}` : `because ${load}`;
+        return {
+          text: `instance ${instance.name} from ${from.name} to ${to.name}, ${why}`,
+          op: by_load
+            ? moveOp(instance, to, 'migrates', false)
+            : moveOp(instance, to, how, given.allow_restart),
+        };
       });
       if (next === 'canceled') throw new OpCanceled();
       if (next === null) return { moves };

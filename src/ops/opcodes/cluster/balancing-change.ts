@@ -2,13 +2,14 @@
  * Parses and applies the cluster parameter `balancing`. Its value is `on`, `off`, or an object with some
  * settings, which also turns balancing on.
  */
-import { default_balancing } from '../../../config/defaults.ts';
+import { default_balancing, default_load_balancing } from '../../../config/defaults.ts';
 import type { Balancing } from '../../../config/model.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
 
 export type BalancingChange = 'on' | 'off' | Partial<Balancing>;
 
-const settings = Object.keys(default_balancing) as (keyof Balancing)[];
+const defaults: Required<Balancing> = { ...default_balancing, ...default_load_balancing };
+const settings = Object.keys(defaults) as (keyof Balancing)[];
 
 export const balancingChange: Param<BalancingChange> = {
   expected: `"on", "off", or an object with some of ${settings.join(', ')}`,
@@ -28,7 +29,7 @@ function checkSetting(key: string, value: unknown): void {
     throw wrongInput(
       `unknown balancing parameter ${JSON.stringify(key)}: expected one of ${settings.join(', ')}`,
     );
-  const type = typeof default_balancing[known];
+  const type = typeof defaults[known];
   if (typeof value !== type || (typeof value === 'number' && !(value >= 0)))
     throw wrongInput(
       `balancing parameter ${key} is ${shorten(value)}: expected ${type === 'boolean' ? 'true or false' : 'a number, 0 or above'}`,
@@ -41,5 +42,9 @@ function checkSetting(key: string, value: unknown): void {
  */
 export function changedBalancing(before: Balancing | null, change: BalancingChange): Balancing | null {
   if (change === 'off') return null;
-  return { ...default_balancing, ...before, ...(change === 'on' ? {} : change) };
+  const given = change === 'on' ? {} : change;
+  const { measured_load, busy_percent, ...others } = { ...defaults, ...before, ...given };
+  if (!measured_load && given.busy_percent !== undefined)
+    throw wrongInput('balancing parameter busy_percent has no effect without measured_load');
+  return measured_load ? { ...others, measured_load, busy_percent } : others;
 }
