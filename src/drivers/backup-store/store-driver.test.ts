@@ -63,6 +63,11 @@ test('a disk that is hashed in threads gets the right checksums, and damage to i
   const restore = () => driver.load(series, [layer], content.length, { ...copy, is_new: true }, task);
   await restore();
   assert.ok(readFileSync(copy.access.path).equals(content));
+  // The comparison reuses its buffers, and its last batch is incomplete.
+  for (const at of [0, 40 * mib - 1, content.length - 1]) content[at]! ^= 1;
+  writeFileSync(copy.access.path, content);
+  const whole = { offset: 0, length: content.length };
+  assert.equal(await driver.differences(series, [layer], copy.access, whole, task), 3 * block_bytes);
   file[file.length - 1]! ^= 1;
   writeFileSync(path, file);
   await assert.rejects(restore(), /its SHA-256 checksum is wrong/);

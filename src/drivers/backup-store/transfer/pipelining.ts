@@ -9,7 +9,7 @@ export const batch_bytes = 2 << 20;
 /** The limit leaves most cores of a large host to its guests. The main thread could not feed more threads. */
 export const hash_threads = Math.min(availableParallelism(), 8);
 /** Each thread has one batch to hash and one that waits. The others are being read or written. */
-const batches_in_flight = 2 * hash_threads + 8;
+export const batches_in_flight = 2 * hash_threads + 8;
 const flush_bytes = 128 << 20;
 
 /** A range of the disk, and the part of a buffer that holds its data. */
@@ -18,7 +18,7 @@ export interface Piece {
   readonly bytes: Buffer;
 }
 
-function piecesOf(buffer: Buffer, extents: readonly Extent[]): readonly Piece[] {
+export function piecesOf(buffer: Buffer, extents: readonly Extent[]): readonly Piece[] {
   let used = 0;
   return extents.map(({ offset, length }) => {
     used += length;

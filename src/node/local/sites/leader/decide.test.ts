@@ -70,6 +70,16 @@ test('the wait after a failure doubles up to five minutes', () => {
   }
 });
 
+test('a failed transfer is not repeated if another job has sent a newer point', () => {
+  const w = primaries('web');
+  const attempts = new Map([['send inst-web 1', { job: 1, began_ms: 0, ended_ms: 0, failures: 1 }]]);
+  markSent(w, 'web', 989);
+  assert.equal(due(w, { attempts, now_ms: 10_000 }), 'web');
+  markSent(w, 'web', 995);
+  assert.equal(due(w, { attempts, now_ms: 10_000 }), '');
+  assert.equal(due(w, { attempts, now_ms: 300_000, wall_s: 1_290 }), 'web');
+});
+
 test('a long transfer yields to a shutdown, but not to a backup', () => {
   const w = primaries('web', 'db');
   const [job] = ['web', 'db'].map((name) => startTransfer(w, name));

@@ -88,10 +88,14 @@ function isSending(
 /** For how many seconds a transfer has been due; it is negative before that. */
 function overdueBy(view: SitesView, replica: SiteReplica, every_s: number): number {
   const last = view.attempts.get(keyOf('send', replica));
+  if (last === undefined)
+    return Math.abs(view.wall_s - ((replica.delivered ?? replica.sent)?.time ?? 0)) - every_s;
   // Prefer the leader's monotonic clock, because a wall clock may jump. After a failure the transfer is due
   // again at once, but is queued behind those that have been due for longer.
-  if (last !== undefined) return (view.now_ms - last.began_ms) / 1000 - (last.failures > 0 ? 0 : every_s);
-  return Math.abs(view.wall_s - ((replica.delivered ?? replica.sent)?.time ?? 0)) - every_s;
+  const elapsed_s = (view.now_ms - last.began_ms) / 1000;
+  // A newer point from another job, such as `replication run`, has made up for the failure.
+  const is_made_up = replica.sent !== null && Math.abs(view.wall_s - replica.sent.time) < elapsed_s;
+  return elapsed_s - (last.failures > 0 && !is_made_up ? 0 : every_s);
 }
 
 /**
