@@ -161,7 +161,6 @@ async function measure(context: BenchContext, lab: Lab): Promise<void> {
     to_raw.add(await convert('-f', 'qcow2', '-O', 'raw', qcow2, raw));
     for (const path of [qcow2, raw]) rmSync(path);
     hashed_copy.add(await copyAndHash(disk, raw));
-    rmSync(raw);
     uncache(disk);
     full.add(await skein('backup create web --full'));
     const full_bytes = await lastBytes();

@@ -1,10 +1,9 @@
 /**
- * A peer for backups: all cores copy a file durably, and hash each block of 64 KiB once with SHA-256. The
- * copy bypasses the page cache where the file system allows that, because that takes the least CPU time.
+ * A peer for backups: all cores copy a file durably, and hash each block of 64 KiB once with SHA-256.
  */
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, constants, fdatasyncSync, openSync, readSync, writeSync } from 'node:fs';
+import { closeSync, constants, fdatasyncSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import { allocateShared } from '../src/drivers/storage/shared-buffer.ts';
@@ -32,27 +31,36 @@ function copyPieces({ from, to, next }: Copy): void {
   }
 }
 
-function openDirect(path: string, flags: number): number {
+/** A file system without direct I/O gets the page cache. */
+function openFile(path: string, flags: number, is_direct: boolean): number {
   try {
-    return openSync(path, flags | constants.O_DIRECT);
+    return openSync(path, is_direct ? flags | constants.O_DIRECT : flags);
   } catch {
     return openSync(path, flags);
   }
 }
 
-/** Resolves to the duration of the copy in ms. */
-export async function copyAndHash(source: string, destination: string): Promise<number> {
+async function timeCopy(source: string, destination: string, is_direct: boolean): Promise<number> {
   const started_ms = performance.now();
   const copy: Copy = {
-    from: openDirect(source, constants.O_RDONLY),
-    to: openDirect(destination, constants.O_WRONLY | constants.O_CREAT),
+    from: openFile(source, constants.O_RDONLY, is_direct),
+    to: openFile(destination, constants.O_WRONLY | constants.O_CREAT, is_direct),
     next: new Int32Array(new SharedArrayBuffer(4)),
   };
   const runThread = () => once(new Worker(new URL(import.meta.url), { workerData: { copy } }), 'exit');
   await Promise.all(Array.from({ length: threads_per_core * availableParallelism() }, runThread));
   fdatasyncSync(copy.to);
   for (const file of [copy.from, copy.to]) closeSync(file);
-  return performance.now() - started_ms;
+  const took_ms = performance.now() - started_ms;
+  rmSync(destination);
+  return took_ms;
 }
+
+/**
+ * Copies the file with direct I/O and then through the page cache, because either can be faster. Resolves to
+ * the shorter time in ms. The copies are removed.
+ */
+export const copyAndHash = async (source: string, destination: string): Promise<number> =>
+  Math.min(await timeCopy(source, destination, true), await timeCopy(source, destination, false));
 
 if (!isMainThread && workerData?.copy) copyPieces(workerData.copy);

@@ -3,7 +3,7 @@
  * still work.
  */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { runTool } from '../../cli/lab/run-tool.ts';
@@ -16,7 +16,38 @@ import {
   skein,
 } from '../hosts/support/record-backups.ts';
 import { addRecordGuest } from '../long/add-record-guest.ts';
-import { assertUpgrades, withReleasedLab } from './support-upgrade.ts';
+import { type Lab, withLab } from './support.ts';
+import { assertUpgrades, buildRelease, withReleasedLab } from './support-upgrade.ts';
+
+/** Release 0.2.0, the last one that knows only format 1. */
+const format_1_release = '55cde38b';
+
+/** Lets a new cluster of that release take over a copy of the target, whose newest backup has format 2. */
+async function assertReleaseSparesFormat2(t: TestContext, { dir }: Lab): Promise<void> {
+  const [installation, vault] = [mkdtempSync(join(dir, 'release-')), join(dir, 'vault-copy')];
+  buildRelease(installation, format_1_release);
+  await runTool(['cp', '-a', join(dir, 'vault'), vault], { timeout_ms: 60_000 });
+  const old = await withLab(t, {
+    hypervisor: 'kvm',
+    lease: 'default',
+    nodes: 1,
+    daemon: [join(installation, 'bin/skeind')],
+  });
+  await skein(old, `backup target add vault ${vault} --shared`);
+  await skein(old, 'backup target take-over -f vault');
+  const files = () => readdirSync(join(vault, 'records')).sort();
+  const before = files();
+  for (const verb of ['restore', 'verify'])
+    await assert.rejects(skein(old, `backup ${verb} records`), /manifest is not valid \(format/);
+  await skein(old, 'backup prune records --target vault --keep-last 1');
+  const { backups } = await old.node('n1').call('backup.list', {});
+  const readable = backups.flatMap(({ id, problem }) => (problem === null ? id : []));
+  await skein(old, `backup delete records ${readable.join(' ')} -f`);
+  assert.deepEqual(
+    files(),
+    before.filter((name) => !readable.some((id) => name === `${id}.json`)),
+  );
+}
 
 export async function assertUpgradesWithBackups(t: TestContext, commit: string): Promise<void> {
   const released = await withReleasedLab(t, commit);
@@ -63,6 +94,11 @@ export async function assertUpgradesWithBackups(t: TestContext, commit: string):
     );
     await assertRestores(lab, 'records', next);
   });
+
+  if (commit === format_1_release)
+    await t.test('the release refuses that backup, and keeps its files', (t) =>
+      assertReleaseSparesFormat2(t, lab),
+    );
 
   await t.test('its snapshot rolls back', async () => {
     await skein(lab, 'instance shutdown --timeout 0 records');

@@ -54,6 +54,21 @@ test('a failed backup stays recorded with its error, beside the last success', a
   assert.equal(status(world), undefined);
 });
 
+test('format 2 of a target needs feature level 6, and prevents a downgrade', async () => {
+  const world = createFakeWorld();
+  addVault(world);
+  const setFormat = (format: number) =>
+    run(world, { OP_ID: 'OP_BACKUP_TARGET_SET_PARAMS', target: 'vault', format });
+  const downgrade = () => run(world, { OP_ID: 'OP_CLUSTER_UPGRADE', level: 5 });
+  assert.match(await setFormat(2), /^success/);
+  assert.match(await downgrade(), /^error.*modify vault --format 1/);
+  assert.match(await setFormat(1), /^success/);
+  assert.ok(!('format' in world.state.get('backup_targets', 'vault')!));
+  assert.match(await downgrade(), /^success/);
+  assert.match(await setFormat(2), /^error.*needs feature level 6/);
+  assert.match(await setFormat(1), /^success/);
+});
+
 test('a backup that is canceled, or whose target is offline, is recorded as failed', async () => {
   const world = worldWithWeb(true);
   const cancel: Hooks['call'] = () => {
