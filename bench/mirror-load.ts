@@ -5,29 +5,21 @@
  */
 
 import { execFile } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { beginReplicas } from '../src/drivers/hypervisor/kvm/disks/replica-disks.ts';
-import { connectQmp } from '../src/drivers/hypervisor/kvm/qmp.ts';
-import { createMirrorDriver } from '../src/drivers/mirror/mirror-driver.ts';
-import type { MirrorDriver } from '../src/drivers/mirror/types.ts';
 import { createLocalProcessKeeper } from '../src/drivers/process/testing/local-process-keeper.ts';
-import type { ProcessKeeper } from '../src/drivers/process/types.ts';
 import { mountSlowDisk, type SlowDisk } from '../test/volatile-disk/slow-disk.ts';
 import { no_volatile_disk } from '../test/volatile-disk/volatile-disk.ts';
-import { type Child, startChild } from './child.ts';
-import { until } from './clock.ts';
+import type { Child } from './child.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { emitRatio, measureSeries } from './measure.ts';
+import { measureCommits } from './mirror-commits.ts';
+import { addDisk, createHost, type Disk, type Hosts } from './mirror-disks.ts';
 
-const size_bytes = 128 << 20;
 const timeout_ms = 60_000;
 const max_disks = 10;
-const gate_program = fileURLToPath(new URL('../dist/gate.cjs', import.meta.url));
 
 interface Load {
   readonly name: string;
@@ -57,98 +49,22 @@ const loads: readonly Load[] = [
   { name: 'ten disks', ...single, disks: max_disks, count: 300 },
 ];
 const slow_sync_ms = 8;
+/** With syncs this slow, the time of a commit does not depend on the processor. */
+const commit_sync_ms = 100;
 const slow_load: Load = { name: 'cached, slow syncs', ...single, count: 1_500, flush_every: 100, goal: 0.5 };
-
-interface Hosts {
-  readonly dir: string;
-  readonly primary: MirrorDriver;
-  readonly secondary: MirrorDriver;
-  readonly keepers: readonly ProcessKeeper[];
-  readonly children: Child[];
-}
-
-interface Disk {
-  readonly url: string;
-  readonly replicas: readonly string[];
-}
-
-function createHost(dir: string, keeper: ProcessKeeper): MirrorDriver {
-  mkdirSync(dir);
-  return createMirrorDriver({
-    data_dir: dir,
-    run_dir: dir,
-    log_dir: dir,
-    keeper,
-    listen: { host: '127.0.0.1', port: 0 },
-    gate_argv: [process.execPath, gate_program],
-    patience_ms: 2_000,
-    uniqueName: randomUUID,
-  });
-}
-
-function createImage(path: string): string {
-  writeFileSync(path, '');
-  truncateSync(path, size_bytes);
-  return path;
-}
-
-/** @param stores the directory of each replica */
-async function addDisk(
-  { dir, primary, secondary, children }: Hosts,
-  stores: readonly string[],
-): Promise<Disk> {
-  const uuid = randomUUID();
-  const base = join(dir, uuid);
-  const replicas = stores.map((store, at) => createImage(join(store, `${uuid}.${at}`)));
-  const [path, second] = replicas as [string, string?];
-  const node = { driver: 'raw', 'node-name': 'disk0', file: { driver: 'file', filename: path } };
-  const argv = [
-    'qemu-storage-daemon',
-    '--blockdev',
-    JSON.stringify(node),
-    '--nbd-server',
-    `addr.type=unix,addr.path=${base}.nbd`,
-    '--chardev',
-    `socket,id=qmp,path=${base}.qmp,server=on,wait=off`,
-    '--monitor',
-    'chardev=qmp',
-  ];
-  children.push(await startChild(argv, { namespace: null, log: `${base}.log` }));
-  const client = await until('the monitor', timeout_ms, 20, () =>
-    connectQmp(`${base}.qmp`, { timeout_ms }).catch(() => null),
-  );
-  if (second !== undefined) {
-    const spec = { cluster: 'bench', instance: uuid, disk: uuid, epoch: 1, replica: 'b', size_bytes, path };
-    await secondary.follow({ ...spec, path: second }, (await primary.identity()).fingerprint);
-    const flush_socket = await primary.lead(spec, { ...(await secondary.identity()), host: '127.0.0.1' });
-    await primary.relay(uuid, 1);
-    const mirror = {
-      socket: primary.socketOf(uuid),
-      size_bytes,
-      epoch: 1,
-      even: true,
-      ...(flush_socket && { flush_socket }),
-    };
-    await beginReplicas(client, [{ uuid, path, mode: 'rw', mirror }], { flushes: true, discards: false });
-  }
-  const nodes = (await client.execute('query-named-block-nodes', { flat: true }, timeout_ms)) as Record<
-    string,
-    string
-  >[];
-  const top = nodes.find(({ drv }) => drv === 'mirror_top')?.['node-name'] ?? 'disk0';
-  const guest = { type: 'nbd', id: 'guest', name: 'disk0', 'node-name': top, writable: true };
-  await client.execute('block-export-add', guest, timeout_ms);
-  client.close();
-  return { url: `nbd+unix:///disk0?socket=${base}.nbd`, replicas };
-}
 
 /** The writes per second of all disks together. Every byte is written as `pattern`. */
 async function writesPerSecond(disks: readonly Disk[], load: Load, pattern: number): Promise<number> {
   const cache = load.flush_every ? `-t writeback --flush-interval=${load.flush_every}` : '-t writethrough';
   const options = `-w -f raw ${cache} -c ${load.count} -d ${load.depth} -s ${load.bytes} -S ${load.step_bytes}`;
   const seconds = await Promise.all(
-    disks.slice(0, load.disks).map(async ({ url }) => {
-      const argv = ['bench', ...options.split(' '), `--pattern=${pattern}`, url];
+    disks.slice(0, load.disks).map(async ({ socket }) => {
+      const argv = [
+        'bench',
+        ...options.split(' '),
+        `--pattern=${pattern}`,
+        `nbd+unix:///disk0?socket=${socket}`,
+      ];
       const { stdout } = await promisify(execFile)('qemu-img', argv, { timeout: timeout_ms });
       const [, elapsed] = /completed in ([\d.]+) seconds/.exec(stdout) ?? [];
       if (elapsed === undefined) throw new Error(`qemu-img bench printed no time: ${stdout}`);
@@ -175,22 +91,26 @@ async function measure(
 ): Promise<void> {
   const plain: Disk[] = [];
   const mirrored: Disk[] = [];
+  const ordinary: Disk[] = [];
   let rounds = 0;
   for (const load of all) {
     while (plain.length < load.disks) {
       plain.push(await addDisk(hosts, stores.slice(0, 1)));
       mirrored.push(await addDisk(hosts, stores));
+      ordinary.push(await addDisk(hosts, stores, false));
     }
     // The first pass allocates the blocks, and is not measured.
-    for (const disks of [plain, mirrored]) await writesPerSecond(disks, load, 255);
+    for (const disks of [plain, mirrored, ordinary]) await writesPerSecond(disks, load, 255);
     const name = `mirror-load/${load.name}`;
     const one = measureSeries(context, `${name}: writes a second, one copy`, 'count');
     const two = measureSeries(context, `${name}: writes a second, two copies`, 'count');
+    const slow = measureSeries(context, `${name}: writes a second, ordinary path`, 'count');
     const cpu = measureSeries(context, `${name}: CPU time for each GiB`, 'ms');
     for (let round = 0; round < context.trials; round += 1) {
       context.signal.throwIfAborted();
       const pattern = 1 + (rounds++ % 254);
       one.add(await writesPerSecond(plain, load, pattern));
+      slow.add(await writesPerSecond(ordinary, load, pattern));
       const before_ms = await cpuMs(hosts);
       two.add(await writesPerSecond(mirrored, load, pattern));
       cpu.add((((await cpuMs(hosts)) - before_ms) * 2 ** 30) / (load.disks * load.count * load.bytes));
@@ -202,7 +122,12 @@ async function measure(
     const flushes = load.flush_every ? `a flush every ${load.flush_every}` : 'durable';
     const note = `${load.bytes} bytes each, ${load.disks * load.count} a round, ${flushes}`;
     const goal = load.goal === undefined ? null : ({ kind: 'at-least', value: load.goal } as const);
-    emitRatio(context, `${name}: two copies beside one`, two.emit(note) / one.emit(note), goal);
+    const rate = two.emit(note);
+    emitRatio(context, `${name}: two copies beside one`, rate / one.emit(note), goal);
+    emitRatio(context, `${name}: beside the ordinary path`, rate / slow.emit(note), {
+      kind: 'at-least',
+      value: 1,
+    });
     cpu.emit('the gates and exports of both hosts');
   }
 }
@@ -241,7 +166,7 @@ async function measureFairness(context: BenchContext, hosts: Hosts): Promise<voi
 export const mirrorLoad: Figure = {
   name: 'mirror-load',
   summary:
-    'mirrored disks without an emulated guest: cached and durable writes, slow syncs, ten disks at once',
+    'mirrored disks without an emulated guest: cached and durable writes, slow syncs, commits, ten disks at once',
   root: false,
   needs: [
     ['qemu-storage-daemon', 'qemu-utils'],
@@ -261,10 +186,13 @@ export const mirrorLoad: Figure = {
       await measureFairness(context, hosts);
       if (no_volatile_disk)
         return void process.stderr.write(`Slow syncs were not measured, because that ${no_volatile_disk}.\n`);
-      const stores = ['slow-a', 'slow-b'].map((name) => join(dir, name));
-      for (const store of stores)
-        slow_disks.push(await mountSlowDisk(store, { sync_delay_ms: slow_sync_ms }));
-      await measure(context, hosts, stores, [slow_load]);
+      const mountPair = async (sync_delay_ms: number): Promise<readonly string[]> => {
+        const stores = ['a', 'b'].map((name) => join(dir, `${name}-${sync_delay_ms}`));
+        for (const store of stores) slow_disks.push(await mountSlowDisk(store, { sync_delay_ms }));
+        return stores;
+      };
+      await measure(context, hosts, await mountPair(slow_sync_ms), [slow_load]);
+      await measureCommits(context, hosts, await mountPair(commit_sync_ms));
     } finally {
       await Promise.all(children.map((child) => child.end()));
       for (const keeper of keepers) await keeper.close();

@@ -162,7 +162,7 @@ const rows = {
     grow: true,
     level: 1,
     // The resync rate is in KiB/s; 0 means no limit.
-    params: { 'resync-rate': 61_440 },
+    params: { 'resync-rate': 61_440, 'fast-path': true },
     disk_gate: true,
     on_lvm: 'plain',
     detaches_as: 'file',
@@ -481,3 +481,7 @@ export function listTemplates(test: (name: TemplateName) => boolean = () => true
   const names = templatesWhere(test);
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`;
 }
+
+/** Whether these parameters of a mirrored disk set `fast-path`, which needs feature level 6. */
+export const setsFastPath = (params: Params | undefined): boolean =>
+  typeof params?.['fast-path'] === 'boolean';

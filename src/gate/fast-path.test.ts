@@ -17,6 +17,7 @@ import { flushes_suffix } from '../drivers/mirror/gate/nbd-wire.ts';
 import { waitFor } from '../drivers/testing/wait-for.ts';
 import { gate_limits } from './limits.ts';
 import { FakeExport } from './testing/fake-export.ts';
+import { FlushClient } from './testing/flush-client.ts';
 
 const dir = fs.mkdtempSync(join(tmpdir(), 'fast-path-'));
 const compiled = compileNative(join(import.meta.dirname, '../..'), join(dir, 'module'), [
@@ -49,7 +50,8 @@ const { disk, epoch } = identity;
 /** The gate never writes this much with O_DSYNC, so it goes either to the cache or to the export. */
 const large = (byte) => Buffer.alloc(2 * gate_limits.max_small_write_bytes, byte);
 
-async function start(t: TestContext) {
+/** @param announces whether the guest announces its flushes. Its last write is then not being synced yet. */
+async function start(t: TestContext, announces = false) {
   const held = [];
   let holds = false;
   const release = (error = 0) => {
@@ -67,13 +69,19 @@ async function start(t: TestContext) {
     await nameFile(role);
   }
   const qemu = rig.qemu(disk + flushes_suffix);
-  const flushes = rig.qemu(disk, 'disk.f');
+  const flushClient = (name) => FlushClient.open(t, rig.path('disk.f'), name);
+  const announcements = announces ? await flushClient(disk + flushes_suffix) : null;
+  const flushes = announces ? await flushClient(disk) : rig.qemu(disk, 'disk.f');
   const world = {
     rig,
     qemu,
     flushes,
+    announcements,
     held,
     release,
+    hold() {
+      holds = true;
+    },
     nameFile,
     write(data) {
       fs.writeFileSync(rig.path('primary.image'), data, { flag: 'r+' });
@@ -92,7 +100,7 @@ async function start(t: TestContext) {
   holds = true;
   assert.equal(await world.write(large(2)), 0);
   assert.deepEqual([world.isCached(large(2)), world.isDurable(large(2))], [true, false]);
-  await world.sync();
+  if (!announces) await world.sync();
   return world;
 }
 
@@ -107,6 +115,58 @@ test('a flush waits for a sync that began after the last write', async (t) => {
   release();
   assert.equal(await flushed, 0);
   assert.equal((await status()).unsynced, 0);
+});
+
+test('an announced flush waits for the writes before its announcement, and for no later one', async (t) => {
+  const { rig, flushes, announcements, held, write, sync, release } = await start(t, true);
+  await announcements.flush();
+  await sync();
+  await write(large(3));
+  const flushed = flushes.flush();
+  assert.ok(await isPending(rig, flushed));
+  held.shift()(0);
+  await flushed;
+  // The announcement does not count for a second flush.
+  const next = flushes.flush();
+  await sync();
+  assert.ok(await isPending(rig, next));
+  release();
+  await next;
+});
+
+test('the fast path takes over a connection for announcements that comes late', async (t) => {
+  const { rig, flushes, write, release, status } = await start(t);
+  release();
+  await rig.qemu(disk + flushes_suffix, 'disk.f').flush();
+  assert.equal((await status()).fast_path, false);
+  await flushes.flush();
+  await waitFor('the fast path', timeout_ms, () =>
+    write(large(3)).then(async () => (await status()).fast_path),
+  );
+});
+
+test('while a flush is answered in advance, only synced writes are answered', async (t) => {
+  const { rig, flushes, announcements, held, write, sync, release, hold, status } = await start(t, true);
+  release();
+  for (let count = 0; flushes.early_answers === 0; count += 1) {
+    assert.ok(count < 5_000, 'the gate does not batch the writes');
+    await announcements.flush();
+    await write(block(3));
+    await status();
+    if (flushes.early_answers === 0) await flushes.flush();
+  }
+  // These writes end the batching, but leave its answers unused.
+  for (let count = 0; count < 20; count += 1) await write(block(4));
+  hold();
+  const written = write(block(5));
+  await sync();
+  assert.ok(await isPending(rig, written));
+  assert.equal(held.length, 1);
+  release();
+  await written;
+  // The gate withdraws the answers, so that a guest which has stopped flushing does not stay slow.
+  for (let count = 0; count < 300; count += 1) assert.equal(await write(block(6)), 0);
+  await waitFor('the connections to end', timeout_ms, () => flushes.is_closed && announcements.is_closed);
 });
 
 test('no write is cached during a resync, or for a connection that has not declared its flushes', async (t) => {

@@ -28,11 +28,11 @@ export interface FastPathStatus {
 interface Native {
   /**
    * @param fds the descriptors of the connection to the other gate, and on the primary also of QEMU's
-   * connections for writes and for flushes
+   * connections for writes, for flushes and optionally for their announcements
    */
   start(onEnd: () => void, key: Buffer, path: string, size_bytes: number, ...fds: number[]): object;
   /**
-   * Shuts down all sockets but that for flushes.
+   * Shuts down all sockets but those for flushes and announcements.
    * @param waits whether it blocks until the thread has ended
    */
   stop(thread: object, waits: boolean): void;
@@ -88,7 +88,7 @@ const handleOf = (socket: Socket): StreamHandle | null =>
 export const isDrained = (socket: Socket): boolean =>
   socket.readyState === 'open' && !socket.isPaused() && socket.readableLength + socket.writableLength === 0;
 
-/** Lets Node read QEMU's connection for flushes again, after {@link FastPath.stopNow}. */
+/** Lets Node read a connection for flushes or announcements again, after {@link FastPath.stopNow}. */
 export const takeBack = (socket: Socket): void => handleOf(socket)?.readStart();
 
 const fastPathKey = (link: TLSSocket): Buffer =>
@@ -104,7 +104,7 @@ export class FastPath {
 
   /**
    * @param path the file of unsynced ranges on the primary, and the replica on the secondary
-   * @param qemu on the primary, QEMU's connections for writes and for flushes
+   * @param qemu on the primary, QEMU's connections for writes, flushes and announcements
    * @throws Error if the host lacks descriptors or threads, in which case the connection must be closed
    */
   constructor(link: TLSSocket, path: string, size_bytes: number, ...qemu: readonly Socket[]) {

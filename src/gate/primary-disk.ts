@@ -115,6 +115,7 @@ export class PrimaryDisk {
         this.#guest_ended = !runs;
         this.#advance();
       },
+      onAnnouncementsMissed: () => this.#restart('QEMU has reconnected to announce its flushes'),
     });
     this.listening = this.#listen();
   }

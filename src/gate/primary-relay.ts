@@ -142,11 +142,11 @@ export class PrimaryRelay {
   #startFastPath(): void {
     const { unsynced, flushes, size_bytes, onFault } = this.#parts;
     const [link, writes] = [this.#link.socket, this.#client.socket];
-    const flush_socket = isDrained(link) && isDrained(writes) ? flushes.lend() : null;
-    if (flush_socket === null) return;
+    const flush_sockets = isDrained(link) && isDrained(writes) ? flushes.lend() : null;
+    if (flush_sockets === null) return;
     try {
       link.write(fast_path_request);
-      this.#fast_path = new FastPath(link, unsynced.open(), size_bytes, writes, flush_socket);
+      this.#fast_path = new FastPath(link, unsynced.open(), size_bytes, writes, ...flush_sockets);
       void this.#fast_path.ended.then(({ reason }) => this.#client.dropped || onFault(reason, true));
       this.closeFile();
     } catch (error) {

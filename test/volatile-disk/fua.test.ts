@@ -19,6 +19,7 @@ import { requireProgram } from '../../src/drivers/process/program-path.ts';
 import { createLocalProcessKeeper } from '../../src/drivers/process/testing/local-process-keeper.ts';
 import { guestSpec } from '../../src/drivers/testing/guest-spec.ts';
 import { programDirectory, useQemu10 } from '../hosts/qemu10.ts';
+import { checkConcurrentWrites } from './concurrent-writes.ts';
 import { mountVolatileDisk, no_volatile_disk } from './volatile-disk.ts';
 
 const size_bytes = 1 << 20;
@@ -116,6 +117,11 @@ for (const { title, path, skip } of versions) {
     );
     await (await exported(on_host)).writeZeroes({ offset: 0, length: size_bytes });
     assert.equal(statSync(on_host.path).blocks, 0, 'zeros take no space');
+  });
+
+  test(`${title}: both replicas sync concurrent durable writes`, { skip }, (t) => {
+    process.env.PATH = path;
+    return checkConcurrentWrites(t);
   });
 
   test(`${title}: a guest's disks sync FUA writes, also after a hotplug`, { skip }, async (t) => {

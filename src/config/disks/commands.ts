@@ -3,6 +3,7 @@
  * is dropped when the level is lowered.
  */
 
+import { setsFastPath } from '../disk-templates.ts';
 import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
@@ -31,10 +32,15 @@ export const commands = mergeUnique([
   switch_commands,
 ]);
 
+const fast_path_obstacle: Obstacle = [5, 'the disk parameter fast-path; set it to default first'];
+
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
-  for (const { diskparams } of [draft.cluster(), ...draft.values('groups')])
+  for (const { diskparams } of [draft.cluster(), ...draft.values('groups')]) {
     if (level < 3 && setsLimits(diskparams)) yield [5, 'I/O limits in disk parameters; change them first'];
+    if (level < 6 && setsFastPath(diskparams['mirror'])) yield fast_path_obstacle;
+  }
   for (const disk of draft.values('disks')) {
+    if (level < 6 && disk.mirror && setsFastPath(disk.params)) yield fast_path_obstacle;
     if (level < 4 && disk.mirror?.kept) yield [1, 'kept replicas; wait until their successors are in sync'];
     if (level < 6 && disk.mirror?.outdated)
       yield [1, 'outdated replicas; repair them first (skein alert list)'];

@@ -65,6 +65,10 @@ export interface GuestMirror {
    * replica syncs every write.
    */
   readonly flush_socket?: string;
+  /**
+   * True if this host's gate is of release 0.2.0, which has no fast path for a guest that announces flushes.
+   */
+  readonly has_old_gate?: true;
   /** True if the disk gates replicate discards. */
   readonly may_discard?: true;
   readonly size_bytes: number;

@@ -47,8 +47,8 @@ static void join(struct thread *thread) {
   thread->is_running = false;
   SSL_free(end->tls);
   end->tls = NULL;
-  int *fds[] = {&end->link_fd, &end->qemu_fd, &end->flush_fd};
-  for (int at = 0; at < 3; at++) {
+  int *fds[] = {&end->link_fd, &end->qemu_fd, &end->flush_fd, &end->announcement_fd};
+  for (int at = 0; at < 4; at++) {
     if (*fds[at] >= 0) close(*fds[at]);
     *fds[at] = -1;
   }
@@ -69,14 +69,14 @@ static bool copy_descriptor(napi_env env, napi_value value, bool blocks, int *co
 }
 
 static napi_value start(napi_env env, napi_callback_info info) {
-  napi_value args[7], handle, name;
-  size_t count = 7, key_bytes;
+  napi_value args[8], handle, name;
+  size_t count = 8, key_bytes;
   void *key;
   struct thread *thread = calloc(1, sizeof *thread);
   if (!thread || napi_create_external(env, thread, release, NULL, &handle) != napi_ok) abort();
   thread->owners = 1;
   struct end *end = &thread->end;
-  end->link_fd = end->qemu_fd = end->flush_fd = -1;
+  end->link_fd = end->qemu_fd = end->flush_fd = end->announcement_fd = -1;
   errno = EINVAL;
   if (napi_get_cb_info(env, info, &count, args, NULL, NULL) == napi_ok &&
       napi_get_buffer_info(env, args[1], &key, &key_bytes) == napi_ok && key_bytes == KEY_BYTES &&
@@ -85,6 +85,7 @@ static napi_value start(napi_env env, napi_callback_info info) {
       copy_descriptor(env, args[4], true, &end->link_fd) &&
       (count == 5 ||
        (copy_descriptor(env, args[5], true, &end->qemu_fd) && copy_descriptor(env, args[6], false, &end->flush_fd))) &&
+      (count < 8 || copy_descriptor(env, args[7], false, &end->announcement_fd)) &&
       napi_create_string_utf8(env, "fast-path", NAPI_AUTO_LENGTH, &name) == napi_ok &&
       napi_create_threadsafe_function(env, args[0], NULL, name, 0, 1, thread, release, NULL, NULL, &thread->on_end) ==
           napi_ok) {

@@ -30,8 +30,10 @@ struct __attribute__((packed)) reply {
 
 /* One end of a connection. */
 struct end {
-  /* These are set before the thread starts. The last two descriptors are -1 on the secondary. */
+  /* These are set before the thread starts. The secondary has only the first descriptor, and the others are -1. */
   int link_fd, qemu_fd, flush_fd;
+  /* It is also -1 for a guest that does not announce its flushes. */
+  int announcement_fd;
   unsigned char key[KEY_BYTES];
   /* The file of unsynced ranges on the primary, and the replica on the secondary. */
   char path[4096];

@@ -1,12 +1,15 @@
 /*
- * The primary's end. It keeps three rules:
+ * The primary's end. It keeps four rules:
  *
  * - A write is sent only after its range was recorded, and is answered only when the secondary has it in its cache.
  * - A range is forgotten only when a sync that was sent after its write has succeeded.
- * - A flush is answered only when the ranges of all writes that were answered before it are forgotten.
+ * - A flush is answered only when the ranges of all writes that were answered before it are forgotten. If it was
+ *   announced, the writes that were answered after the announcement do not count.
+ * - While QEMU has answers to flushes that it has not sent yet, only synced writes are answered.
  *
  * QEMU is never sent an error.
  */
+#include "batching.h"
 #include "fast-path.h"
 #include <endian.h>
 #include <errno.h>
@@ -29,7 +32,18 @@ enum {
   /* The writes have paused after this long. Short timeouts cost CPU time, so they are used only if syncs are slow. */
   SHORT_PAUSE_MS = 1,
   LONG_PAUSE_MS = 100,
+  /* A guest that announces its flushes needs no early sync, and its next flush would have to wait for one. */
+  MAX_AGE_MS = 2000,
   SLOW_SYNC_US = 3000,
+  MAX_EARLY_ANSWERS = 128,
+  /* Early answers that this many further writes have not used up are withdrawn, by ending the connection. */
+  MAX_WRITES_AFTER_BATCHING = 256,
+  BATCHING_IDLE_MS = 5,
+  BATCH_PAUSE_US = 150,
+  /* After the last flush, a batch that is not full waits for this long, and for the duration of this many syncs. */
+  BATCH_WAIT_US = 2000,
+  BATCH_WAIT_SYNCS = 3,
+  MAX_BATCH_WAIT_US = 200000,
   PING_INTERVAL_MS = 200,
   /* A spinning disk is assumed to need this long for each write, and to write at least this fast. */
   SEEK_US = 10000,
@@ -49,6 +63,13 @@ struct flush {
   uint64_t handle;
   /* It is answered when this many writes are synced. */
   uint64_t writes;
+  bool was_announced;
+};
+
+/* The answers that were sent before their requests. QEMU uses the same handle for all flushes of a connection. */
+struct early_answers {
+  uint64_t handle;
+  int unused;
 };
 
 struct primary {
@@ -57,12 +78,27 @@ struct primary {
   struct range *ranges;
   uint64_t qemu_handles[MAX_UNSYNCED_WRITES];
   /* How many writes have reached each stage. A sync is running while `syncing` is above `synced`. */
-  uint64_t sent, answered, syncing, synced;
+  uint64_t sent, cached, answered, syncing, synced;
   uint64_t unsynced_bytes;
 
   struct flush flushes[MAX_FLUSHES];
   int flush_count;
   uint64_t writes_since_flush, writes_before_flush;
+  /* The last two flushes came after the same number of writes. */
+  bool is_regular;
+  /* The announcements and flushes so far need this many writes to be synced. */
+  uint64_t wanted;
+  /* The next flush on `flush_fd` was announced. */
+  bool is_announced;
+
+  struct batching batching;
+  struct early_answers early_flushes, early_announcements;
+  uint64_t writes_after_batching;
+  /* Writes arrived while their batch was synced. QEMU's NBD client completes none of it before they are answered. */
+  bool has_stragglers;
+  /* When the oldest write arrived for which no sync has begun. */
+  int64_t batch_began_us;
+  int64_t last_flush_us;
 
   int64_t sync_began_us, last_sync_us, ping_sent_us;
   /* The amount of data explains why the running sync takes this long. */
@@ -102,30 +138,103 @@ static bool answer(struct primary *p, int fd, uint64_t handle) {
 static bool answer_flushes(struct primary *p) {
   while (p->flush_count > 0 && p->flushes[0].writes <= p->synced) {
     if (!answer(p, p->flushes[0].fd, p->flushes[0].handle)) return false;
+    if (p->flushes[0].was_announced) batching_count_flush(&p->batching, p->sent > p->flushes[0].writes);
     memmove(p->flushes, p->flushes + 1, --p->flush_count * sizeof *p->flushes);
   }
   if (p->flush_count == 0) p->end->flush_unanswered = false;
   return true;
 }
 
+static bool answer_early(struct primary *p, int fd, struct early_answers *early, int count) {
+  struct reply replies[MAX_EARLY_ANSWERS];
+  for (int at = 0; at < count; at++) replies[at] = (struct reply){htobe32(REPLY_MAGIC), 0, early->handle};
+  early->unused += count;
+  ssize_t bytes = count * sizeof *replies;
+  return send(fd, replies, bytes, MSG_NOSIGNAL) == bytes || qemu_closed(p);
+}
+
+static bool needs_synced_writes(const struct primary *p) { return p->batching.is_on || p->early_flushes.unused > 0; }
+
+/* Answers the flushes that are expected to follow a batch of synced writes. No unsynced write has been answered. */
+static bool prepare_batch(struct primary *p, int writes) {
+  if (p->early_flushes.unused + writes > MAX_EARLY_ANSWERS) batching_stop(&p->batching, true);
+  p->writes_after_batching = p->batching.is_on ? 0 : p->writes_after_batching + writes;
+  if (p->writes_after_batching > MAX_WRITES_AFTER_BATCHING)
+    return fail(p->end, "the guest no longer flushes each write");
+  return !p->batching.is_on || (answer_early(p, p->end->announcement_fd, &p->early_announcements, writes) &&
+                                answer_early(p, p->end->flush_fd, &p->early_flushes, writes));
+}
+
+static bool answer_writes(struct primary *p) {
+  uint64_t last = needs_synced_writes(p) ? p->synced : p->cached;
+  if (p->answered < last && needs_synced_writes(p) && !prepare_batch(p, last - p->answered)) return false;
+  while (p->answered < last) {
+    p->end->in_flight -= 1;
+    if (!answer(p, p->end->qemu_fd, p->qemu_handles[p->answered++ % MAX_UNSYNCED_WRITES])) return false;
+  }
+  return true;
+}
+
+static bool is_flush(const struct request *request) {
+  return be32toh(request->magic) == REQUEST_MAGIC && be16toh(request->type) == COMMAND_FLUSH;
+}
+
+/* Reads the requests that have their answers already. */
+static bool use_early_answers(struct primary *p, int fd, struct early_answers *early) {
+  struct request requests[MAX_FLUSHES];
+  ssize_t bytes = read(fd, requests, (early->unused < MAX_FLUSHES ? early->unused : MAX_FLUSHES) * sizeof *requests);
+  if (bytes <= 0 || bytes % sizeof *requests != 0) return qemu_closed(p);
+  for (size_t at = 0; at < bytes / sizeof *requests; at++, early->unused--)
+    if (!is_flush(&requests[at]) || requests[at].handle != early->handle) return qemu_closed(p);
+  p->is_announced = false;
+  return true;
+}
+
+static void begin_flush(struct primary *p) {
+  p->wanted = p->answered;
+  if (p->writes_since_flush == 0) return;
+  p->is_regular = p->writes_since_flush == p->writes_before_flush;
+  p->writes_before_flush = p->writes_since_flush;
+  p->writes_since_flush = 0;
+}
+
+/* QEMU is about to sync its own replica, and sends the flush afterwards. It handles one flush at a time. */
+static bool read_announcement(struct primary *p) {
+  int fd = p->end->announcement_fd;
+  if (p->early_announcements.unused > 0) return use_early_answers(p, fd, &p->early_announcements);
+  struct request request;
+  if (read(fd, &request, sizeof request) != sizeof request || !is_flush(&request) || !answer(p, fd, request.handle)) {
+    /* QEMU must not wait for an answer on this connection. */
+    shutdown(fd, SHUT_RDWR);
+    return qemu_closed(p);
+  }
+  begin_flush(p);
+  p->is_announced = true;
+  p->early_announcements.handle = request.handle;
+  return true;
+}
+
 static bool add_flush(struct primary *p, int fd, const struct request *request) {
   if (be16toh(request->type) == COMMAND_DISCONNECT) return qemu_closed(p);
-  if (be32toh(request->magic) != REQUEST_MAGIC || be16toh(request->type) != COMMAND_FLUSH ||
-      p->flush_count == MAX_FLUSHES)
+  if (!is_flush(request) || p->flush_count == MAX_FLUSHES)
     return fail(p->end, "the fast path cannot serve a request of type %d", be16toh(request->type));
-  p->flushes[p->flush_count++] = (struct flush){fd, request->handle, p->answered};
-  /* QEMU sends most flushes twice. */
-  if (p->writes_since_flush > 0) p->writes_before_flush = p->writes_since_flush;
-  p->writes_since_flush = 0;
+  bool was_announced = fd == p->end->flush_fd && p->is_announced;
+  if (was_announced) p->is_announced = false;
+  else begin_flush(p);
+  p->flushes[p->flush_count++] = (struct flush){fd, request->handle, p->wanted, was_announced};
   return answer_flushes(p);
 }
 
 /* This socket does not block, because the gate takes it back afterwards, and so cannot shut it down. */
 static bool read_flush(struct primary *p) {
+  p->last_flush_us = now_us();
+  if (p->early_flushes.unused > 0) return use_early_answers(p, p->end->flush_fd, &p->early_flushes);
   struct request request;
   ssize_t count = read(p->end->flush_fd, &request, sizeof request);
   if (count > 0) p->end->flush_unanswered = true;
-  return count == sizeof request ? add_flush(p, p->end->flush_fd, &request) : qemu_closed(p);
+  if (count != sizeof request) return qemu_closed(p);
+  p->early_flushes.handle = request.handle;
+  return add_flush(p, p->end->flush_fd, &request);
 }
 
 static bool read_request(struct primary *p) {
@@ -146,7 +255,10 @@ static bool read_request(struct primary *p) {
   p->unsynced_bytes += length;
   p->writes_since_flush += 1;
   end->unsynced += 1;
-  if (end->in_flight++ == 0) end->write_waits_since_us = now_us();
+  if (p->sent == p->syncing + 1) p->batch_began_us = now_us();
+  batching_count_write(&p->batching);
+  end->in_flight += 1;
+  if (p->sent == p->cached + 1) end->write_waits_since_us = now_us();
 
   size_t data_bytes = be16toh(request.type) == COMMAND_WRITE ? length : 0;
   end->bytes += sizeof request + data_bytes;
@@ -154,13 +266,14 @@ static bool read_request(struct primary *p) {
 }
 
 static bool finish_sync(struct primary *p) {
-  if (p->answered < p->syncing) return fail(p->end, "replica: a sync was answered before its writes");
+  if (p->cached < p->syncing) return fail(p->end, "replica: a sync was answered before its writes");
   for (; p->synced < p->syncing; p->synced++)
     p->unsynced_bytes -= le64toh(atomic_exchange(&p->ranges[p->synced % MAX_UNSYNCED_WRITES].length, 0));
   p->last_sync_us = now_us() - p->sync_began_us;
   p->end->unsynced = p->sent - p->synced;
   p->end->sync_waits_since_us = 0;
-  return answer_flushes(p);
+  p->has_stragglers = !p->has_stragglers && p->sent > p->synced;
+  return answer_flushes(p) && answer_writes(p);
 }
 
 static bool read_reply(struct primary *p) {
@@ -173,7 +286,7 @@ static bool read_reply(struct primary *p) {
 
   bool is_syncing = p->syncing > p->synced;
   /* The secondary begins the sync only after the writes that were sent before it. */
-  if (p->answered < p->syncing) p->sync_began_us = now_us();
+  if (p->cached < p->syncing) p->sync_began_us = now_us();
   /* A slow sync is no stall while the secondary is alive, and the amount of data explains the delay. */
   if (is_syncing && now_us() - p->sync_began_us < p->sync_allowed_us) end->sync_waits_since_us = now_us();
   if (reply.handle == sync_handle && is_syncing) return finish_sync(p);
@@ -181,9 +294,9 @@ static bool read_reply(struct primary *p) {
     p->is_pinging = false;
     return true;
   }
-  if (reply.handle != p->answered || p->answered == p->sent) return fail(end, "replica: a reply matches no request");
-  end->write_waits_since_us = --end->in_flight > 0 ? now_us() : 0;
-  return answer(p, end->qemu_fd, p->qemu_handles[p->answered++ % MAX_UNSYNCED_WRITES]);
+  if (reply.handle != p->cached || p->cached == p->sent) return fail(end, "replica: a reply matches no request");
+  end->write_waits_since_us = ++p->cached < p->sent ? now_us() : 0;
+  return answer_writes(p);
 }
 
 static bool ask(struct primary *p, uint16_t type, uint64_t handle) {
@@ -192,15 +305,33 @@ static bool ask(struct primary *p, uint16_t type, uint64_t handle) {
 }
 
 /*
- * QEMU syncs its own replica before it sends a flush. To let both hosts sync at the same time, the secondary begins
- * when a flush is expected, or when the writes pause.
+ * A sync that follows the last write at once saves a round trip. After a wrong guess, however, the flush waits for two
+ * syncs. That is not worth risking on a slow disk if the flush will be announced.
  */
+static bool is_flush_expected(const struct primary *p) {
+  if (p->end->announcement_fd >= 0 && (!p->is_regular || p->last_sync_us >= SLOW_SYNC_US)) return false;
+  return p->writes_since_flush == p->writes_before_flush && p->writes_since_flush <= MAX_PREDICTED_WRITES;
+}
+
+static bool is_batch_due(const struct primary *p, bool has_paused) {
+  if (p->has_stragglers) return true;
+  bool is_full = p->sent - p->synced >= (has_paused ? MIN_BATCH : MAX_BATCH);
+  /* QEMU's queue of flushes must run empty. Otherwise new writes keep completing during each of its syncs. */
+  if (is_full && p->early_flushes.unused == 0 && !p->is_announced) return true;
+  int64_t since_us = p->last_flush_us > p->batch_began_us ? p->last_flush_us : p->batch_began_us;
+  return now_us() - since_us > BATCH_WAIT_US + BATCH_WAIT_SYNCS * p->last_sync_us ||
+         now_us() - p->batch_began_us > MAX_BATCH_WAIT_US;
+}
+
 static bool sync_if_due(struct primary *p, bool has_paused) {
   uint64_t writes = p->sent - p->synced;
   if (writes == 0 || p->syncing > p->synced) return true;
-  bool is_expected = p->writes_since_flush == p->writes_before_flush && p->writes_since_flush <= MAX_PREDICTED_WRITES;
   bool is_half_full = 2 * writes >= MAX_UNSYNCED_WRITES || 2 * p->unsynced_bytes >= MAX_UNSYNCED_BYTES;
-  if (p->flush_count == 0 && !is_expected && !is_half_full && !has_paused) return true;
+  bool is_due =
+      p->batching.is_on ? is_batch_due(p, has_paused) : needs_synced_writes(p) || is_flush_expected(p) || has_paused;
+  bool is_old = now_us() - p->batch_began_us > 1000 * MAX_AGE_MS;
+  if (!is_due && !is_half_full && !is_old && p->wanted <= p->synced) return true;
+  if (!p->has_stragglers) batching_count_sync(&p->batching, writes);
   p->syncing = p->sent;
   p->end->sync_waits_since_us = p->sync_began_us = p->ping_sent_us = now_us();
   p->sync_allowed_us = writes * SEEK_US + p->unsynced_bytes / SLOW_BYTES_PER_US;
@@ -214,10 +345,13 @@ static bool ping_if_due(struct primary *p) {
   return ask(p, COMMAND_PING, ping_handle);
 }
 
-static int timeout_ms(const struct primary *p) {
-  if (p->syncing > p->synced) return PING_INTERVAL_MS;
+static int timeout_us(const struct primary *p) {
+  if (p->syncing > p->synced) return 1000 * PING_INTERVAL_MS;
+  if (p->batching.is_on && p->sent > p->synced) return BATCH_PAUSE_US;
+  if (p->batching.is_on && p->early_flushes.unused == 0 && !p->is_announced) return 1000 * BATCHING_IDLE_MS;
   if (p->sent == p->synced || p->answered < p->sent) return -1;
-  return p->last_sync_us < SLOW_SYNC_US ? LONG_PAUSE_MS : SHORT_PAUSE_MS;
+  if (p->end->announcement_fd >= 0) return 1000 * MAX_AGE_MS;
+  return 1000 * (p->last_sync_us < SLOW_SYNC_US ? LONG_PAUSE_MS : SHORT_PAUSE_MS);
 }
 
 /* Handles at most one message from each socket. */
@@ -227,13 +361,19 @@ static bool step(struct primary *p) {
   bool has_request = has_room && p->input_bytes > 0, has_reply = link_has_input(end);
   if (!has_request && !link_flush(end)) return false;
 
-  struct pollfd fds[] = {{end->link_fd, POLLIN}, {end->flush_fd, POLLIN}, {has_room ? end->qemu_fd : -1, POLLIN}};
-  int ready = poll(fds, 3, has_request || has_reply ? 0 : timeout_ms(p));
+  struct pollfd fds[] = {{end->link_fd, POLLIN}, {end->flush_fd, POLLIN}, {has_room ? end->qemu_fd : -1, POLLIN},
+                         {end->announcement_fd, POLLIN}};
+  int wait_us = has_request || has_reply ? 0 : timeout_us(p);
+  struct timespec wait = {wait_us / 1000000, wait_us % 1000000 * 1000};
+  int ready = ppoll(fds, 4, wait_us < 0 ? NULL : &wait, NULL);
   if (ready < 0) return errno == EINTR || fail(end, "poll: %m");
   if (fds[1].revents && !read_flush(p)) return false;
+  if (fds[3].revents && !read_announcement(p)) return false;
   if ((has_reply || fds[0].revents) && !read_reply(p)) return false;
   if ((has_request || fds[2].revents) && !read_request(p)) return false;
-  return sync_if_due(p, ready == 0 && !has_request && !has_reply) && ping_if_due(p);
+  bool has_paused = ready == 0 && !has_request && !has_reply;
+  if (has_paused && p->sent == p->synced && !p->is_announced) batching_stop(&p->batching, false);
+  return answer_writes(p) && sync_if_due(p, has_paused) && ping_if_due(p);
 }
 
 /* The gate has sent all earlier ranges again, so no slot is in use. The file outlives this process. */
@@ -257,6 +397,9 @@ void run_primary(struct end *end) {
     bool is_open = link_open(end, true);
     end->write_waits_since_us = 0;
     while (is_open && !end->stopping) is_open = step(p);
+    /* QEMU then fails to send its next request, and reconnects without reading the early answer. */
+    if (p->early_flushes.unused > 0) shutdown(end->flush_fd, SHUT_RDWR);
+    if (p->early_announcements.unused > 0) shutdown(end->announcement_fd, SHUT_RDWR);
     munmap(p->ranges, bytes);
   } else {
     fail(end, "the unsynced ranges cannot be recorded: %m");

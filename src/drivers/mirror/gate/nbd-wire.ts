@@ -51,7 +51,10 @@ export const fua_flag = 1;
 /** Zeros with this flag must stay allocated. */
 export const no_hole_flag = 2;
 
-/** With this suffix on the export's name, QEMU declares that it sends the guest's flushes to the gate. */
+/**
+ * With this suffix on the export's name, QEMU declares that it sends the guest's flushes to the gate. On the
+ * socket for flushes, it marks the connection that announces them.
+ */
 export const flushes_suffix = '+flushes';
 
 export function requestHeader(

@@ -14,7 +14,7 @@ import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/typ
 import { activateDisk } from '../guests/disk-activation.ts';
 import { limitsOfDisk } from '../guests/guest-spec.ts';
 import { checkOwner } from '../guests/instance.ts';
-import { flushOption } from '../mirror/disks.ts';
+import { guestOptions } from '../mirror/guest-options.ts';
 import { clientRecorder } from './disk-clients.ts';
 
 const poll_ms = 200;
@@ -36,19 +36,25 @@ export const mayMirror: Actions['disk.may-mirror'] = async (world, args) => {
  * conversion fails, deleting the volume also removes it from the gate.
  */
 async function openGate(
-  { state, drivers }: ActionWorld,
+  world: ActionWorld,
   instance: string,
   { uuid: disk, path }: GuestDisk,
-  size_mib: number,
+  { template, spec }: NodeVerbs['disk.mirror']['args']['disks'][number],
 ): Promise<GuestMirror> {
-  const [epoch, size_bytes] = [1, size_mib * bytes_per_mib];
+  const { state, drivers } = world;
+  const [epoch, size_bytes] = [1, spec.size * bytes_per_mib];
   const cluster = state.get('cluster', cluster_key)!.uuid;
   const flush_socket = await drivers.mirror.lead(
     { cluster, instance, disk, epoch, replica: '-', size_bytes, path },
     null,
   );
   await drivers.mirror.release(disk, epoch);
-  return { socket: drivers.mirror.socketOf(disk), size_bytes, epoch, ...flushOption(state, flush_socket) };
+  const of = {
+    instance: instanceOf(world, instance),
+    disk: { dev_type: template, params: spec.params ?? {} },
+  };
+  const options = await guestOptions(world, of, flush_socket);
+  return { socket: drivers.mirror.socketOf(disk), size_bytes, epoch, ...options };
 }
 
 export const mirrorDisks: Actions['disk.mirror'] = async (world, { instance: uuid, epoch, disks }, ctx) => {
@@ -61,7 +67,7 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, { instance: uui
     volumes.set(instance.disks[index]!, {
       ...volume,
       ...(isShared(disk.template) && { shared: true }),
-      ...(usesDiskGate(disk.template) && { mirror: await openGate(world, uuid, volume, disk.spec.size) }),
+      ...(usesDiskGate(disk.template) && { mirror: await openGate(world, uuid, volume, disk) }),
     });
   }
   ctx.signal.throwIfAborted();

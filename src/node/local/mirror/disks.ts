@@ -7,7 +7,6 @@ import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { secondaryLeaves } from '../../../config/ha/planned-shutdown.ts';
 import { cluster_key } from '../../../config/keys.ts';
-import { mirror_flushes_level } from '../../../config/levels.ts';
 import type { Disk, DiskMirror, Instance } from '../../../config/model.ts';
 import { paramsOfDisk } from '../../../config/params.ts';
 import type { MirrorJob, MirrorSpec } from '../../../drivers/mirror/types.ts';
@@ -102,16 +101,4 @@ export function resyncRate(state: Pick<StateView, 'get'>, { disk }: MirroredDisk
  */
 export function isSecondaryLeaving(state: StateView, { instance, mirror }: MirroredDisk): boolean {
   return mirror.nodes.some((node) => node !== instance.owner.node && secondaryLeaves(state, node));
-}
-
-/**
- * Returns the part of a guest's mirror settings that makes it forward its flushes to the secondary replica.
- * The result is empty until the cluster's feature level shows that all hosts support that.
- */
-export function flushOption(
-  state: StateView,
-  flush_socket: string | undefined,
-): { readonly flush_socket?: string } {
-  const level = state.get('cluster', 'cluster')?.feature_level ?? 1;
-  return flush_socket !== undefined && level >= mirror_flushes_level ? { flush_socket } : {};
 }

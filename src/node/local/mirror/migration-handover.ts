@@ -10,9 +10,9 @@ import { storageOf } from '../../base/host/drivers.ts';
 import type { FollowAsk } from '../../base/peer-calls.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { mirror_patience_ms } from './decide.ts';
-import { discardOption } from './discard-option.ts';
-import { flushOption, type MirroredDisk, mirroredDisks, mirrorSpec, otherNode } from './disks.ts';
+import { type MirroredDisk, mirroredDisks, mirrorSpec, otherNode } from './disks.ts';
 import { follow_method } from './follow.ts';
+import { guestOptions } from './guest-options.ts';
 import type { MirrorSockets } from './prepare.ts';
 
 /**
@@ -39,17 +39,15 @@ export async function mirrorAfterMigration(world: ActionWorld, uuid: string): Pr
       mirror.close(disk.uuid, epoch),
     ]);
     const spec = mirrorSpec(world.state, one, path);
-    const flushes = flushOption(world.state, await mirror.lead(spec, at));
+    const options = await guestOptions(world, one, await mirror.lead(spec, at));
     await mirror.relay(disk.uuid, epoch);
-    const discards = await discardOption(world, one);
     const socket = mirror.socketOf(disk.uuid);
     sockets.set(disk.uuid, {
       socket,
       size_bytes: spec.size_bytes,
       epoch,
       even: true,
-      ...flushes,
-      ...discards,
+      ...options,
     });
   };
   const all = async (): Promise<void> => {

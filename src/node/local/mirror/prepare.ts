@@ -13,9 +13,9 @@ import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
-import { discardOption } from './discard-option.ts';
-import { flushOption, type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
+import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 import { type FreshEpochs, isSecondaryComplete } from './failed-start.ts';
+import { guestOptions } from './guest-options.ts';
 
 const attempts = 10;
 const retry_ms = 500;
@@ -63,7 +63,7 @@ export async function prepareMirrors(
     const { epoch } = mirrored.mirror;
     const { path } = await storageOf(world.drivers, disk.dev_type).info(mirrored.spec);
     const spec = mirrorSpec(world.state, mirrored, path);
-    const flushes = flushOption(world.state, await mirror.lead(spec, null));
+    const options = await guestOptions(world, mirrored, await mirror.lead(spec, null));
     await mirror.release(disk.uuid, epoch);
     const even = identical_in.get(disk.uuid) === epoch;
     sockets.set(disk.uuid, {
@@ -71,8 +71,7 @@ export async function prepareMirrors(
       size_bytes: spec.size_bytes,
       epoch,
       even,
-      ...flushes,
-      ...(await discardOption(world, mirrored)),
+      ...options,
     });
   };
   await Promise.all(disks.map(begin));

@@ -56,7 +56,7 @@ import {
   ownDiskParamSets,
 } from '../common/param-check.ts';
 import { changedState, state_params } from '../common/static-state.ts';
-import { needLevelForLimits } from '../disk/own-params.ts';
+import { needLevelForDefaults } from '../disk/own-params.ts';
 import { changedImageSources } from '../image/image-sources.ts';
 import { networkCommands } from '../instance/communication.ts';
 import { checkNicDefaults, checkNicRates } from '../instance/nic-check.ts';
@@ -194,7 +194,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
   locks: () => [cluster_shared, cluster_params],
   async run(ctx: RunContext, given) {
     const changes = await ctx.learn('changes', async () => {
-      needLevelForLimits(clusterOf(ctx.state), given.diskparams);
+      needLevelForDefaults(clusterOf(ctx.state), given.diskparams);
       if (given.admission_loss !== null) needLoss(ctx.state, given.admission_loss);
       for (const field of ['file_storage_dir', 'shared_file_storage_dir', 'volume_group_name'] as const)
         if (given[field] !== null) needNoDisksIn(ctx.state, field, given[field]);

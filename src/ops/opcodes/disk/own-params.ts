@@ -1,6 +1,12 @@
 /** The parameters that a disk stores itself. They override those of its node group and of the cluster. */
 
-import { storageParam, template_names, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
+import {
+  setsFastPath,
+  storageParam,
+  template_names,
+  templateOf,
+  usesDrbd,
+} from '../../../config/disk-templates.ts';
 import { isLimitName, no_limits, setsLimits } from '../../../config/disks/disk-limits.ts';
 import type { Cluster, Disk, Params } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
@@ -135,11 +141,11 @@ export function restoredParams(disk: Pick<Disk, 'dev_type' | 'params'>, template
   );
 }
 
-function needLevel(what: string, { feature_level }: Pick<Cluster, 'feature_level'>): void {
-  if (feature_level >= 3) return;
+function needLevel(what: string, { feature_level }: Pick<Cluster, 'feature_level'>, needed = 3): void {
+  if (feature_level >= needed) return;
   throw new OpError(
     'OpPrereqError',
-    `${what} need feature level 3, but the cluster is at level ${feature_level}; run skein cluster upgrade`,
+    `${what} need feature level ${needed}, but the cluster is at level ${feature_level}; run skein cluster upgrade`,
     'wrong_state',
   );
 }
@@ -150,12 +156,14 @@ function needLevel(what: string, { feature_level }: Pick<Cluster, 'feature_level
  */
 export function needLevelForParams(cluster: Cluster, params: Params | undefined): void {
   if (params !== undefined) needLevel(`a disk's own parameters (${Object.keys(params).join(', ')})`, cluster);
+  if (setsFastPath(params)) needLevel('disks with the parameter fast-path', cluster, 6);
 }
 
 /**
- * Refuses I/O limits in the `diskparams` of the cluster or a group below feature level 3, because an older
- * agent would ignore them.
+ * Refuses `diskparams` of the cluster or a group that the feature level does not have, because an older agent
+ * would ignore them.
  */
-export function needLevelForLimits(cluster: Cluster, diskparams: Cluster['diskparams'] | null): void {
+export function needLevelForDefaults(cluster: Cluster, diskparams: Cluster['diskparams'] | null): void {
   if (setsLimits(diskparams ?? {})) needLevel('I/O limits', cluster);
+  if (setsFastPath(diskparams?.['mirror'])) needLevel('disks with the parameter fast-path', cluster, 6);
 }

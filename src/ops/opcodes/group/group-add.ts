@@ -18,7 +18,7 @@ import {
   ownDiskParamSets,
 } from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
-import { needLevelForLimits } from '../disk/own-params.ts';
+import { needLevelForDefaults } from '../disk/own-params.ts';
 import { connection } from '../instance/communication.ts';
 
 const parse = parser({
@@ -57,7 +57,7 @@ export const groupAdd: Opcode<NewGroup> = {
   locks: (given) => [cluster_shared, groupLock(given.group_name, true)],
   async run(ctx: RunContext, given) {
     const { network, ...group } = await ctx.learn('group', () => {
-      needLevelForLimits(clusterOf(ctx.state), given.diskparams);
+      needLevelForDefaults(clusterOf(ctx.state), given.diskparams);
       return {
         uuid: ctx.draw.uuid(),
         tags: [],

@@ -24,7 +24,7 @@ import {
   type ParamSets,
 } from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
-import { needLevelForLimits } from '../disk/own-params.ts';
+import { needLevelForDefaults } from '../disk/own-params.ts';
 import { changedSwitches, checkSwitches, createSwitches } from '../node/switch-change.ts';
 
 const parse = parser({
@@ -79,7 +79,7 @@ export const groupSetParams: Opcode<GroupParams> = {
       const group = needGroup(ctx.state, given.group);
       const changes = changesOf(group, given);
       const cluster = clusterOf(ctx.state);
-      needLevelForLimits(cluster, given.diskparams);
+      needLevelForDefaults(cluster, given.diskparams);
       if (given.diskparams) checkGroupDevices(ctx.state, { ...group, ...changes });
       if (namesBallooning(given.ndparams)) await admitChange(ctx, 'groups', { ...group, ...changes });
       const after = violators(ctx.state, cluster, (uuid) =>

@@ -37,8 +37,8 @@ async function start(t, hvparams) {
   assert.equal((await mirror.jobs(guest.name))[0].forwards_flushes, true);
 
   /**
-   * Sends a request through the guest's device. Returns the secondary's first byte at each flush that it
-   * waited for.
+   * Sends a request through the guest's device. Returns the secondary's first byte at each announcement and
+   * flush that it waited for.
    */
   async function request(line) {
     const client = await connectQmp(join(source.dir, guest.name, 'qmp.sock'), { timeout_ms });
@@ -79,7 +79,7 @@ for (const disk_type of ['paravirtual', 'scsi-hd', 'ide'])
     assert.deepEqual(await request('flush'), [1, 1]);
     // The flush must reach the secondary even though QEMU considers the primary replica clean, because a
     // write may still be on its way to the secondary.
-    assert.deepEqual(await request('flush'), [1]);
+    assert.deepEqual(await request('flush'), [1, 1]);
     assert.deepEqual(await request('write -z 0 4k'), []);
     await renew();
     assert.deepEqual(await request('write -f -P 2 0 4k'), [2, 2]);

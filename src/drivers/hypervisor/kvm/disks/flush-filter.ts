@@ -5,11 +5,16 @@
  * That node is a connection to the gate. The gate needs no log entries, so a `blkdebug` node drops them on
  * the way.
  *
- *     device ── mirror job ── blklogwrites ── disk
- *                                  └── blkdebug ── gate
+ * There are two such filters, so that both replicas sync at the same time. A flush takes these steps:
+ *
+ *     device ── mirror job ── raw ── blklogwrites ── blklogwrites ── 2. the disk is synced
+ *                                         │               └───────── 3. the gate waits for the secondary
+ *                                         └───────────────────────── 1. the gate starts the secondary's sync
  */
+import { steadyMs } from '../../../process/steady-clock.ts';
 import type { BlockOptions } from '../../../storage/without-fua.ts';
-import { command_timeout_ms } from '../guest-monitor.ts';
+import { DriverError } from '../../../types.ts';
+import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import { deviceId } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 
@@ -21,9 +26,8 @@ interface BlockDevice {
 /**
  * `blkdebug` ends a request with the negated `errno` of its rule, and QEMU takes a positive result for
  * success. That is not documented, so the filter is used only with a QEMU that has passed mirror-probe.ts.
- * The rule for flushes only saves a duplicate, because QEMU then flushes the node's child in any case.
  */
-const drop_writes = ['write', 'write-zeroes', 'flush'].map((iotype) => ({
+const drop_writes = ['write', 'write-zeroes'].map((iotype) => ({
   event: 'none',
   iotype,
   errno: -1,
@@ -32,32 +36,79 @@ const drop_writes = ['write', 'write-zeroes', 'flush'].map((iotype) => ({
 
 export const flushFilterName = (disk_node: string): string => `flush-${disk_node}`;
 
-/**
- * Returns the block options of the flush filter.
- * @param gate The options of the NBD node that receives the flushes.
- * @param discards Whether the mirror job may pass discards on. The job drops discards for both replicas
- * unless its source node, which is this filter, accepts them.
- */
-export const flushFilter = (disk_node: string, gate: BlockOptions, discards: boolean): BlockOptions => ({
+/** The name of the lower filter, whose flushes wait for the secondary replica. */
+export const waitingFilterName = (disk_node: string): string => `wait-${disk_node}`;
+
+/** The options of the NBD nodes that connect the filters to the gate. */
+export interface FlushGates {
+  readonly flushes: BlockOptions;
+  readonly announcements?: BlockOptions;
+}
+
+const forwarding = (file: BlockOptions | string, gate: BlockOptions): BlockOptions => ({
   driver: 'blklogwrites',
-  'node-name': flushFilterName(disk_node),
-  file: disk_node,
-  discard: discards ? 'unmap' : 'ignore',
+  file,
+  discard: 'unmap',
+  // This skips only the driver's own flush of its two children, which QEMU would then flush a second time.
+  // The disk's node exists already, so it does not inherit the option.
+  cache: { 'no-flush': true },
   // Never update the log's superblock, because each update would flush the log.
   'log-super-update-interval': Number.MAX_SAFE_INTEGER,
   log: { driver: 'blkdebug', 'inject-error': drop_writes, image: gate },
 });
 
 /**
- * Returns the options of a node that takes the flush filter's place and name when flushes are not forwarded.
- * Its only purpose is to make the mirror job drop discards.
+ * Creates the nodes between a mirror job and its disk. The `raw` node at the top turns a FUA write into a
+ * flush even while no job runs, whereas QEMU 10 drops the flag at a node with `no-flush`.
+ * @param gates It is null if flushes are not forwarded.
+ * @param discards Whether the mirror job may pass discards on. The job drops discards for both replicas
+ * unless its source node accepts them.
  */
-export const discardBarrier = (disk_node: string): BlockOptions => ({
-  driver: 'raw',
-  'node-name': flushFilterName(disk_node),
-  file: disk_node,
-  discard: 'ignore',
-});
+export async function addFlushFilter(
+  client: QmpClient,
+  disk_node: string,
+  gates: FlushGates | null,
+  discards: boolean,
+): Promise<void> {
+  let file: BlockOptions | string = disk_node;
+  if (gates) file = { ...forwarding(file, gates.flushes), 'node-name': waitingFilterName(disk_node) };
+  if (gates?.announcements) file = forwarding(file, gates.announcements);
+  const top = { driver: 'raw', 'node-name': flushFilterName(disk_node), file };
+  await client.execute(
+    'blockdev-add',
+    { ...top, discard: discards ? 'unmap' : 'ignore' },
+    command_timeout_ms,
+  );
+  if (gates) await flushDiskFirst(client, disk_node);
+}
+
+/**
+ * Puts step 2 before step 3. QEMU first flushes the child that was attached last, which is a new filter's
+ * log. A `block-stream` job attaches the disk again, because it inserts a node above it. It ends at once,
+ * since a raw disk has no backing file. Only the speed depends on this, so QEMU may refuse the job. It does
+ * that during a backup, whose end has the same effect.
+ */
+async function flushDiskFirst(client: QmpClient, disk_node: string): Promise<void> {
+  const id = `order-${disk_node}`;
+  const job = { 'job-id': id, device: disk_node };
+  if (!(await isAccepted(client.execute('block-stream', job, command_timeout_ms)))) return;
+  for (const deadline_ms = steadyMs() + command_timeout_ms; steadyMs() < deadline_ms; await pause(1)) {
+    const jobs = (await client.execute('query-jobs', undefined, command_timeout_ms)) as { id: string }[];
+    if (jobs.every((each) => each.id !== id)) return;
+  }
+  throw new DriverError('timeout', `the block job ${id} did not end within ${command_timeout_ms / 1000} s`);
+}
+
+/**
+ * Resolves with false if QEMU rejects the command. Some distributions build QEMU without a needed driver, and
+ * another version may reject an option.
+ */
+export const isAccepted = (request: Promise<unknown>): Promise<boolean> =>
+  request.then(
+    () => true,
+    (error: unknown) =>
+      error instanceof DriverError && error.code === 'failed' ? false : Promise.reject(error),
+  );
 
 /**
  * Attaches a disk's device to the node `to`, unless the guest has released the device. No mirror job may be

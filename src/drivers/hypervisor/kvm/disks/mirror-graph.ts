@@ -11,7 +11,7 @@ import { sizeLimit } from '../firmware/ovmf.ts';
 import { command_timeout_ms, queryStatus } from '../guest-monitor.ts';
 import { diskName, fileName } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
-import { discardBarrier, flushFilter, flushFilterName, moveDevice } from './flush-filter.ts';
+import { addFlushFilter, flushFilterName, moveDevice, waitingFilterName } from './flush-filter.ts';
 import type { MirrorSupport } from './mirror-probe.ts';
 import { allowHoles, gateNode, withBoundedDiscards } from './mirror-target.ts';
 
@@ -42,6 +42,7 @@ export class MirrorGraph {
    */
   readonly #frees_zeros: boolean;
   readonly #filter: BlockNode | undefined;
+  readonly #forwards_flushes: boolean;
   readonly #target: BlockNode | undefined;
 
   /** @param index The index in `disks` of a disk that has a mirror. */
@@ -54,6 +55,7 @@ export class MirrorGraph {
     this.#is_inactive = named(this.#disk_node)?.active === false;
     this.#frees_zeros = named(fileName(this.#disk, index))?.detect_zeroes === 'unmap';
     this.#filter = named(flushFilterName(this.#disk_node));
+    this.#forwards_flushes = named(waitingFilterName(this.#disk_node)) !== undefined;
     this.#target = named(this.job);
   }
 
@@ -80,18 +82,22 @@ export class MirrorGraph {
     // target accepts discards, and that discard would reach only the primary replica.
     const discards = wants_discards && (await queryStatus(client, command_timeout_ms)) !== 'running';
     const needs_barrier = !discards && support.discards !== false && role === undefined;
-    const filter = flush_socket
-      ? flushFilter(disk_node, gateNode(flush_socket, uuid), discards)
-      : needs_barrier && discardBarrier(disk_node);
-    if (filter) {
-      await execute('blockdev-add', filter);
+    const gates = flush_socket
+      ? {
+          flushes: gateNode(flush_socket, uuid),
+          ...(!mirror.has_old_gate && { announcements: gateNode(flush_socket, uuid + flushes_suffix) }),
+        }
+      : null;
+    const has_filter = gates !== null || needs_barrier;
+    if (has_filter) {
+      await addFlushFilter(client, disk_node, gates, discards);
       await moveDevice(client, disk_node, flushFilterName(disk_node));
     }
     const target = this.#targetOptions(flush_socket !== undefined, discards);
     await execute('blockdev-add', target);
     await execute('blockdev-mirror', {
       'job-id': this.job,
-      device: filter ? flushFilterName(disk_node) : disk_node,
+      device: has_filter ? flushFilterName(disk_node) : disk_node,
       target: this.job,
       ...(role === 'tpm' && { 'filter-node-name': 'filter-tpm' }),
       sync: mirror.even === true ? 'none' : 'full',
@@ -112,7 +118,7 @@ export class MirrorGraph {
    */
   async finishStart(client: QmpClient): Promise<void> {
     if (this.#target?.drv !== 'blkdebug' || this.frees !== undefined) return;
-    await allowHoles(client, this.#targetOptions(this.#filter?.drv === 'blklogwrites', true), true);
+    await allowHoles(client, this.#targetOptions(this.#forwards_flushes, true), true);
   }
 
   #targetOptions(forwards_flushes: boolean, discards: boolean): BlockOptions {

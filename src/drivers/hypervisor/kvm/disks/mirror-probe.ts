@@ -11,14 +11,15 @@ import { join } from 'node:path';
 import { HeaderScanner } from '../../../mirror/gate/header-scanner.ts';
 import { command, request_header_bytes, requestPayload, writeReply } from '../../../mirror/gate/nbd-wire.ts';
 import { ServerHandshake } from '../../../mirror/gate/server-handshake.ts';
-import { DriverError } from '../../../types.ts';
 import { command_timeout_ms } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
-import { flushFilter, flushFilterName } from './flush-filter.ts';
+import { addFlushFilter, flushFilterName, isAccepted } from './flush-filter.ts';
 import { allowHoles, gateNode, withBoundedDiscards } from './mirror-target.ts';
 
 export interface MirrorSupport {
-  /** True if the flush filter works, so that every flush and FUA write waits for the gate. */
+  /**
+   * True if the flush filter works, so that every flush and FUA write syncs the disk and waits for the gate.
+   */
   readonly flushes: boolean;
   /** Whether the job passes discards to its target, or null if that is unknown. */
   readonly discards: boolean | null;
@@ -37,6 +38,8 @@ class RecordingGate {
   readonly #run_dir: string;
   readonly #ended = new AbortController();
   readonly #sockets: Socket[] = [];
+  #last_flush: { readonly socket: Socket; readonly handle: bigint } | null = null;
+  #early_handle: bigint | null = null;
 
   constructor(run_dir: string) {
     this.#run_dir = run_dir;
@@ -49,6 +52,12 @@ class RecordingGate {
     await once(server.listen({ path, signal: this.#ended.signal }), 'listening');
     // Disable reconnecting, so that the probe's QEMU does not wait for a server that is gone.
     return { ...gateNode(path, name), 'reconnect-delay': 0 };
+  }
+
+  /** Answers the next flush before it arrives, as the gate does for a batch of durable writes. */
+  answerEarly(): void {
+    this.#early_handle = this.#last_flush?.handle ?? null;
+    this.#last_flush?.socket.write(writeReply(this.#last_flush.handle, null));
   }
 
   close(): void {
@@ -69,8 +78,11 @@ class RecordingGate {
         [type, handle] = [bytes.readUInt16BE(at + 6), bytes.readBigUInt64BE(at + 8)];
         return requestPayload(bytes, at);
       },
-      onEnd: () =>
-        setTimeout(answer, name === 'log' ? hold_ms : 0, `${name} ${type}`, writeReply(handle, null)),
+      onEnd: () => {
+        if (name === 'log') this.#last_flush = { socket, handle };
+        if (name === 'log' && handle === this.#early_handle) this.#early_handle = null;
+        else setTimeout(answer, name === 'log' ? hold_ms : 0, `${name} ${type}`, writeReply(handle, null));
+      },
     });
     this.#sockets.push(socket);
     socket.on('error', () => undefined).write(ServerHandshake.greeting());
@@ -88,15 +100,13 @@ class RecordingGate {
 }
 
 /**
- * Resolves with false if QEMU rejects the command. Some distributions build QEMU without a needed driver, and
- * another version may reject an option.
+ * Whether these requests include a whole flush. The announcement must come first, because the gate would
+ * otherwise apply it to the next flush, and wait for too few writes.
  */
-const isAccepted = (request: Promise<unknown>): Promise<boolean> =>
-  request.then(
-    () => true,
-    (error: unknown) =>
-      error instanceof DriverError && error.code === 'failed' ? false : Promise.reject(error),
-  );
+function isFlush(requests: readonly string[]): boolean {
+  const at = (name: string): number => requests.indexOf(`${name} ${command.flush}`);
+  return at('announcement') >= 0 && at('disk') > at('announcement') && at('log') > at('announcement');
+}
 
 /** @param client A connection to a QEMU that runs no guest and is terminated after the probe. */
 export async function probeMirror(client: QmpClient, run_dir: string): Promise<MirrorSupport> {
@@ -113,34 +123,44 @@ export async function probeMirror(client: QmpClient, run_dir: string): Promise<M
   }
   try {
     await execute('blockdev-add', {
-      driver: 'null-co',
+      driver: 'raw',
       'node-name': 'disk',
-      size: size_bytes,
+      file: await gate.export('disk'),
       discard: 'unmap',
     });
     const target = { ...withBoundedDiscards(await gate.export('data')), 'node-name': 'target' };
     if (!(await isAccepted(execute('blockdev-add', target)))) return { flushes: false, discards: null };
-    const has_filter = await isAccepted(
-      execute('blockdev-add', flushFilter('disk', await gate.export('log'), true)),
-    );
+    const gates = { flushes: await gate.export('log'), announcements: await gate.export('announcement') };
+    const has_filter = await isAccepted(addFlushFilter(client, 'disk', gates, true));
     const device = has_filter ? flushFilterName('disk') : 'disk';
     const job = { 'job-id': 'target', target: 'target', sync: 'none', 'copy-mode': 'write-blocking' };
     await execute('blockdev-mirror', { ...job, device, 'filter-node-name': 'top' });
+    // QEMU flushes only nodes that somebody may write. This node holds that permission, as a device does.
+    await execute('blockdev-add', {
+      driver: 'blkdebug',
+      'node-name': 'device',
+      image: 'top',
+      'take-child-perms': ['write'],
+    });
     const has_holes = await isAccepted(allowHoles(client, target, true));
 
-    const [write, flush] = [`data ${command.write}`, `log ${command.flush}`];
+    const write = `data ${command.write}`;
     const durable = await request('write -f 0 4k');
+    // A QEMU that does not tolerate an early answer closes the connection, so that `repeated` lacks its
+    // flush.
+    gate.answerEarly();
+    await request('flush');
     // QEMU now considers the primary replica flushed, but this flush must still reach the gate. QEMU can be
     // in the same state while a write is on its way to the secondary.
     const repeated = await request('flush');
     const zeros = await request('write -z 0 4k');
     const discarded = await request('discard 0 64k');
     const flushes =
-      durable[0] === write &&
-      durable.includes(flush) &&
-      repeated.includes(flush) &&
+      durable.includes(write) &&
+      isFlush(durable.slice(durable.indexOf(write))) &&
+      isFlush(repeated) &&
       zeros.includes(`data ${command.write_zeroes}`) &&
-      gate.answered.every((entry) => entry === flush || entry.startsWith('data'));
+      gate.answered.every((entry) => entry.endsWith(` ${command.flush}`) || /^(data|disk)/.test(entry));
     const is_conclusive = has_holes && durable.includes(write);
     return { flushes, discards: is_conclusive ? discarded.includes(`data ${command.trim}`) : null };
   } finally {

@@ -90,11 +90,15 @@ export async function failedDisks(
   );
 }
 
-/** Starts the mirror jobs that the guest does not have yet. The disk gate must be answering. */
+/**
+ * Starts the mirror jobs that the guest does not have yet. The disk gate must be answering.
+ * @param support What the probe has found. The default is for tools that run a QEMU which is known to pass
+ * it.
+ */
 export async function beginReplicas(
   client: QmpClient,
   disks: readonly GuestDisk[],
-  support: MirrorSupport,
+  support: MirrorSupport = { flushes: true, discards: null },
 ): Promise<void> {
   if (!disks.some(isMirrored)) return;
   const begun = new Set((await jobsOf(client)).map(({ device }) => device));
