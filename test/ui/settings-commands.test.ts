@@ -19,6 +19,7 @@ const cluster = {
   beparams: { vcpus: 2, maxmem: 2048, minmem: 128 },
   nicparams: { mode: 'bridged', link: 'br1' },
   ipolicy: { 'vcpu-ratio': 4, 'memory-ratio': 1.5 },
+  balancing: { measured_load: true },
 };
 const retyped = (setting) => [
   setting,
