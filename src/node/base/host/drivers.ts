@@ -33,7 +33,7 @@ export interface Drivers {
   /** Absent in simulations. */
   readonly images?: ImageDriver;
   /** The network drivers by NIC mode. Tap devices are created by the hypervisor driver. */
-  readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check' | 'mtuOf' | 'bridges'>>;
+  readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check' | 'mtuOf' | 'bridges' | 'lastBridges'>>;
   /** Absent in simulations. */
   readonly guest_networks?: GuestNetworks;
   /** Absent in simulations. */
