@@ -38,7 +38,8 @@ export async function checkConcurrentWrites(t: TestContext): Promise<void> {
   let writes = 0;
   async function writer(count: number, how: 'fua' | 'flush' | 'cached'): Promise<void> {
     for (let done = 0; done < count; done += 1) {
-      const offset = block_bytes * writes++;
+      // QEMU sends only one write at a time for each 64 KiB.
+      const offset = 17 * block_bytes * writes++;
       const data = Buffer.alloc(block_bytes, 1);
       await guest.write(data, offset, { durable: how === 'fua' });
       if (how === 'flush') await guest.flush();
