@@ -103,7 +103,7 @@ export function guestSpec(
     memory_mib: Number(backend['maxmem']),
     ...(backend.minmem < backend.maxmem ? { balloon: true } : {}),
     vcpus: Number(backend['vcpus']),
-    hvparams: { ...fillHvParams(cluster, instance), ...hvparams },
+    hvparams: fillHvParams(cluster, { ...instance, hvparams: { ...instance.hvparams, ...hvparams } }),
     disks: diskSpecs(state, instance).map((disk, index) => {
       const mirror = mirrors.get(disk.uuid);
       const limits = limitsOfDisk(state, disk.uuid, instance.owner.node);
