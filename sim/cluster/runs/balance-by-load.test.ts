@@ -16,13 +16,15 @@ async function started(hosts: readonly number[][], migrations_fail = 0): Promise
 
 test(`it settles under steady load, and the score does not undo that (seed ${seed})`, async () => {
   const run = await started(even);
-  await run.pass(20, busyA);
+  // The score would refill n1, but any further guest would make it nearly busy.
+  const load: Load = (guest) => (guest.startsWith('a') ? 3.8 : 1.2);
+  await run.pass(14, load);
   const moves = run.attempts.size;
   const on = Map.groupBy(['a0', 'a1', 'a2', 'a3'], (guest) => run.hostOf(guest));
   assert.ok(on.values().every(({ length }) => length <= 2));
-  assert.ok(moves <= 4, `${moves} moves`);
+  assert.equal(moves, 2);
   assert.match(JSON.stringify(run.state.list('jobs')), /because guests use 9\d % of the CPUs of n1/);
-  await run.pass(62, busyA);
+  await run.pass(62, load);
   assert.equal(run.attempts.size, moves);
 });
 
