@@ -7,7 +7,7 @@ import { closeSync, mkdtempSync, openSync, readSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { addDisk, createHost } from '../../bench/mirror-disks.ts';
+import { addDisk, createHost, type Hosts } from '../../bench/mirror-disks.ts';
 import { NbdConnection } from '../../src/drivers/nbd/nbd-connection.ts';
 import { createLocalProcessKeeper } from '../../src/drivers/process/testing/local-process-keeper.ts';
 import { mountVolatileDisk } from './volatile-disk.ts';
@@ -22,7 +22,7 @@ export async function checkConcurrentWrites(t: TestContext): Promise<void> {
     stores.map((store, at) => mountVolatileDisk(store, { sync_delay_ms: 2 * at })),
   );
   const keepers = stores.map(() => createLocalProcessKeeper());
-  const [children, stable] = [[], []];
+  const [children, stable]: [Hosts['children'], number[]] = [[], []];
   t.after(async () => {
     for (const fd of stable) closeSync(fd);
     for (const child of children) await child.end();
@@ -30,9 +30,12 @@ export async function checkConcurrentWrites(t: TestContext): Promise<void> {
     for (const disk of disks) await disk.unmount();
     rmSync(dir, { recursive: true });
   });
-  const [primary, secondary] = keepers.map((keeper, at) => createHost(join(dir, `${at}`), keeper));
+  const [primary, secondary] = [
+    createHost(join(dir, 'a'), keepers[0]!),
+    createHost(join(dir, 'b'), keepers[1]!),
+  ];
   const { socket, replicas } = await addDisk({ dir, primary, secondary, keepers, children }, stores);
-  stable.push(...replicas.map((path, at) => openSync(join(disks[at].stable_dir, basename(path)), 'r')));
+  stable.push(...replicas.map((path, at) => openSync(join(disks[at]!.stable_dir, basename(path)), 'r')));
   const guest = await NbdConnection.open({ socket, name: 'disk0' });
 
   let writes = 0;
@@ -56,7 +59,7 @@ export async function checkConcurrentWrites(t: TestContext): Promise<void> {
     await Promise.all(deep(30));
     await writer(3, 'cached');
     await writer(20, 'flush');
-    assert.ok((await primary.status())[0].fast_path);
+    assert.ok((await primary.status())[0]?.fast_path);
     await Promise.all([...deep(10), writer(100, 'cached')]);
     await writer(300, 'cached');
     await Promise.all(deep(3));
