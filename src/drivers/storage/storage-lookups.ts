@@ -21,16 +21,14 @@ export const lookups = {
   stat: (path: string) => fs.stat(path).then(plain),
   lstat: (path: string) => fs.lstat(path).then(plain),
   statfs: (path: string) =>
-    fs
-      .statfs(path)
-      .then(({ type, bsize, blocks, bavail, files, ffree }) => ({
-        type,
-        bsize,
-        blocks,
-        bavail,
-        files,
-        ffree,
-      })),
+    fs.statfs(path).then(({ type, bsize, blocks, bavail, files, ffree }) => ({
+      type,
+      bsize,
+      blocks,
+      bavail,
+      files,
+      ffree,
+    })),
   realpath: (path: string) => fs.realpath(path),
   readdir: async (path: string) =>
     (await fs.readdir(path, { withFileTypes: true })).map((entry) => ({
