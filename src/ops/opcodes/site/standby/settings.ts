@@ -9,7 +9,7 @@ import { findByIdentity } from '../../../../config/backups/backup-owner.ts';
 import { nicFilter } from '../../../../config/firewall/nic-filter.ts';
 import { isSafeValue, parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
 import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
-import { keptProfile } from '../../../../config/hypervisors/kvm-profile.ts';
+import { keptProfile, profile_defaults } from '../../../../config/hypervisors/kvm-profile.ts';
 import { newerParameters, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
 import { valueProblem } from '../../../../config/hypervisors/parameter.ts';
 import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
@@ -118,7 +118,11 @@ function paramsOf(
     ...fillHvParams(cluster, { ...own, hvparams: { ...own.hvparams, ...profile } }),
     hardware_profile: filled['hardware_profile'] ?? 'none',
   };
-  const sent_hv = checkHvParams(hypervisor, only(hv_names, { ...usable.hvparams, ...profile, ...from_disk }));
+  // Such a site also sends its own defaults for the values that the profile leaves to the driver.
+  const isOpen = (name: string): boolean =>
+    is_profile_unknown && name in profile_defaults && filled[name] === null;
+  const taken = hv_names.filter((name) => !isOpen(name));
+  const sent_hv = checkHvParams(hypervisor, only(taken, { ...usable.hvparams, ...profile, ...from_disk }));
   checkValues(hypervisor, sent_hv);
   const sent_be = checkBeParams(only(guest_beparams, guest.beparams));
   return {

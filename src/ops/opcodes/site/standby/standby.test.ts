@@ -451,7 +451,7 @@ test("a standby has the hardware profile of its original, and not that of its si
     [1, {}, {}, 'none'],
     [2, {}, { feature_level: 6 }, 'none'],
     [3, kvm, { feature_level: 6 }, 'tuned-1'],
-    [4, {}, {}, 'tuned-1'],
+    [4, { virtio_net_queues: 1 }, {}, 'tuned-1'],
   ] as const) {
     deliver(
       w,
@@ -461,5 +461,6 @@ test("a standby has the hardware profile of its original, and not that of its si
     );
     assert.equal(await runOp(w, receive), pointNumber(point));
     assert.equal(web(w)!.hvparams['hardware_profile'], expected);
+    assert.equal(web(w)!.hvparams['virtio_net_queues'], undefined);
   }
 });
