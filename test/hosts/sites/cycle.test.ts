@@ -159,8 +159,7 @@ test('the VM generation ID changes with older or copied disks, and only then', a
   await isNewAfter(prod, 'web', stop, 'backup restore -f --target vault web');
   await isNewAfter(prod, 'copy', 'backup restore --target vault --as copy web');
   await isNewAfter(prod, 'clone', 'instance clone web clone');
-  await skein(prod, 'instance add-tags web sent');
-  await skein(prod, 'replication add --to dr --tags sent --every 1h');
+  await skein(prod, 'replication add --to dr --all --every 1h');
   await skein(prod, 'replication run');
-  await isNewAfter(dr, 'web', 'site promote -f prod web');
+  await isNewAfter(dr, 'web', 'site promote -f --ignore-peer prod web');
 });
