@@ -18,6 +18,7 @@ import { NbdConnection } from '../../src/drivers/nbd/nbd-connection.ts';
 import { requireProgram } from '../../src/drivers/process/program-path.ts';
 import { createLocalProcessKeeper } from '../../src/drivers/process/testing/local-process-keeper.ts';
 import { guestSpec } from '../../src/drivers/testing/guest-spec.ts';
+import { FakeExport } from '../../src/gate/testing/fake-export.ts';
 import { programDirectory, useQemu10 } from '../hosts/qemu10.ts';
 import { checkConcurrentWrites } from './concurrent-writes.ts';
 import { mountVolatileDisk, no_volatile_disk } from './volatile-disk.ts';
@@ -173,6 +174,20 @@ for (const { title, path, skip } of versions) {
     });
   });
 }
+
+test('a start syncs what a killed guest has left in the cache of its primary replica', {
+  skip: no_volatile_disk,
+}, async (t) => {
+  const { dir, hosts, newDisk, stable } = await setUp(t, own_path);
+  const socket = join(dir, 'gate');
+  const disk = newDisk({ mirror: { socket, size_bytes, epoch: 1 } });
+  const gate = await FakeExport.start(socket, size_bytes, disk.uuid);
+  t.after(() => gate.close());
+  writeFileSync(disk.path, Buffer.alloc(block_bytes, 7), { flag: 'r+' });
+  assert.equal(stable(disk)[0], 0);
+  await hosts[0].driver.start(guestSpec({ disks: [disk] }), { paused: true });
+  assert.equal(stable(disk)[0], 7);
+});
 
 test('a QEMU 10 without the quorum driver still starts guests, and those at risk are named', {
   skip: versions[1]!.skip,

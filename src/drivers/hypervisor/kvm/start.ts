@@ -16,6 +16,7 @@ import type { ChangeCarrier } from './capture/change-carrier.ts';
 import { confine } from './confinement.ts';
 import { lacksQuorum, moveToVolumes } from './disks/emulated-fua.ts';
 import { pausingDisks } from './disks/error-pause.ts';
+import { syncLeftoverWrites } from './disks/leftover-writes.ts';
 import { mirrorSupport, probeBeside } from './disks/mirror-support.ts';
 import { needsDrain } from './disks/needs-drain.ts';
 import { beginReplicas } from './disks/replica-disks.ts';
@@ -251,8 +252,10 @@ export class GuestStarter {
     const disks = (await readGuestRecord(files))?.guest.disks ?? guest.disks;
     if ((await state()) === 'prelaunch') {
       await this.#deps.changes.booting(guest.name, client);
-      if (disks.some(({ mirror }) => mirror))
-        await beginReplicas(client, disks, await mirrorSupport(client, files));
+      if (disks.some(({ mirror }) => mirror)) {
+        const [support] = await Promise.all([mirrorSupport(client, files), syncLeftoverWrites(disks)]);
+        await beginReplicas(client, disks, support);
+      }
     }
     await exportTpmDisk(client, files);
     if ((await state()) === 'prelaunch') await sendTarget(client, guest, command_timeout_ms);
