@@ -59,7 +59,7 @@ export async function checkConcurrentWrites(t: TestContext): Promise<void> {
     await Promise.all(deep(30));
     await writer(3, 'cached');
     await writer(20, 'flush');
-    assert.ok((await primary.status())[0]?.fast_path);
+    assert.partialDeepStrictEqual(await primary.status(), [{ fast_path: true }]);
     await Promise.all([...deep(10), writer(100, 'cached')]);
     await writer(300, 'cached');
     await Promise.all(deep(3));

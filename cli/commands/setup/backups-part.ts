@@ -1,5 +1,4 @@
 /** The part of `skein setup` that adds a backup target and a nightly schedule. It never removes a backup. */
-import { levelHas } from '../../../src/config/levels.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import type { Row } from '../../output/fields.ts';
 import { CliError } from '../../runtime/exit-status.ts';
@@ -70,7 +69,7 @@ async function summary(session: Session, target: string): Promise<readonly strin
 
 async function fastestFormat(session: Session): Promise<{ readonly format?: number }> {
   const [cluster] = await session.query('cluster', [], false);
-  return levelHas(Number(cluster?.feature_level), 'backup format 2') ? { format: 2 } : {};
+  return Number(cluster?.feature_level) >= 6 ? { format: 2 } : {};
 }
 
 /** Only the cluster's own schedules save the configuration. Without one, its backup would become overdue. */

@@ -27,7 +27,7 @@ const parse = parser({ instance_name: name, target: name, full: optional(flag, f
 
 type CreateParams = ReturnType<typeof parse>;
 
-const error_chars = 1_000;
+export const error_chars = 1_000;
 
 /**
  * Returns why the backup cannot begin, or null if it can. The reason is returned and not thrown, so that it

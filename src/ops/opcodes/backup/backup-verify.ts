@@ -9,11 +9,12 @@ import { flag, integer, name, nullable, optional, parser } from '../../params.ts
 import { runningRow } from '../../planning/pick-node.ts';
 import { keepStandbyMemory } from '../../planning/standby-memory.ts';
 import { summary } from '../../summary.ts';
-import type { Opcode } from '../../types.ts';
+import { type Opcode, OpError } from '../../types.ts';
 import { instanceFacts, needInstance } from '../common/lookup.ts';
 import type { CreateParams } from '../instance/create/create-params.ts';
 import { removeStopped } from '../instance/instance-remove.ts';
 import { setAdminState } from '../instance/instance-steps.ts';
+import { error_chars } from './backup-create.ts';
 import { withoutMedia } from './restore-media.ts';
 import { copy_params, copyLocks, copyRequest, createFromBackup } from './restore-new.ts';
 import {
@@ -96,6 +97,23 @@ async function bootCopy(
   return not_recorded;
 }
 
+/** If this is an instance's last backup, it counts as failed, so that the health checks report it. */
+async function recordFailure(
+  ctx: RunContext,
+  { id, target }: LocatedBackup['backup'],
+  { message }: OpError,
+): Promise<void> {
+  const instance = await ctx.learn('last-backup-of', () => {
+    const statuses = ctx.state.list('backup_status');
+    return statuses.find((each) => each.target === target && each.success?.id === id)?.instance ?? null;
+  });
+  if (instance === null) return;
+  const error = `backup ${id} failed its verification: ${message}`.slice(0, error_chars);
+  await ctx.commit('record-failure', [
+    { type: 'backup-failed', time: ctx.wall(), instance, target, job: ctx.job, error },
+  ]);
+}
+
 export const backupVerify: Opcode<VerifyParams> = {
   id: 'OP_BACKUP_VERIFY',
   version: 1,
@@ -110,7 +128,12 @@ export const backupVerify: Opcode<VerifyParams> = {
   async run(ctx: RunContext, given) {
     const located = await locateBackup(ctx, given);
     const { backup, node } = located;
-    const checked = await ctx.step('verify', node, 'backup.verify', { ...backup, record: true });
+    const checked = await ctx
+      .step('verify', node, 'backup.verify', { ...backup, record: true })
+      .catch(async (error: unknown) => {
+        if (error instanceof OpError) await recordFailure(ctx, backup, error);
+        throw error;
+      });
     const { damaged_checksums } = checked;
     if (damaged_checksums === undefined)
       await ctx.log(`all files of backup ${backup.id} have the right checksums`);
