@@ -163,10 +163,11 @@ test('a mirrored guest and a directory on another node', async (t: TestContext) 
     for (const script of [format_2, format_2_fast])
       assert.throws(() => restoreByManual(lab, folder, fresh.id, script), { status: 1 });
     assert.match(await fails(lab, 'backup verify web'), /checksum is wrong/);
-    const verify = async () => (await cli(lab, 'n1', ['cluster', 'verify'])).stdout;
-    assert.match(await verify(), /last backup of web to vault failed/);
+    const alerts = async () =>
+      /last backup of web to vault failed/.test((await cli(lab, 'n1', ['alert', 'list'])).stdout);
+    await waitUntil(alerts, 'the alert');
     const next = await backUp(lab, 'web', 'vault');
-    assert.doesNotMatch(await verify(), /last backup of web to vault failed/);
+    await waitUntil(async () => !(await alerts()), 'the end of the alert');
     assert.equal(next.full_reason, `backup ${fresh.id} failed its verification`);
     await skein(lab, 'instance shutdown --timeout 0 web');
     const before = await diskOf(lab, 'web');
