@@ -45,7 +45,9 @@ export const otherOwner = ({ instance, renamed_to }: ListedBackup): string =>
 function rowOf(backup: ListedBackup, unit: SizeUnit): readonly string[] {
   const { instance, id, target, time, kind, size_bytes } = backup;
   const size = formatSize(Math.ceil(size_bytes / (1 << 20)), unit);
-  return [instance, id, target, formatTime(time).slice(0, 16), kind, size, verdict(backup)];
+  // Nothing is known about a backup whose manifest is invalid.
+  const contents = backup.instance_uuid === '' ? ['-', '-'] : [kind, size];
+  return [instance, id, target, formatTime(time).slice(0, 16), ...contents, verdict(backup)];
 }
 
 function warn(session: Session, { backups, targets }: Listing): ExitStatus {

@@ -112,6 +112,12 @@ function diskAccess(row: Row, uuid: unknown): string {
   ]);
 }
 
+function generationId({ generation_id, oper_hardware }: Row): unknown {
+  const is_pending =
+    generation_id && oper_hardware && !list(record(oper_hardware).features).includes('vmgenid');
+  return is_pending ? `${generation_id} (from the next start)` : generation_id;
+}
+
 function hardware(row: Row): readonly Fact[] {
   const running = record(row.oper_hardware);
   const configured = String(record(row.hvparams).hardware_profile ?? '');
@@ -205,7 +211,7 @@ export function instanceInfoLines(row: Row): readonly string[] {
     ...section('OS parameters', parameters({ ...record(row.osparams), ...record(row.osparams_private) })),
     ...section('Record', [
       ['UUID', row.uuid],
-      ['Generation ID', row.generation_id],
+      ['Generation ID', generationId(row)],
       ['Created', formatTime(row.ctime)],
       ['Modified', formatTime(row.mtime)],
     ]),

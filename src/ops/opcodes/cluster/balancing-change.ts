@@ -46,5 +46,9 @@ export function changedBalancing(before: Balancing | null, change: BalancingChan
   const { measured_load, busy_percent, ...others } = { ...defaults, ...before, ...given };
   if (!measured_load && given.busy_percent !== undefined)
     throw wrongInput('balancing parameter busy_percent has no effect without measured_load');
+  if (!Number.isInteger(busy_percent) || busy_percent < 10 || busy_percent > 95)
+    throw wrongInput(
+      `balancing parameter busy_percent is ${busy_percent}: expected a whole number from 10 to 95`,
+    );
   return measured_load ? { ...others, measured_load, busy_percent } : others;
 }

@@ -263,10 +263,15 @@ export function checkNdParams(given: Params): Params {
 
 const max_resync_kib_s = 100 * 1024 * 1024;
 
-/** A template without a table of defaults takes any parameter, but its I/O limits are checked. */
+/**
+ * A template without a table of defaults takes any parameter except `fast-path`, and its I/O limits are
+ * checked.
+ */
 export function checkDiskParams(template: string, given: Params): Params {
   const model = default_diskparams[template];
-  const known = Object.entries(given).filter(([key]) => model !== undefined || isLimitName(key));
+  const known = Object.entries(given).filter(
+    ([key]) => model !== undefined || isLimitName(key) || key === 'fast-path',
+  );
   const checked = checkLike(
     `${template} disk`,
     { ...model, ...storageParam(template), ...no_limits },
