@@ -4,6 +4,7 @@
  * only when it is complete.
  */
 import { join } from 'node:path';
+import { createTurns } from '../../runtime/turns.ts';
 import { decodeFile } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
 import { createImageStore } from '../storage/file/image-file.ts';
@@ -45,6 +46,8 @@ export function createExportDriver(dir: string): BackupDriver {
     string,
     { attempt: string; begun: Promise<void>; draft: ReturnType<typeof createDraft> }
   >();
+  /** A new export waits for the removal of an unfinished one, which could otherwise delete its files. */
+  const turns = createTurns();
   let changes = 0;
 
   async function isComplete(path: string): Promise<boolean> {
@@ -156,7 +159,7 @@ export function createExportDriver(dir: string): BackupDriver {
       await settle(name);
       const { fresh } = placeOf(name);
       await mkdir(dir, { recursive: true, mode: 0o700 });
-      await rm(fresh, { recursive: true, force: true });
+      await turns.take(name, () => rm(fresh, { recursive: true, force: true }));
       await mkdir(fresh, { mode: 0o700 });
     },
 
@@ -205,9 +208,10 @@ export function createExportDriver(dir: string): BackupDriver {
       return was_there;
     },
 
-    async giveUp(name) {
-      await closeDraft(name);
-      await rm(placeOf(name).fresh, { recursive: true, force: true });
-    },
+    giveUp: (name) =>
+      turns.take(name, async () => {
+        await closeDraft(name);
+        await rm(placeOf(name).fresh, { recursive: true, force: true });
+      }),
   };
 }

@@ -72,7 +72,8 @@ async function rig() {
     const kvm = {
       endHelper: async (_name, id) => void removed.push(id),
     } as Partial<HypervisorDriver> as HypervisorDriver;
-    const drivers = { storage, mirror, hypervisors: new Map([['kvm', kvm]]) };
+    const backup = { giveUp: async (name) => void removed.push(name) };
+    const drivers = { backup, storage, mirror, hypervisors: new Map([['kvm', kvm]]) };
     return {
       journal,
       leftovers: createLeftovers({
@@ -123,6 +124,24 @@ test('a helper that outlived its job is ended, also in a recovered cluster', asy
   leftovers.tidy();
   await settled();
   assert.deepEqual(removed, ['h']);
+});
+
+test('an unfinished export is removed, but not while another job may be writing one', async () => {
+  const { env, state, removed, start, endJob } = await rig();
+  const { journal, leftovers } = await start();
+  const undo = { verb: 'export.discard', args: { name: 'web1' }, generation: cluster.generation };
+  const done = async () => ({ ok: true, value: null });
+  await journal.once(key, undo.verb, done, undo);
+  await journal.once({ ...key, job: 2 }, undo.verb, done);
+  endJob();
+  leftovers.tidy();
+  await settled();
+  assert.deepEqual(removed, []);
+  accept(state, submit('s'));
+  accept(state, { type: 'job-cancel', time: now, job: 2 });
+  await env.advance(1_000);
+  await settled();
+  assert.deepEqual(removed, ['web1']);
 });
 
 test('never a disk that the configuration has, by uuid or by path; nor one of another generation', async () => {

@@ -39,7 +39,7 @@ export interface LeftoversDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'fatal'>;
   readonly journal: Pick<Journal, 'jobs' | 'undos' | 'forget'>;
   readonly state: Pick<StateView, 'get' | 'find' | 'list'>;
-  readonly drivers: Pick<Drivers, 'storage' | 'hypervisors'>;
+  readonly drivers: Pick<Drivers, 'storage' | 'hypervisors' | 'backup'>;
   readonly volumes: Pick<VolumeGuard, 'delete'>;
   readonly node_uuid: string;
   /**
@@ -95,6 +95,7 @@ const creation = z.object({ disk: z.string() });
 const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });
 const migrated = z.object({ instance: z.string().optional() });
 const helper = z.object({ name: z.string(), hypervisor: z.string(), id: z.string() });
+const exported = z.object({ name: z.string() });
 const moved = z.object({ instance: z.string(), volumes: z.array(z.string()) });
 const migration_verbs: ReadonlySet<string> = new Set(['instance.stay', 'instance.unreceive']);
 
@@ -130,6 +131,10 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     } else if (verb === 'disk.remove') {
       const { template, disk } = removal.parse(args);
       await remove(template, disk, () => !isKnownDisk(state, disk) || isUnlistedReplica(disk.uuid));
+    } else if (verb === 'export.discard') {
+      // A later export uses the same directory, and begins with a step on this node.
+      if (![...journal.jobs()].every(isOver)) throw new NotYet();
+      await drivers.backup.giveUp(exported.parse(args).name);
     } else if (verb === 'disk.give-back') {
       const { disk, volume } = adopted.parse(args);
       if (!isKnownDisk(state, disk.spec))
