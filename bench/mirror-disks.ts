@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beginReplicas } from '../src/drivers/hypervisor/kvm/disks/replica-disks.ts';
@@ -69,11 +69,13 @@ export async function addDisk(
     `socket,id=qmp,path=${base}.qmp,server=on,wait=off`,
     '--monitor',
     'chardev=qmp',
+    '--pidfile',
+    `${base}.pid`,
   ];
   children.push(await startChild(argv, { namespace: null, log: `${base}.log` }));
-  const client = await until('the monitor', timeout_ms, 20, () =>
-    connectQmp(`${base}.qmp`, { timeout_ms }).catch(() => null),
-  );
+  // The daemon writes this file when it is ready. A client that connects earlier may never be greeted.
+  await until('the storage daemon', timeout_ms, 20, async () => existsSync(`${base}.pid`) || null);
+  const client = await connectQmp(`${base}.qmp`, { timeout_ms });
   if (second !== undefined) {
     const spec = { cluster: 'bench', instance: uuid, disk: uuid, epoch: 1, replica: 'b', size_bytes, path };
     await secondary.follow({ ...spec, path: second }, (await primary.identity()).fingerprint);
