@@ -31,6 +31,7 @@ import {
   mesh_port,
   type NodeLayout,
   namespaceFile,
+  poolsDir,
   poweroffProgram,
   rebootProgram,
 } from './layout.ts';
@@ -73,10 +74,10 @@ export function logFile(node: NodeLayout): string {
 }
 
 /**
- * A shell script that bind-mounts $1 over $2, and then runs its remaining arguments. It runs in a private
- * mount namespace, so only that command and its children see the mount.
+ * A shell script that bind-mounts $1 over $2 and $3 over $4, and then runs its remaining arguments. It runs
+ * in a private mount namespace, so only that command and its children see the mount.
  */
-const with_mount = 'mount --bind -- "$1" "$2" && shift 2 && exec "$@"';
+const with_mount = 'mount --bind -- "$1" "$2" && mount --bind -- "$3" "$4" && shift 4 && exec "$@"';
 
 /**
  * Wraps a command so that it sees the host's own disk directory in place of the file storage directory, whose
@@ -85,7 +86,8 @@ const with_mount = 'mount --bind -- "$1" "$2" && shift 2 && exec "$@"';
 function withOwnDisks(node: NodeLayout, argv: readonly string[]): readonly string[] {
   if (!node.disk_dir) return argv;
   const own = ['unshare', '--mount', '--propagation', 'private', '--', '/bin/sh', '-c', with_mount, 'sh'];
-  return [...own, node.disk_dir, fileDir(dirname(node.dir)), ...argv];
+  const lab_dir = dirname(node.dir);
+  return [...own, node.disk_dir, fileDir(lab_dir), poolsDir(node.dir), poolsDir(lab_dir), ...argv];
 }
 
 /**
@@ -152,6 +154,8 @@ export async function startHost(node: NodeLayout, daemon: readonly string[]): Pr
   ensureMachineId(node);
   const own_dirs = [node.data_dir, node.log_dir, ...(node.disk_dir ? [node.disk_dir] : [])];
   for (const dir of own_dirs) mkdirSync(dir, { recursive: true, mode: 0o700 });
+  for (const dir of [node.dir, dirname(node.dir)])
+    for (const name of ['fast', 'bulk']) mkdirSync(join(poolsDir(dir), name), { recursive: true });
   makeRunDir(node.run_dir);
   const agent = [
     ...daemon,

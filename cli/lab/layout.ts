@@ -113,6 +113,14 @@ export function fileDir(lab_dir: string): string {
   return join(lab_dir, 'file');
 }
 
+/**
+ * Returns the place for more storage pools in the directory of the lab or of a host. Each host sees its own
+ * in place of the lab's.
+ */
+export function poolsDir(dir: string): string {
+  return join(dir, 'pools');
+}
+
 /** Returns the path of the script that the agent runs to reboot its host. */
 export function rebootProgram(node: Pick<NodeLayout, 'dir'>): string {
   return join(node.dir, 'reboot-node');
