@@ -21,7 +21,7 @@ interface Allowed {
 
 const all = (path: string): Allowed => ({ path, types: false });
 const typesOf = (path: string): Allowed => ({ path, types: true });
-const disk_templates = all('src/config/disk-templates.ts');
+const storage_tables = [all('src/config/disk-templates.ts'), all('src/config/storage/pool-kinds.ts')];
 const everything: readonly Allowed[] = [all('')];
 
 /** The layers of the agent, lowest first. A layer may import values only from those before it. */
@@ -39,13 +39,13 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'src/errors/', may: [] },
   { folder: 'src/consensus/', may: [] },
   { folder: 'src/config/', may: [] },
-  { folder: 'src/placement/', may: [typesOf('src/config/'), disk_templates] },
+  { folder: 'src/placement/', may: [typesOf('src/config/'), ...storage_tables] },
   {
     folder: 'src/drivers/',
     may: [
       all('src/config/hypervisors/'),
       typesOf('src/config/'),
-      disk_templates,
+      ...storage_tables,
       all('src/config/disks/disk-limits.ts'),
       all('src/config/networks/addresses.ts'),
       all('src/config/instances/os-parameters.ts'),
@@ -113,7 +113,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/config/ha/ha-parameters.ts'),
       all('src/config/instances/os-parameters.ts'),
       typesOf('src/config/'),
-      disk_templates,
+      ...storage_tables,
       all('src/config/jobs/reason-trail.ts'),
       all('src/config/burnin/names.ts'),
       all('src/config/images/named-images.ts'),

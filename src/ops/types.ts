@@ -214,7 +214,20 @@ export type BalloonState =
 
 export type { NodeCopy };
 
+/** What a node has measured of one storage pool. */
+export interface PoolReport extends DiskSpace {
+  /** Pools of one node with the same value share their space, because they are on one file system. */
+  readonly space_id?: string;
+  /** The logical sector size of a volume group. */
+  readonly sector_bytes?: number;
+}
+
 export interface LiveNode extends DiskSpace {
+  /**
+   * The node's storage pools by name, including the default pools. A pool that has not been measured yet is
+   * left out. The field is absent if the node has only default pools, or runs a release up to 0.2.0.
+   */
+  readonly pools?: Readonly<Record<string, PoolReport>>;
   readonly boot: number;
   readonly total_memory_mib: number;
   readonly free_memory_mib: number;

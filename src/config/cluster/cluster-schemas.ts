@@ -7,6 +7,7 @@ import { ha_parameters } from '../ha/ha-parameters.ts';
 import { image_sources } from '../images/image-schemas.ts';
 import { limits } from '../limits.ts';
 import { prefixRange } from '../networks/addresses.ts';
+import { max_pools, namedPool } from '../storage/pool-schemas.ts';
 import { shapeOf } from '../table-schema.ts';
 import { checkDirectory, checkMacPrefix, checkVolumeGroupName } from '../validate.ts';
 import { type ClusterParameterWith, cluster_parameters } from './cluster-parameters.ts';
@@ -138,4 +139,10 @@ export const cluster_fields = {
   feature_level: is.count,
 };
 
-export const cluster = z.strictObject({ ...is.item, tags: is.tags, ...cluster_fields });
+export const cluster = z.strictObject({
+  ...is.item,
+  tags: is.tags,
+  ...cluster_fields,
+  /** The named storage pools. It is absent if there are none. */
+  storage_pools: z.exactOptional(z.array(namedPool).max(max_pools)),
+});

@@ -9,6 +9,7 @@ import {
 } from '../../../config/disk-templates.ts';
 import { isLimitName, no_limits, setsLimits } from '../../../config/disks/disk-limits.ts';
 import type { Cluster, Disk, Params } from '../../../config/model.ts';
+import { hasPools } from '../../../config/storage/pool-kinds.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { checkDiskRanges, checkLike, mergeParams } from '../common/param-check.ts';
@@ -20,7 +21,13 @@ import { checkDrbdParams } from './drbd-disks.ts';
  */
 function allowedFor(template: string): Params {
   const { params, own_params } = templateOf(template);
-  return { ...params, ...own_params, ...storageParam(template), ...no_limits };
+  return {
+    ...params,
+    ...own_params,
+    ...storageParam(template),
+    ...no_limits,
+    ...(hasPools(template) && { pool: '' }),
+  };
 }
 
 /**
@@ -87,6 +94,7 @@ export const appliesAtOnce = (key: string): boolean => isLimitName(key) || key =
 /** Whether the parameter was used to create the volume, or says where it is. */
 function isFixed(template: string, key: string): boolean {
   const { fixed_params = [], own_params = {} } = templateOf(template);
+  if (key === 'pool' && hasPools(template)) return true;
   return fixed_params.includes(key) || Object.hasOwn({ ...own_params, ...storageParam(template) }, key);
 }
 

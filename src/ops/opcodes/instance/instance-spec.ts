@@ -12,6 +12,7 @@ import type { Disk, Network, Nic, Params } from '../../../config/model.ts';
 import { withoutRates } from '../../../config/networks/nic-rates.ts';
 import { isWish, withAddresses } from '../../../config/networks/pool.ts';
 import { fillDiskParams } from '../../../config/params.ts';
+import { paramsInPool } from '../../../config/storage/pools.ts';
 import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
 import { invalidParameter } from '../../../errors/error-info.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
@@ -21,6 +22,7 @@ import { asOpError } from '../common/refusals.ts';
 import { chooseVolumes } from '../disk/disk-storage.ts';
 import { planDrbdDisk } from '../disk/drbd-disks.ts';
 import { checkOwnParams, needLevelForParams, paramsToStore, readOwnParams } from '../disk/own-params.ts';
+import { needPoolOnNodes, requestedPool } from '../disk/requested-pool.ts';
 import type { DiskHome } from '../disk/sub-directory.ts';
 
 export interface DiskRequest {
@@ -252,11 +254,14 @@ export function planDisks(
   if (requests.length === 0) return [];
   const cluster = clusterOf(state);
   const inherited = fillDiskParams(cluster, groupOfNode(state, primary_node) ?? undefined, template);
-  const own = requests.map(({ params }, index) => checkOwnParams(`disk ${index}`, template, params));
+  const given = requests.map(({ params }, index) => checkOwnParams(`disk ${index}`, template, params));
+  const pools = given.map((params) => requestedPool(state, template, params));
+  for (const pool of pools) if (pool) needPoolOnNodes(state, pool, nodes ?? [primary_node]);
+  const own = given.map((params, at) => (pools[at] ? paramsInPool(pools[at], template, params) : params));
   const volumes = chooseVolumes(cluster, template, inherited, own, instance.first);
   const location = poolLocation(cluster, volumes);
   const field = poolOf(volumes)?.setting;
-  if (field !== undefined && location === '') {
+  if (field !== undefined && location === '' && pools.includes(undefined)) {
     throw wrongInput(
       `the cluster has no ${field}; set it: skein cluster modify --${field.replaceAll('_', '-')} DIR`,
     );
@@ -286,6 +291,7 @@ export function planDisks(
       ...(request.role && { role: request.role }),
       logical_id: templateOf(volumes).logicalId({
         ...home,
+        ...(pools[index] && { location: pools[index].location }),
         uuid: id,
         index,
         ...(adopt && { adopt }),
