@@ -81,6 +81,7 @@ const since = {
   'new disk space without a resync': 6,
   'a snapshot of a removed disk': 6,
   'the machine of a node': 6,
+  'a removal that waits for a dead host': 6,
   'a VM generation ID': 6,
   'backup format 2': 6,
   'balancing by load': 6,

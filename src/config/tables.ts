@@ -76,6 +76,7 @@ export const table_names = [
   'lifetimes',
   'replica_comparisons',
   'replica_generations',
+  'pending_removals',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -18,6 +18,7 @@ import { overwrite_commands } from './apply-overwrite.ts';
 import { switch_commands } from './apply-switch.ts';
 import { comparison_commands } from './comparisons.ts';
 import { setsLimits } from './disk-limits.ts';
+import { removal_commands } from './pending-removals.ts';
 import { isSwitched, switch_level } from './switched.ts';
 
 export const commands = mergeUnique([
@@ -29,6 +30,7 @@ export const commands = mergeUnique([
   mirror_commands,
   new_disks_commands,
   overwrite_commands,
+  removal_commands,
   switch_commands,
 ]);
 

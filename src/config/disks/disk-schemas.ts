@@ -90,3 +90,23 @@ export const comparisonOutcome = z.union([
   z.strictObject({ differs_at: z.nullable(is.count) }),
   z.strictObject({ error: is.text }),
 ]);
+
+/** The description of a volume that a storage driver gets. */
+export const volume = z.object({
+  uuid: z.string(),
+  instance_name: z.string(),
+  index: z.number(),
+  size: z.number(),
+  mode: z.enum(['rw', 'ro']),
+  logical_id: z.array(z.union([z.string(), z.number()])),
+  params: z.exactOptional(z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()]))),
+  name: z.exactOptional(z.string()),
+});
+
+export const pendingRemoval = z.strictObject({
+  id: is.name,
+  /** The volumes are deleted only after this job has ended, and only if no disk has them then. */
+  job: is.jobId,
+  node: is.id,
+  disks: z.array(z.strictObject({ template: is.name, spec: volume })),
+});

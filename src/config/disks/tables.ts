@@ -13,7 +13,13 @@ export const disk_tables = {
   disks: table<Disk>({ level: 1 }),
   replica_comparisons: table<ReplicaComparison>({ level: 5, disposable: true }),
   replica_generations: table<ReplicaGenerations>({ level: 6, disposable: true }),
+  pending_removals: table<PendingRemoval>({ level: 6, disposable: true }),
 };
+
+export interface PendingRemoval extends Infer<typeof schemas.pendingRemoval> {
+  /** The cluster's generation at the time of the notice. */
+  readonly generation: number;
+}
 
 export type ReplicaFault = Infer<typeof schemas.replicaFault>;
 

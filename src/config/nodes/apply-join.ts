@@ -20,6 +20,7 @@
 import * as z from 'zod';
 import { because } from '../../errors/error-info.ts';
 import { forgetUnseen, unseenNodes } from '../cluster/apply-recover.ts';
+import { forgetRemovals } from '../disks/pending-removals.ts';
 import * as is from '../field-schemas.ts';
 import { horizonMs } from '../ha/failover-timeout.ts';
 import { meta_key } from '../keys.ts';
@@ -110,6 +111,7 @@ function applyNodeJoin(draft: Draft, request: NodeJoin): NodeJoined {
   if (replaced !== null) inheritPlace(draft, replaced, command.uuid, command.time);
   if (former !== null) {
     forgetUnseen(draft, former.uuid);
+    forgetRemovals(draft, former.uuid);
     draft.delete('nodes', former.uuid);
     // The host keeps its detached disks, which must now refer to its new UUID.
     for (const disk of draft.find('disks', `detached ${former.uuid}`))

@@ -8,6 +8,7 @@ import { applyNodeWord, forgetUnseen } from '../cluster/apply-recover.ts';
 import { detachedInTheWay } from '../disks/apply-detached.ts';
 import { forgetKeptReplicas } from '../disks/apply-kept.ts';
 import { copiesOn } from '../disks/apply-mirror.ts';
+import { forgetRemovals } from '../disks/pending-removals.ts';
 import * as is from '../field-schemas.ts';
 import { recordHealth } from '../ha/apply-failovers.ts';
 import { isLostTooOften, withLoss } from '../ha/losses.ts';
@@ -137,6 +138,7 @@ export const node_commands = {
       forgetSnapshotCopies(draft, node);
       forgetKeptReplicas(draft, node, command.time);
       forgetUnseen(draft, node.uuid);
+      forgetRemovals(draft, node.uuid);
       draft.delete('nodes', node.uuid);
     },
   }),

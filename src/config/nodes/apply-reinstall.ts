@@ -107,6 +107,7 @@ const referring_tables = [
   'images',
   'backup_targets',
   'replica_generations',
+  'pending_removals',
 ] as const satisfies readonly TableName[];
 
 function renameReferences(draft: Draft, from: string, to: string): void {

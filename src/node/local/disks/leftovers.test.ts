@@ -84,6 +84,7 @@ async function rig() {
         volumes: guardVolumes(drivers),
         node_uuid: 'node-1',
         isCurrent: () => current.now,
+        propose: async (command) => accept(state, command),
       }),
     };
   };
@@ -109,6 +110,27 @@ test('a step that was begun before the host was lost: its disk goes when the job
   leftovers.tidy();
   await settled();
   assert.deepEqual([removed, files.size], [['aaaa'], 0]);
+});
+
+test('a host that was down during a removal deletes the volumes that no disk has after the job', async () => {
+  const { env, state, current, removed, start, endJob } = await rig();
+  accept(state, { type: 'cluster-set', time: now, changes: { feature_level: 6 } });
+  const kept = state.list('disks')[0];
+  const disks = [specOf('aaaa'), specOf(kept.uuid)].map((spec) => ({ template: 'file', spec }));
+  accept(state, { type: 'removal-announce', time: now, removal: { id: 'a', job: 1, node: 'node-1', disks } });
+  const { leftovers } = await start();
+  leftovers.tidy();
+  await settled();
+  assert.deepEqual(removed, [], 'the job may still be rolled back');
+  current.now = false;
+  endJob();
+  leftovers.tidy();
+  await settled();
+  assert.deepEqual(removed, [], 'the state is not current');
+  current.now = true;
+  await env.advance(1_000);
+  await settled();
+  assert.deepEqual([removed, state.list('pending_removals')], [['aaaa'], []]);
 });
 
 test('a helper that outlived its job is ended, also in a recovered cluster', async () => {

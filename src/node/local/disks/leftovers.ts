@@ -15,7 +15,7 @@
  * later job is creating one here.
  *
  * A step that replaces the disks of an instance records both the old and the new disks. Those that are not in
- * the state are removed.
+ * the state are removed. If this host was down at that step, the table `pending_removals` has that record.
  *
  * After a migration, completed or not, only the primary node's copy of a disk is valid. The copy on this host
  * is removed if the current state assigns the instance to another node. The state must be up to date, because
@@ -24,6 +24,9 @@
 
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import { volume as disk_spec } from '../../../config/disks/disk-schemas.ts';
+import type { PendingRemoval } from '../../../config/disks/tables.ts';
 import { cluster_key, jobKey, meta_key } from '../../../config/keys.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -36,7 +39,7 @@ import { adoptionOf } from './adoption.ts';
 import { settleDisks } from './live-conversion.ts';
 
 export interface LeftoversDeps {
-  readonly env: Pick<Env, 'after' | 'log' | 'fatal'>;
+  readonly env: Pick<Env, 'after' | 'log' | 'fatal' | 'wall_s'>;
   readonly journal: Pick<Journal, 'jobs' | 'undos' | 'forget'>;
   readonly state: Pick<StateView, 'get' | 'find' | 'list'>;
   readonly drivers: Pick<Drivers, 'storage' | 'hypervisors' | 'backup'>;
@@ -47,6 +50,7 @@ export interface LeftoversDeps {
    * up to the index that the lease names.
    */
   isCurrent(): boolean;
+  propose(command: Command): Promise<unknown>;
 }
 
 export interface Leftovers {
@@ -76,16 +80,6 @@ const still_running_ms = 1_000;
 /** The delay before a postponed cleanup is retried, for example because the state was not up to date. */
 const wait_ms = 1_000;
 
-const disk_spec = z.object({
-  uuid: z.string(),
-  instance_name: z.string(),
-  index: z.number(),
-  size: z.number(),
-  mode: z.enum(['rw', 'ro']),
-  logical_id: z.array(z.union([z.string(), z.number()])),
-  params: z.exactOptional(z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()]))),
-  name: z.exactOptional(z.string()),
-});
 const adopted = z.object({
   disk: z.object({ template: z.string(), spec: disk_spec }),
   volume: disk_spec.shape.logical_id,
@@ -194,12 +188,23 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
       });
   }
 
+  const notices = (): readonly PendingRemoval[] =>
+    state.list('pending_removals').filter(({ node }) => node === deps.node_uuid);
+
+  async function followNotice({ id, disks, generation }: PendingRemoval): Promise<void> {
+    // An older state may still have a notice that was dealt with long ago.
+    if (!deps.isCurrent()) throw new NotYet();
+    await undoStep({ verb: 'disk.discard', args: { disks }, generation });
+    await deps.propose({ type: 'removal-done', time: env.wall_s(), id });
+  }
+
   async function tidyAfter(job: number): Promise<number | null> {
     try {
       // `disk.settle`, which makes a guest close the volumes that it no longer needs, runs first. A volume
       // must be closed before it is removed.
       const rank = ({ verb }: Undo): number => (verb === 'disk.settle' ? 0 : 1);
       for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b))) await undoStep(undo);
+      for (const notice of notices()) if (notice.job === job) await followNotice(notice);
     } catch (error) {
       if (error instanceof NotYet) return wait_ms;
       tasks.get(job)!.fail(error, { job });
@@ -217,7 +222,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
   return {
     tidy() {
       if (stopped) return;
-      for (const job of journal.jobs()) {
+      for (const job of [...journal.jobs(), ...notices().map((notice) => notice.job)]) {
         if (tasks.has(job) || !isOver(job)) continue;
         const task = startTask(env, 'job-leftovers', {
           retry_ms,

@@ -4,9 +4,11 @@
  * itself later.
  */
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
+import { clusterOf } from '../common/lookup.ts';
 
 /**
  * Notifies the nodes of the coming removal. Call it before the disks are removed from the configuration.
@@ -27,11 +29,29 @@ export async function announceRemoval(
     });
     if (notified) continue;
     const name = ctx.state.get('nodes', node)?.name ?? node;
+    const is_stored = await storeNotice(ctx, `${prefix}notice-${at}`, node, former);
+    const later = is_stored ? 'it deletes them' : 'skein cluster verify lists the files';
     await ctx.log(
-      `node ${name} is down, so the old disks remain on it; when it is back, skein cluster verify lists the files`,
+      `node ${name} is down, so the old disks remain on it; when it is back, ${later}`,
       'warning',
     );
   }
+}
+
+/** Stores the notice for a node that is down in the replicated state. Returns false if that is impossible. */
+async function storeNotice(
+  ctx: RunContext,
+  step: string,
+  node: string,
+  former: readonly PlacedDisk[],
+): Promise<boolean> {
+  // A job that began below this level is resumed without the step.
+  if (![null, step].includes(ctx.upcoming())) return false;
+  if (!levelHas(clusterOf(ctx.state).feature_level, 'a removal that waits for a dead host')) return false;
+  const disks = former.map(({ template, spec }) => ({ template, spec }));
+  const removal = { id: `${ctx.job}.${ctx.op}.${step}`, job: ctx.job, node, disks };
+  const [is_stored] = await ctx.commit(step, [{ type: 'removal-announce', time: ctx.wall(), removal }]);
+  return is_stored === true;
 }
 
 /**

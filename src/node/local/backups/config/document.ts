@@ -45,6 +45,7 @@ export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, strin
   lifetimes: 'A restored token begins a new one.',
   external_users: 'Their provider must confirm them again.',
   replica_comparisons: 'They describe the lost disks.',
+  pending_removals: 'They describe the lost disks.',
   replica_generations: 'They describe the lost disks.',
   jobs: 'They are history.',
   steps: 'They are history.',
