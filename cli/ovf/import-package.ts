@@ -11,7 +11,7 @@ import { hasDisks, template_names } from '../../src/config/disk-templates.ts';
 import type { Params } from '../../src/config/model.ts';
 import { TextError } from '../../src/text/decode.ts';
 import { bytes_per_mib } from '../../src/text/quantities.ts';
-import { type InstanceAddOptions, instanceCreateOp } from '../commands/instance/instance-add.ts';
+import { type InstanceAddOptions, inPool, instanceCreateOp } from '../commands/instance/instance-add.ts';
 import { addImage } from '../commands/storage/image.ts';
 import { withOverrides } from '../options/guest-presets.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
@@ -138,7 +138,7 @@ function createOp({ name, machine }: Planned, networks: readonly unknown[], opti
       skein_description: machine.description.slice(0, description_chars).toWellFormed(),
     }),
     ...given,
-    disks,
+    disks: inPool(disks, options),
     nics: options.net !== undefined || !options.nics ? given.nics : own_nics,
     beparams: {
       ...(sizes.length === 0 && { memory: machine.memory_mib }),

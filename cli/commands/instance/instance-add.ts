@@ -32,6 +32,7 @@ export interface InstanceAddOptions
   readonly osType?: string;
   readonly osSize?: string;
   readonly disk?: readonly string[];
+  readonly pool?: string;
   readonly net?: readonly string[];
   readonly nics: boolean;
   readonly hypervisorParameters?: string;
@@ -88,6 +89,12 @@ export function disksOf(
   return parseIndexed(disk.map(withDiskIndex), '--disk').map(diskParams);
 }
 
+/** Applies `--pool` to the disks that name no pool themselves. */
+export const inPool = (
+  disks: readonly object[],
+  { pool }: Pick<InstanceAddOptions, 'pool'>,
+): readonly object[] => (pool === undefined ? disks : disks.map((disk) => ({ pool, ...disk })));
+
 function nicsOf(options: InstanceAddOptions): readonly KeyValues[] {
   const { net = [], nics } = options;
   if (!nics && net.length > 0)
@@ -108,7 +115,7 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
     OP_ID: 'OP_INSTANCE_CREATE',
     mode: 'create',
     instance_name: name,
-    disks: disksOf(options),
+    disks: inPool(disksOf(options), options),
     nics: nicsOf(options),
     start: options.start && options.install,
   };
@@ -199,7 +206,8 @@ export function addCreateOptions(command: Command, size_help: string): Command {
       'OS definition to install, NAME or NAME+VARIANT (see `skein os list`); required without --image, --iso or --no-install',
     )
     .option('-s, --os-size <size>', size_help)
-    .option('--disk <disk>', 'a disk, such as 20g or 0:size=1g,mode=rw; can be repeated', collect)
+    .option('--disk <disk>', 'a disk, such as 20g or 0:size=1g,mode=rw,pool=fast; can be repeated', collect)
+    .option('--pool <pool>', 'storage pool for the disks that name none (see `skein storage pools`)')
     .option(
       '--net <index:params>',
       'a network interface, such as 0:network=net1,ip=pool or 0:mode=bridged,link=br0,mac=auto; ip=pool+pool6 gives it several addresses; firewall=web+admin, source_check=yes, extra_sources=A+B and max_connections=N filter its traffic; can be repeated',

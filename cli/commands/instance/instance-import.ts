@@ -30,6 +30,7 @@ export function registerInstanceImport(parent: Command, wrap: Wrap): void {
       "keep the package's disk controller and NIC model, for a guest without virtio drivers",
     )
     .option('-t, --disk-template <template>', listTemplates(hasDisks))
+    .option('--pool <pool>', 'storage pool for the disks')
     .option('-n, --node <node>', 'node to create it on, or PRIMARY:SECONDARY (default: chosen automatically)')
     .option('-g, --node-group <group>', 'choose a node in this node group')
     .option(

@@ -143,6 +143,7 @@ function disks(row: Row): readonly Fact[] {
         `Disk ${at}`,
         joined([size(mib), of('modes') === 'ro' ? 'read-only' : '', labelled('name', of('names'))]),
       ],
+      ['  Pool', of('pools')],
       ['  Path', of('paths')],
       ['  UUID', of('uuids')],
       ['  Access', diskAccess(row, of('uuids'))],

@@ -11,6 +11,7 @@ import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import { addressesOf } from '../../../../config/networks/pool.ts';
 import { attachmentOf, preferredAddress } from '../../../../config/networks/way-out.ts';
 import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../../../config/params.ts';
+import { poolOnNode } from '../../../../config/storage/pools.ts';
 import { normalizeName } from '../../../../config/validate.ts';
 import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
 import { isControlTag } from '../../../../ops/members/setting-rules.ts';
@@ -304,6 +305,9 @@ const skeins_own: readonly Field<InstanceRow>[] = [
   ),
   field('disk.modes', 'Disk_modes', 'other', 'Access mode of each disk: rw or ro', ({ disks }) =>
     disks.map(({ mode }) => mode),
+  ),
+  field('disk.pools', 'Disk_pools', 'other', 'Storage pool of each disk', ({ context, instance, disks }) =>
+    disks.map((disk) => poolOnNode(context.state, disk, instance.primary_node)?.name ?? null),
   ),
   field(
     'disk.params',

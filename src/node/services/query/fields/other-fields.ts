@@ -3,6 +3,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { shownLogicalId } from '../../../../config/disks/drbd.ts';
 import type { Disk } from '../../../../config/model.ts';
 import { projectOfDisk } from '../../../../config/projects/usage.ts';
+import { poolOnNode } from '../../../../config/storage/pools.ts';
 import type { QueryContext } from '../context.ts';
 import { type Field, field } from '../field.ts';
 import { createResource, type Resource } from '../resource.ts';
@@ -12,6 +13,9 @@ export interface DiskRow {
   readonly context: QueryContext;
   readonly disk: Disk;
 }
+
+const nodeOf = ({ context, disk }: DiskRow): string =>
+  disk.detached?.node ?? context.state.get('instances', disk.instance)?.owner.node ?? '';
 
 export const disk_fields: readonly Field<DiskRow>[] = [
   field('uuid', 'UUID', 'text', 'Disk UUID', ({ disk }) => disk.uuid),
@@ -43,13 +47,17 @@ export const disk_fields: readonly Field<DiskRow>[] = [
     'Node',
     'text',
     'Primary node of the instance, or the node that stores a detached disk',
-    ({ context: { state }, disk }) => {
-      const node = disk.detached?.node ?? state.get('instances', disk.instance)?.owner.node;
-      return state.get('nodes', node ?? '')?.name;
-    },
+    (row) => row.context.state.get('nodes', nodeOf(row))?.name,
   ),
   field('iv_name', 'IvName', 'text', 'Position in the instance, such as disk/0', ({ disk }) => disk.iv_name),
   field('dev_type', 'Type', 'text', 'Disk template', ({ disk }) => disk.dev_type),
+  field(
+    'pool',
+    'Pool',
+    'text',
+    'Storage pool',
+    (row) => poolOnNode(row.context.state, row.disk, nodeOf(row))?.name,
+  ),
   field('size', 'Size', 'unit', 'Disk size', ({ disk }) => disk.size),
   field('mode', 'Mode', 'text', 'Access mode: rw or ro', ({ disk }) => disk.mode),
   field('logical_id', 'LogicalID', 'other', 'Identifier of the disk in its storage backend', ({ disk }) =>
