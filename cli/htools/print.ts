@@ -11,7 +11,7 @@ import {
   type PlacementInstance,
 } from '../../src/placement/model/cluster.ts';
 import { FAILOVER_TO_ANY } from '../../src/placement/model/moves.ts';
-import { metrics, metricValues, nodeValue } from '../../src/placement/model/score.ts';
+import { metricAt, metricValues, nodeValue } from '../../src/placement/model/score.ts';
 import {
   CPU_LOAD,
   DISK_LOAD,
@@ -318,9 +318,9 @@ export function metricTable(table: Table, nodes: readonly number[]): string {
     '  ',
     ['Field', 'Value', 'Weight'],
     Array.from(values, (value, at) => [
-      metrics[at]!.name,
+      metricAt(at).name,
       fixed(value, 8),
-      `x${fixed(metrics[at]!.weight, 2)}`,
+      `x${fixed(metricAt(at).weight, 2)}`,
     ]),
     [false, true, true],
   );

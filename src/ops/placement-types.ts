@@ -21,6 +21,9 @@ export type ChosenInstance = Pick<
 > &
   Partial<Pick<Instance, 'os' | 'hvparams'>> & { readonly nics?: readonly Pick<Nic, 'network'>[] };
 
+/** A disk that exists, or one that is only requested and has no `logical_id` yet. */
+export type SizedDisk = Pick<Disk, 'size' | 'params' | 'role'> & Partial<Pick<Disk, 'logical_id'>>;
+
 /** The node that was chosen for a new instance. */
 export interface NewChoice {
   readonly kind: 'new';
@@ -30,7 +33,7 @@ export interface NewChoice {
   /** The node that will have the secondary replica of its disks. */
   readonly second?: string;
   readonly instance: ChosenInstance;
-  readonly disks: readonly Pick<Disk, 'size'>[];
+  readonly disks: readonly SizedDisk[];
   /** Whether the instance is started right after its creation. */
   readonly starts: boolean;
 }
@@ -53,8 +56,8 @@ export interface MakingChoice {
   readonly op: number;
   readonly instance: string;
   readonly starts: boolean;
-  /** The total size of the disks that do not exist yet. */
-  readonly disk_mib: number;
+  /** The disks that do not exist yet. */
+  readonly unmade?: readonly SizedDisk[];
 }
 
 /** An instance that will use more memory on its current node. */
@@ -66,7 +69,22 @@ export interface GrowChoice {
   readonly instance: Instance;
 }
 
-export type Choice = NewChoice | MoveChoice | MakingChoice | GrowChoice;
+/** Space that a node still reports as free, but that a disk will use. Plans record it. */
+export interface PoolClaim {
+  readonly node: string;
+  readonly pool: string;
+  readonly size_mib: number;
+}
+
+/** The space for new or larger volumes of an instance that stays on its primary node. */
+export interface SpaceChoice {
+  readonly kind: 'space';
+  readonly job: number;
+  readonly op: number;
+  readonly claims: readonly PoolClaim[];
+}
+
+export type Choice = NewChoice | MoveChoice | MakingChoice | GrowChoice | SpaceChoice;
 
 /**
  * Builds the choice from the nodes that placement has answered, so that later requests take it into account.
@@ -81,6 +99,11 @@ export interface PlacementQueue {
    * @throws OpError if no answer can be computed, or if too many requests are waiting.
    */
   choose(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer>;
+  /**
+   * Reserves space for as long as {@link choose} would.
+   * @param check Is called first with the choices of the other jobs, and throws to refuse.
+   */
+  claim(choice: SpaceChoice, check: (others: readonly Choice[]) => void): void;
   /**
    * Drops the choices of a job that starts or resumes, so that its own unrecorded choices do not block it.
    */

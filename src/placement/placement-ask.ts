@@ -58,13 +58,7 @@ export interface PlacementView {
 export type Admission = 'off' | 'warn' | 'refuse';
 
 /** An instance that is on no node yet. */
-export type WantedInstance = Omit<PlacementInstance, 'primary' | 'secondary'> & {
-  /**
-   * The disk parameter `storage` (files or logical volumes), if the instance's disks set it themselves. It
-   * selects the storage pool whose free space the view shows.
-   */
-  readonly storage?: string;
-};
+export type WantedInstance = Omit<PlacementInstance, 'primary' | 'secondary'>;
 
 /** A request to find nodes for a new instance. */
 export interface AllocateAsk {

@@ -7,13 +7,12 @@ import type { Placing, Wanted } from './allocate/allocate.ts';
 import { missingNetwork } from './allocate/allocate-group.ts';
 import { failureName } from './model/cluster.ts';
 import { instanceBreach, policyAt } from './model/policy.ts';
+import { tightestPool, whyNoPool } from './model/pool-shortage.ts';
 import {
   type Demand,
   FITS,
-  FORTH_FREE_DISK,
   FORTH_FREE_MEMORY,
   FORTH_USED_CPUS,
-  FREE_DISK,
   NO_CPU,
   NO_DISK,
   NO_MEMORY,
@@ -113,11 +112,14 @@ export function reservedRefusal(
   is_second: boolean,
 ): Refusal | null {
   const memory = table.state[node * STRIDE + FORTH_FREE_MEMORY]!;
-  const disk = table.state[node * STRIDE + FORTH_FREE_DISK]!;
+  const { where, need, free } = tightestPool(table, node, demand, true);
   if (!is_second && demand.memory >= memory)
     return { code: 'memory', text: shortText(demand.memory, 'unreserved memory', memory) };
-  if (demand.local && demand.disk >= disk)
-    return { code: 'disk', text: shortText(demand.disk, 'unreserved disk space', disk) };
+  if (demand.local && need >= free)
+    return {
+      code: 'disk',
+      text: whyNoPool(table, node, demand) ?? shortText(need, `unreserved disk space${where}`, free),
+    };
   return null;
 }
 
@@ -142,13 +144,13 @@ function figureRefusal(table: Table, node: number, demand: Demand, failure: numb
       return memoryText(demand.memory, free, state[at + RESERVED_MEMORY]!);
     }
     case NO_DISK: {
-      const { disk_problem } = table.cluster.nodes[node]!;
-      if (disk_problem !== undefined) return { code: 'disk', text: `cannot store disks (${disk_problem})` };
-      const free = Math.min(state[at + FREE_DISK]!, state[at + FORTH_FREE_DISK]!);
-      if (demand.disk < free) {
+      const unusable = whyNoPool(table, node, demand);
+      if (unusable !== null) return { code: 'disk', text: unusable };
+      const { where, need, free } = tightestPool(table, node, demand, true);
+      if (need < free) {
         return { code: 'spindles', text: `has more spindles in use than its policy allows` };
       }
-      return { code: 'disk', text: shortText(demand.disk, 'disk', free) };
+      return { code: 'disk', text: shortText(need, `disk${where}`, free) };
     }
     case NO_CPU: {
       const used = Math.max(state[at + USED_CPUS]!, state[at + FORTH_USED_CPUS]!);

@@ -7,12 +7,14 @@ import type { Session } from '../../runtime/session.ts';
 
 export interface CapacityOptions {
   readonly diskTemplate?: string;
+  readonly pool?: string;
   readonly lost?: string;
 }
 
 export async function capacity(session: Session, options: CapacityOptions): Promise<void> {
   const report = await session.call('cluster.capacity', {
     ...(options.diskTemplate === undefined ? {} : { disk_template: options.diskTemplate }),
+    ...(options.pool === undefined ? {} : { pool: options.pool }),
     ...(options.lost === undefined ? {} : { lost: options.lost }),
   });
   if (session.globals.json) session.printJson(report);

@@ -227,6 +227,7 @@ export const register: Register = (program, wrap) => {
       '-t, --disk-template <template>',
       'disk template of the new instances (default: the first enabled one)',
     )
+    .option('--pool <name>', 'storage pool of the new instances (default: that of the disk template)')
     .option(
       '--lost <what>',
       'check only this failure: nodes (n3,n4), a failure domain (rack:r7), any N nodes of a group (2), or any domain of a level (rack)',

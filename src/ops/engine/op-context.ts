@@ -233,6 +233,7 @@ function sessionPorts(session: Session): OpContext['ports'] {
   return {
     placement: {
       choose: (ask, choiceOf) => session.wait(ports.placement.choose(ask, choiceOf)),
+      claim: (choice, check) => ports.placement.claim(choice, check),
       forget: (id) => ports.placement.forget(id),
       report: (ask, supposed) => session.wait(ports.placement.report(ask, supposed)),
     },

@@ -7,7 +7,7 @@
 import type { StateView } from '../../config/api.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import type { Disk, Instance, JobOp, Step } from '../../config/model.ts';
-import type { Choice, ChosenInstance } from '../placement-types.ts';
+import type { Choice, ChosenInstance, PoolClaim, SizedDisk } from '../placement-types.ts';
 
 /** The name of the step in which opcodes record the nodes that they chose. */
 export const plan_step = 'plan';
@@ -32,6 +32,9 @@ export function recordedChoices(state: StateView): readonly Choice[] {
     const op = state.get('jobs', jobKey(step.job))?.ops[step.op];
     if (op?.status !== 'running' && op?.status !== 'canceling') continue;
     choices.push(...choicesOf(state, step, op));
+    const plan = step.result as RecordedPlan | null;
+    const claims = plan?.space ?? plan?.devices?.space;
+    if (claims) choices.push({ kind: 'space', job: step.job, op: step.op, claims });
   }
   return choices;
 }
@@ -42,7 +45,9 @@ export function recordedChoices(state: StateView): readonly Choice[] {
  */
 interface RecordedPlan {
   readonly instance?: ChosenInstance & { readonly primary_node: string };
-  readonly disks?: readonly Pick<Disk, 'size' | 'mirror'>[];
+  readonly disks?: readonly (SizedDisk & Pick<Disk, 'mirror'>)[];
+  readonly space?: readonly PoolClaim[];
+  readonly devices?: Pick<RecordedPlan, 'space'> | null;
   readonly uuid?: string;
   readonly grown?: Pick<Instance, 'beparams' | 'hvparams'>;
   readonly facts?: Pick<Instance, 'uuid' | 'owner'>;
@@ -67,8 +72,8 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
         const second = disks?.[0]?.mirror?.nodes[1];
         return [{ ...made, disks: disks ?? [], ...(second === undefined ? {} : { second }) }];
       }
-      const disk_mib = uncreatedDiskMib(state, step, disks ?? []);
-      return [{ kind: 'making', job, op, instance: instance.uuid, starts, disk_mib }];
+      const unmade = uncreatedDisks(state, step, disks ?? []);
+      return [{ kind: 'making', job, op, instance: instance.uuid, starts, unmade }];
     }
     case 'OP_INSTANCE_SET_PARAMS':
     case 'OP_INSTANCE_FAILOVER':
@@ -95,13 +100,13 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
   }
 }
 
-/** Returns the total size in MiB of the disks that have not been created yet. */
-function uncreatedDiskMib(state: StateView, plan: Step, disks: readonly Pick<Disk, 'size'>[]): number {
+/** Returns the disks that have not been created yet. */
+function uncreatedDisks(state: StateView, plan: Step, disks: readonly SizedDisk[]): readonly SizedDisk[] {
   const made = new Set<string>();
   for (let at = plan.step + 1; at < plan.step + steps_of_a_plan; at++) {
     const step = state.get('steps', stepKey(plan.job, plan.op, at));
     if (step === undefined) break;
     if (step.status === 'done') made.add(step.name);
   }
-  return disks.reduce((sum, { size }, at) => (made.has(`create-disk-${at}`) ? sum : sum + size), 0);
+  return disks.filter((_, at) => !made.has(`create-disk-${at}`));
 }

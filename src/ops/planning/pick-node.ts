@@ -32,6 +32,7 @@ import { countedMemory, leastMemory } from './ballooning.ts';
 import { noCapacity, noNodeFits } from './no-capacity.ts';
 import { wantedInstance } from './placement-view.ts';
 import { type PolicySubject, violationsIn, violationsText } from './policy-check.ts';
+import { needNamedPools } from './pool-claims.ts';
 import type { SizedDisk } from './pool-space.ts';
 import { unlikeSectors } from './sector-sizes.ts';
 import { keepStandbyMemory, nodesKeptForStandbys } from './standby-memory.ts';
@@ -49,7 +50,7 @@ export interface PickedNew extends Picked {
 
 export interface NewInstance {
   readonly instance: ChosenInstance;
-  readonly disks: readonly Pick<Disk, 'size'>[];
+  readonly disks: readonly SizedDisk[];
   readonly starts: boolean;
 }
 
@@ -85,7 +86,7 @@ export async function pickNode(
 ): Promise<PickedNew> {
   const cluster = clusterOf(ctx.state);
   const mirrored = isReplicated(wanted.instance.disk_template);
-  const kept = wanted.starts ? await nodesKeptForStandbys(ctx, wanted.instance, rowOf(cluster, wanted)) : [];
+  const kept = wanted.starts ? await nodesKeptForStandbys(ctx, wanted.instance, rowOf(ctx, wanted)) : [];
   const against_policy = subject === null ? [] : againstPolicy(ctx, cluster, subject);
   const excluded_for = new Map<string, RefusedFor>([
     ...kept.map(([node]) => [node, 'memory'] as const),
@@ -93,7 +94,7 @@ export async function pickNode(
   ]);
   const ask: AllocateAsk = {
     type: 'allocate',
-    instance: rowOf(cluster, wanted),
+    instance: rowOf(ctx, wanted),
     node_count: mirrored ? 2 : 1,
     group,
     exclude: [...against_policy, ...passed, ...kept],
@@ -160,7 +161,7 @@ export async function pickNamed(
   const answer = await ctx.ports.placement.choose(
     {
       type: 'admit',
-      instance: { ...rowOf(cluster, wanted), memory_mib: leastMemory(ctx.state, wanted.instance, node.uuid) },
+      instance: { ...rowOf(ctx, wanted), memory_mib: leastMemory(ctx.state, wanted.instance, node.uuid) },
       node: node.uuid,
       ...(second === null ? {} : { second: second.uuid }),
       ...(wanted.instance.forthcoming && { reserves: true }),
@@ -209,7 +210,6 @@ export async function admitStart(ctx: RunContext, instance: Instance, is_new_loa
     op: ctx.op,
     instance: uuid,
     starts: true,
-    disk_mib: 0,
   } as const;
   const rule = admissionOf(clusterOf(ctx.state));
   // The N+1 check searches the whole group. That is too expensive at every start if it could only produce a
@@ -231,7 +231,7 @@ export async function admitReserved(
   { forthcoming: _so_far, ...instance }: Instance,
 ): Promise<string> {
   const { job, op, state } = ctx;
-  const choice = { kind: 'making', job, op, instance: instance.uuid, starts: true, disk_mib: 0 } as const;
+  const choice = { kind: 'making', job, op, instance: instance.uuid, starts: true } as const;
   return picked(ctx, await admitWhereItIs(ctx, instance, admissionOf(clusterOf(state)), choice)).warning;
 }
 
@@ -242,11 +242,11 @@ export async function admitReserved(
 export async function admitReservation(
   ctx: RunContext,
   instance: Instance,
-  disks: readonly Pick<Disk, 'size' | 'mirror'>[],
+  disks: readonly (SizedDisk & Pick<Disk, 'mirror'>)[],
   node = instance.owner.node,
 ): Promise<void> {
   const row = {
-    ...rowOf(clusterOf(ctx.state), { instance, disks, starts: false }),
+    ...rowOf(ctx, { instance, disks, starts: false }),
     memory_mib: leastMemory(ctx.state, instance, node),
   };
   const second = disks[0]?.mirror?.nodes[1];
@@ -314,15 +314,18 @@ export function runningRow(
   const { node } = instance.owner;
   const guest = ports.live(node)?.guests.find(({ uuid }) => uuid === instance.uuid);
   const memory_mib = countedMemory(state, instance, node, guest);
-  return { ...wantedInstance(clusterOf(state), instance, disks, 'running'), memory_mib };
+  return { ...wantedInstance(state, instance, disks, 'running'), memory_mib };
 }
 
 /**
  * Returns the placement row of a new instance. A forthcoming instance counts as running, so that it is placed
  * where it could run now.
  */
-function rowOf(cluster: Cluster, { instance: { forthcoming, ...instance }, disks, starts }: NewInstance) {
-  return wantedInstance(cluster, instance, disks, starts || forthcoming ? 'running' : 'ADMIN_down');
+function rowOf(
+  { state }: RunContext,
+  { instance: { forthcoming, ...instance }, disks, starts }: NewInstance,
+) {
+  return wantedInstance(state, instance, disks, starts || forthcoming ? 'running' : 'ADMIN_down');
 }
 
 function newChoice(
@@ -502,6 +505,7 @@ export async function admitOnReplica(
   const { uuid } = node;
   await needHeard(ctx, node);
   const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
+  needNamedPools(ctx, uuid, disks);
   const row = runningRow(ctx, instance, disks);
   const answer = await ports.placement.choose(
     { type: 'admit', instance: row, node: uuid, ...warningOnly(ctx, instance) },

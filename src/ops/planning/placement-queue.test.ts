@@ -274,7 +274,7 @@ describe('the queue', () => {
     const memory = Math.floor(0.7 * report.free_memory_mib);
     const answers = on.map((instance, at) => {
       const grown = { ...instance, beparams: { maxmem: memory, minmem: memory } };
-      const wanted = wantedInstance(cluster, grown, [], 'running');
+      const wanted = wantedInstance(state, grown, [], 'running');
       return queue.choose({ type: 'admit', instance: wanted, node: 'u-n1', admission: 'off' }, () => ({
         kind: 'grow',
         job: at + 1,

@@ -7,10 +7,14 @@
  * worker thread in an agent. Whether a single node has enough memory needs no search, and is answered here.
  */
 import type { StateView } from '../../config/api.ts';
-import { usesNodeSpace } from '../../config/disk-templates.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import { answerAsk } from '../../placement/answer-ask.ts';
-import type { PlacementAnswer, PlacementAsk, PlacementView } from '../../placement/placement-ask.ts';
+import type {
+  NodeRefusal,
+  PlacementAnswer,
+  PlacementAsk,
+  PlacementView,
+} from '../../placement/placement-ask.ts';
 import { makeReport, type Report, type ReportOf } from '../../placement/reports.ts';
 import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
 import { createQueue } from '../../runtime/turns.ts';
@@ -19,8 +23,8 @@ import { type LiveNode, OpError } from '../types.ts';
 import { plan_step, recordedChoices } from './choices.ts';
 import { createScope } from './placement-scope.ts';
 import { createPlacementViewer } from './placement-view.ts';
-import { mainLocalTemplate, reportsFor, reportsForInstance } from './pool-space.ts';
-import { withoutFullPools } from './shared-pools.ts';
+import { allClaims, type SpaceCheck, whyNoSpace } from './pool-claims.ts';
+import { forHtools } from './pool-view.ts';
 
 /** Runs placement searches. It changes no state. */
 export interface PlacementEngine {
@@ -59,27 +63,30 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
    * Choices for new instances accumulate, and any other choice replaces the previous one.
    */
   const pending_choices = new Map<number, readonly [Choice, ...Choice[]]>();
+  const pending_space = new Map<number, Choice>();
   const queue = createQueue();
 
   function choices(): readonly Choice[] {
     for (const [job, [choice]] of pending_choices) if (!isPending(state, choice)) pending_choices.delete(job);
-    return [...recordedChoices(state), ...[...pending_choices.values()].flat()];
+    for (const [job, choice] of pending_space) if (!isPending(state, choice)) pending_space.delete(job);
+    return [...recordedChoices(state), ...[...pending_choices.values()].flat(), ...pending_space.values()];
   }
 
-  async function serve(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer> {
+  async function serve(given: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer> {
     let answer: PlacementAnswer;
     try {
-      const about = subjectOf(ask);
+      const about = subjectOf(given);
       const others = choices().filter((choice) => choice.kind !== 'move' || choice.instance !== about);
+      const refused = spaceRefusals({ state, live }, given, others);
+      if (given.type === 'admit' && refused.length > 0)
+        return { nodes: null, score: null, refused, unsafe: null, forced: false };
+      const excluded = refused.map(({ node, text }) => [node, text] as const);
+      const ask = given.type === 'allocate' ? { ...given, exclude: [...given.exclude, ...excluded] } : given;
       const only = decidingNodes(state, ask);
-      const reports = reportsForInstance(state, live, {
-        ...(ask.type === 'relocate' ? { uuid: ask.instance } : ask.instance),
-        template: templateOfAsk(state, ask),
-      });
       // Use a temporary viewer, so that the shared viewer and the engine keep their cached rows of the whole
       // cluster.
-      if (only) answer = answerAsk(createPlacementViewer(state).view(reports, others, only), ask);
-      else answer = await engine.answer(viewer.parts(reports, others, scopeOf(ask, others)), ask);
+      if (only) answer = answerAsk(createPlacementViewer(state).view(live, others, only), ask);
+      else answer = await engine.answer(viewer.parts(live, others, scopeOf(ask, others)), ask);
     } catch (error) {
       throw noAnswer(error);
     }
@@ -92,12 +99,20 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
   }
 
   return {
-    forget: (job) => void pending_choices.delete(job),
+    forget(job) {
+      pending_choices.delete(job);
+      pending_space.delete(job);
+    },
+    claim(choice, check) {
+      check(choices().filter(({ job }) => job !== choice.job));
+      pending_space.set(choice.job, choice);
+    },
     async report(ask, supposed = state) {
       try {
-        const reports = reportsFor(live, mainLocalTemplate(state.get('cluster', 'cluster')));
         const own = supposed === state ? viewer : createPlacementViewer(supposed);
-        return await engine.report(own.view(reports, choices()), ask);
+        const view = own.view(live, choices());
+        const cluster = ask.type === 'allocator' ? forHtools(supposed, view.cluster) : view.cluster;
+        return await engine.report({ ...view, cluster }, ask);
       } catch (error) {
         throw noAnswer(error);
       }
@@ -107,18 +122,33 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
         const text = `too many jobs are waiting for placement (${queue.size()}); try again later`;
         return Promise.reject(new OpError('OpExecError', text, 'temp_insufficient_resources'));
       }
-      return queue.take(() => serve(withoutFullPools(state, live, ask), choiceOf));
+      return queue.take(() => serve(ask, choiceOf));
     },
   };
 }
 
-/** Returns the disk template whose storage pool the answer depends on. */
-function templateOfAsk(state: StateView, ask: PlacementAsk): string {
-  const template =
-    ask.type === 'relocate' ? state.get('instances', ask.instance)?.disk_template : ask.instance.template;
-  return template !== undefined && usesNodeSpace(template)
-    ? template
-    : mainLocalTemplate(state.get('cluster', 'cluster'));
+/**
+ * Checks the space for a new instance where the search does not: in shared pools, and in the named pools of
+ * nodes that the user has chosen.
+ */
+function spaceRefusals(
+  { state, live }: Pick<SpaceCheck, 'state' | 'live'>,
+  ask: PlacementAsk,
+  choices: readonly Choice[],
+): readonly NodeRefusal[] {
+  if (ask.type === 'relocate') return [];
+  const { uuid, pools, local_disk } = ask.instance;
+  const searches = ask.type === 'allocate';
+  if (pools === undefined || state.get('instances', uuid) || (searches && local_disk)) return [];
+  const claims = allClaims(
+    state,
+    choices.filter((one) => one.kind !== 'new' || one.instance.uuid !== uuid),
+  );
+  const check: SpaceCheck = { state, live, claims, isChecked: ({ is_named }) => searches || is_named };
+  return state.list('nodes').flatMap(({ uuid: node, name }): readonly NodeRefusal[] => {
+    const text = searches || node === ask.node || node === ask.second ? whyNoSpace(check, node, pools) : null;
+    return text === null ? [] : [{ node, name, code: 'disk', text }];
+  });
 }
 
 /**

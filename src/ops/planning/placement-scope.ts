@@ -68,6 +68,7 @@ function reachesOut(state: StateView, choice: Choice, inside: ReadonlySet<string
     case 'grow':
       return hasLabel(choice.instance);
     case 'making':
+    case 'space':
       return false;
   }
 }

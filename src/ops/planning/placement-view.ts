@@ -22,6 +22,7 @@ import type { Cluster, Instance, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNdParams } from '../../config/params.ts';
 import type {
   DiskTemplate,
+  NodePool,
   PlacementGroup,
   PlacementInstance,
   PlacementNode,
@@ -29,15 +30,20 @@ import type {
 } from '../../placement/model/cluster.ts';
 import type { PlacementView, Refusal, WantedInstance } from '../../placement/placement-ask.ts';
 import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
-import type { Choice, ChosenInstance, MakingChoice, NewChoice } from '../placement-types.ts';
+import { clusterOf } from '../opcodes/common/lookup.ts';
+import type { Choice, ChosenInstance, MakingChoice, NewChoice, SpaceChoice } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
 import { countedMemory } from './ballooning.ts';
 import { canMigrate } from './can-migrate.ts';
 import { claimsField } from './claims-view.ts';
+import { knownPools } from './node-pools.ts';
 import { memoryPath, numaRows } from './numa-view.ts';
 import { currentProblems, type ObstacleFinder, obstacleFinder, unmetRequirements } from './obstacles.ts';
 import { instancePolicy } from './placement-policy.ts';
-import { reportedSizeOf, type SizedDisk, spindlesOf, storageOf } from './pool-space.ts';
+import { claimsOfJobs } from './pool-claims.ts';
+import { poolNeeds } from './pool-needs.ts';
+import { mainLocalTemplate, type SizedDisk, spaceFor, spindlesOf } from './pool-space.ts';
+import { poolRows } from './pool-view.ts';
 
 type Live = (node_uuid: string) => LiveNode | undefined;
 
@@ -61,14 +67,12 @@ interface Frame {
 }
 
 /**
- * An instance's row, and the resources that it will need on its nodes in addition to what they report as
+ * An instance's row, and the memory that it will need on its node in addition to what that reports as
  * used.
  */
 interface Placed {
   readonly row: PlacementInstance;
   readonly promised_mib: number;
-  /** This amount is needed on each of its nodes. */
-  readonly promised_disk_mib: number;
 }
 
 /** The instances of one node. */
@@ -76,12 +80,10 @@ interface Load {
   readonly rows: readonly PlacementInstance[];
   readonly guests_mib: number;
   readonly promised_mib: number;
-  /** The instances whose disks still have to be created. */
-  readonly unmade: readonly Placed[];
 }
 
 /** A choice for an instance that already exists in the state. */
-type OwnedChoice = Exclude<Choice, NewChoice>;
+type OwnedChoice = Exclude<Choice, NewChoice | SpaceChoice>;
 
 export function createPlacementViewer(state: StateView): PlacementViewer {
   let groups = new Map<string, Kept<PlacementGroup>>();
@@ -149,16 +151,15 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
       if (choice.kind !== 'new' || !frame.node_at.has(choice.node)) return [];
       const { guests = [] } = reports[frame.node_at.get(choice.node)!] ?? {};
       const guest = guests.find(({ uuid }) => uuid === choice.instance.uuid);
-      return placed(state, frame, choice, guest, reportedSizeOf(cluster, choice.disks));
+      return placed(state, frame, choice, guest);
     });
 
     const promised_mib = node_loads.map((load) => load?.promised_mib ?? 0);
     for (const one of unowned) promised_mib[one.row.primary]! += one.promised_mib;
-    const promised_disk_mib = node_list.map(() => 0);
-    for (const one of [...node_loads.flatMap((load) => load?.unmade ?? []), ...unowned]) {
-      promised_disk_mib[one.row.primary]! += one.promised_disk_mib;
-      if (one.row.secondary >= 0) promised_disk_mib[one.row.secondary]! += one.promised_disk_mib;
-    }
+    const claimsByNode = (some: readonly Choice[]) =>
+      Map.groupBy(claimsOfJobs(state, some), ({ node }) => node);
+    const arriving = claimsByNode(choices.filter(({ kind }) => kind !== 'space'));
+    const claimed = claimsByNode(choices.filter(({ kind }) => kind === 'space'));
 
     const ailing = ailingNodes(all_nodes);
     const refusals = node_list.map((node, at) =>
@@ -167,13 +168,20 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
     nodes = new Map(
       node_list.map((node, at) => {
         const group = group_at.get(node.group)!;
+        const known = knownPools(cluster, group_list[group], node.uuid, reports[at]);
+        const promised = arriving.get(node.uuid) ?? [];
+        const pools = poolRows(known, node.uuid, promised, claimed.get(node.uuid) ?? []);
         const row = nodeRow(cluster, group_list[group]!, node, reports[at], {
           group,
           offline: refusals[at] !== null,
           has_problem: currentProblems(state, reports[at]).some(({ avoid }) => avoid),
           guests_mib: node_loads[at]?.guests_mib ?? 0,
           promised_mib: promised_mib[at]!,
-          promised_disk_mib: promised_disk_mib[at]!,
+          promised_disk_mib: promised.reduce(
+            (sum, { pool, size_mib }) => sum + (known.get(pool)?.is_shared === false ? size_mib : 0),
+            0,
+          ),
+          pools: sameRows(nodes.get(node.uuid)?.pools, pools),
         });
         return [node.uuid, same(nodes.get(node.uuid), row)];
       }),
@@ -206,7 +214,7 @@ interface Chosen {
  */
 function choicesByNode(state: StateView, choices: readonly Choice[]): ReadonlyMap<string, readonly Chosen[]> {
   const all = choices.flatMap((choice) => {
-    if (choice.kind === 'new') return [];
+    if (choice.kind === 'new' || choice.kind === 'space') return [];
     const instance = state.get('instances', choice.kind === 'grow' ? choice.instance.uuid : choice.instance);
     return instance === undefined ? [] : [{ choice, instance }];
   });
@@ -254,7 +262,6 @@ function loadOf(
     const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
     const made = making.get(uuid);
     const copies = disks[0]?.mirror?.nodes;
-    const there = node === owner.node || copies?.includes(node) === true;
     const second = copies?.find((other) => other !== node);
     const where = {
       instance: grown.get(uuid) ?? instance,
@@ -264,21 +271,12 @@ function loadOf(
       second,
       starts: made?.starts ?? false,
     };
-    here.push(
-      placed(
-        state,
-        frame,
-        where,
-        running.get(uuid),
-        there ? (made?.disk_mib ?? 0) : reportedSizeOf(frame.cluster, disks),
-      ),
-    );
+    here.push(placed(state, frame, where, running.get(uuid)));
   }
   return {
     rows: here.map(({ row }) => row).sort((a, b) => (a.uuid < b.uuid ? -1 : 1)),
     guests_mib: guests.reduce((sum, { memory_mib }) => sum + memory_mib, 0),
     promised_mib: here.reduce((sum, { promised_mib }) => sum + promised_mib, kept_mib),
-    unmade: here.filter(({ promised_disk_mib }) => promised_disk_mib > 0),
   };
 }
 
@@ -305,11 +303,12 @@ function placed(
   { cluster, node_at, obstaclesOf }: Frame,
   { instance, disks, node, second, starts, stored }: Where,
   guest: Guest | undefined,
-  unmade_mib: number,
 ): Placed {
   const status = statusOf(instance, guest !== undefined, starts);
   const obstacles = stored && obstaclesOf(stored);
-  const wanted = wantedInstance(cluster, instance, disks, status);
+  const wanted = wantedInstance(state, instance, disks, status, [
+    state.get('groups', state.get('nodes', node)!.group)!,
+  ]);
   const row = {
     ...wanted,
     ...claimsField(cluster, instance),
@@ -324,9 +323,6 @@ function placed(
   return {
     row,
     promised_mib: status === 'running' || guest?.balloon ? promisedTo(guest, row.memory_mib) : 0,
-    // The disks of a forthcoming instance are not counted here, because placement subtracts reservations
-    // itself.
-    promised_disk_mib: instance.forthcoming || !usesNodeSpace(instance.disk_template) ? 0 : unmade_mib,
   };
 }
 
@@ -341,8 +337,16 @@ function usesHostCpu(state: StateView, cluster: Cluster, { uuid }: ChosenInstanc
  * Otherwise returns `now`.
  */
 function same<T extends object>(before: T | undefined, now: T): T {
-  const keys = Object.keys({ ...before, ...now }) as (keyof T)[];
-  return before !== undefined && keys.every((key) => before[key] === now[key]) ? before : now;
+  if (before === undefined) return now;
+  for (const key in now) if (before[key] !== now[key]) return now;
+  for (const key in before) if (before[key] !== now[key]) return now;
+  return before;
+}
+
+function sameRows<T extends object>(before: readonly T[] | undefined, now: readonly T[]): readonly T[] {
+  return before?.length === now.length && now.every((row, at) => same(before[at], row) !== row)
+    ? before
+    : now;
 }
 
 function groupRow(cluster: Cluster, group: NodeGroup): PlacementGroup {
@@ -388,6 +392,7 @@ interface NodePlace {
   readonly promised_mib: number;
   /** The size of the disks that are still to be created there. */
   readonly promised_disk_mib: number;
+  readonly pools: readonly NodePool[];
 }
 
 const no_domains: readonly string[] = [];
@@ -401,6 +406,7 @@ function nodeRow(
 ): PlacementNode {
   const nd = fillNdParams(cluster, group, node);
   const spindles = Number(nd['spindle_count'] ?? 1);
+  const disk = report && (spaceFor(report, mainLocalTemplate(cluster)) ?? report);
   const counted = report?.volume_group?.spindles;
   const total_memory_mib = report?.total_memory_mib ?? 0;
   // With ballooning, memory that guests have not touched yet is not free, and neither is the host's reserve.
@@ -415,9 +421,9 @@ function nodeRow(
     // The memory that is neither free nor used by a guest.
     node_memory_mib: Math.max(0, total_memory_mib - reported_mib - place.guests_mib),
     free_memory_mib: reported_mib - place.promised_mib,
-    total_disk_mib: report?.total_disk_mib ?? 0,
-    free_disk_mib: (report?.free_disk_mib ?? 0) - place.promised_disk_mib,
-    ...(report?.disk_problem !== undefined && { disk_problem: report.disk_problem }),
+    total_disk_mib: disk?.total_disk_mib ?? 0,
+    free_disk_mib: (disk?.free_disk_mib ?? 0) - place.promised_disk_mib,
+    pools: place.pools,
     total_cpus: report?.cpus ?? 0,
     node_cpus: 0,
     ...(report?.threads_per_core === undefined ? {} : { threads_per_core: report.threads_per_core }),
@@ -451,22 +457,26 @@ const one_each = { cpu: 1, memory: 1, disk: 1, net: 1 };
 /**
  * Returns the resources that an instance needs, from its effective backend parameters, its disks and its
  * tags.
+ * @param groups The groups in which it may be placed.
  */
 export function wantedInstance(
-  cluster: Cluster,
+  state: StateView,
   instance: ChosenInstance,
   disks: readonly SizedDisk[],
   status: RunStatus,
+  groups: readonly NodeGroup[] = state.list('groups'),
 ): WantedInstance {
+  const cluster = clusterOf(state);
+  const pools = poolNeeds(cluster, instance.disk_template, disks, groups);
   const { maxmem, vcpus, auto_balance, spindle_use } = fillBeParams(cluster, instance);
   const { name, uuid, disk_template, tags, nics = [] } = instance;
   return {
     name,
     uuid,
     memory_mib: maxmem,
-    disk_mib: reportedSizeOf(cluster, disks),
+    disk_mib: disks.reduce((sum, { size }) => sum + size, 0),
     disks: dataDisks(disks).map((disk) => ({ size_mib: disk.size, spindles: spindlesOf(disk) })),
-    ...storageOf(disks[0]?.params),
+    ...(pools.length > 0 && { pools }),
     vcpus,
     status,
     auto_balance,

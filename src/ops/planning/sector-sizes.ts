@@ -1,11 +1,8 @@
-/**
- * Checks that both replicas of a disk have the same sector size. They get the same writes, and a device
- * refuses a write that is smaller than its sectors.
- */
-import { templateOf } from '../../config/disk-templates.ts';
 import type { RunContext } from '../engine/op-context.ts';
-import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
+import { needNode } from '../opcodes/common/lookup.ts';
 import { OpError } from '../types.ts';
+import { knownPoolsOn } from './node-pools.ts';
+import { poolNeedsOn } from './pool-needs.ts';
 import type { SizedDisk } from './pool-space.ts';
 
 export interface Replicas {
@@ -14,24 +11,24 @@ export interface Replicas {
   readonly disks: readonly SizedDisk[];
 }
 
-/**
- * The nodes that cannot hold the other replica, each with the reason. Nodes report only on the cluster's
- * volume group.
- */
+/** The nodes that cannot hold the other replica, each with the reason. */
 export function unlikeSectors(
   { state, ports }: RunContext,
   { primary, template, disks }: Replicas,
 ): ReadonlyMap<string, string> {
-  const group = clusterOf(state).volume_group_name;
-  const isInGroup = ({ params = {} }: SizedDisk): boolean =>
-    (templateOf(template).pool === 'volume-group' || params['storage'] === 'lvm') &&
-    (params['vg'] || group) === group;
-  const sizeOn = (node: string): number | undefined => ports.live(node)?.volume_group?.sector_bytes;
-  const wanted = disks.some(isInGroup) ? sizeOn(primary) : undefined;
-  if (wanted === undefined) return new Map();
-  const unlike = state.list('nodes').filter(({ uuid }) => (sizeOn(uuid) ?? wanted) !== wanted);
-  const other = `node ${needNode(state, primary).name} has ${wanted}`;
-  return new Map(unlike.map(({ uuid }) => [uuid, `has sectors of ${sizeOn(uuid)} bytes, but ${other}`]));
+  const unlike = new Map<string, string>();
+  for (const { pool } of poolNeedsOn(state, template, disks, primary)) {
+    const sizeOn = (node: string): number | undefined =>
+      knownPoolsOn(state, node, ports.live(node)).get(pool)?.report?.sector_bytes;
+    const wanted = sizeOn(primary);
+    if (wanted === undefined) continue;
+    const other = `node ${needNode(state, primary).name} has ${wanted} in storage pool ${pool}`;
+    for (const { uuid } of state.list('nodes')) {
+      const size: number = sizeOn(uuid) ?? wanted;
+      if (size !== wanted) unlike.set(uuid, `has sectors of ${size} bytes, but ${other}`);
+    }
+  }
+  return unlike;
 }
 
 /** @throws OpError if the sectors on node `second` differ in size from those on the primary node. */

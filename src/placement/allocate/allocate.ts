@@ -270,7 +270,7 @@ function allocatePair(
   const pairs = openPairs(
     openBase(table, placing.nodes),
     fitting,
-    distinctSecondaries(fitting, secondariesOf),
+    distinctSecondaries(table, fitting, secondariesOf),
     demand,
   );
   const outlook = lazyOutlook(placing, options);
@@ -306,12 +306,13 @@ function exactScoreOf(pairs: PairScores, gate: RuleGate | null, primary: number,
 }
 
 function distinctSecondaries(
+  { node_count }: Table,
   primaries: readonly number[],
   secondariesOf: (primary: number) => readonly number[],
 ): readonly number[] {
-  const all = new Set<number>();
-  for (const primary of primaries) for (const secondary of secondariesOf(primary)) all.add(secondary);
-  return [...all];
+  const seen = new Uint8Array(node_count);
+  for (const primary of primaries) for (const secondary of secondariesOf(primary)) seen[secondary] = 1;
+  return [...seen.keys()].filter((node) => seen[node] === 1);
 }
 
 function bestSecondary(

@@ -7,7 +7,7 @@
  * reserves for the primary. So the changes to each node are computed once for each role, and scoring a pair
  * takes only a few additions and square roots. Identical nodes get scores that are equal to the last bit.
  */
-import { metrics, metricValues, nodeValue, weightedSum } from '../model/score.ts';
+import { metricAt, metricCount, metrics, metricValues, nodeValue, weightedSum } from '../model/score.ts';
 import {
   addPrimary,
   addSecondary,
@@ -23,7 +23,6 @@ import {
   undoTo,
 } from '../model/table.ts';
 
-const METRICS = metrics.length;
 const at = (name: string): number => metrics.findIndex((metric) => metric.name === name);
 /**
  * These three metrics depend on the memory that the secondary reserves for the primary, so they are computed
@@ -34,11 +33,6 @@ const RESERVED_CV = at('reserved_mem_cv');
 const RESERVED_TOTAL = at('reserved_mem_rtotal');
 const LOCATIONS = at('location_score');
 const PAIRS = metrics.findIndex((metric) => metric.kind === 'pairs');
-const weights = Float64Array.from(metrics, (metric) => metric.weight);
-/** The metrics that are standard deviations, except `reserved_mem_cv`, which is computed for each pair. */
-const deviations = metrics.flatMap(({ kind }, metric) =>
-  kind === 'cv' && metric !== RESERVED_CV ? [metric] : [],
-);
 const sums = metrics.flatMap(({ kind, of }, metric) =>
   kind === 'sum' && of === 'online' && metric !== N1_COUNT && metric !== RESERVED_TOTAL ? [metric] : [],
 );
@@ -48,6 +42,10 @@ export interface AllocationBase {
   readonly table: Table;
   readonly nodes: readonly number[];
   readonly online_count: number;
+  readonly metric_count: number;
+  readonly weights: Float64Array;
+  /** The metrics that are standard deviations, except `reserved_mem_cv`, which is computed for each pair. */
+  readonly deviations: readonly number[];
   /**
    * For each metric: the mean over the online nodes (0 for metrics that are sums), the sum of the differences
    * from it, and the sum of their squares.
@@ -69,23 +67,26 @@ export interface AllocationBase {
 /** @param nodes The indexes of the nodes to score, in ascending order. */
 export function openBase(table: Table, nodes: readonly number[]): AllocationBase {
   const online = nodes.filter((node) => table.offline[node] === 0);
-  const values = new Float64Array(table.node_count * METRICS);
-  const centre = new Float64Array(METRICS);
-  const sum = new Float64Array(METRICS);
-  const square = new Float64Array(METRICS);
+  const metric_count = metricCount(table);
+  const weights = new Float64Array(metric_count).map((_, metric) => metricAt(metric).weight);
+  const values = new Float64Array(table.node_count * metric_count);
+  const centre = new Float64Array(metric_count);
+  const sum = new Float64Array(metric_count);
+  const square = new Float64Array(metric_count);
   for (const node of online) {
-    for (let metric = 0; metric < METRICS; metric++) {
-      if (metrics[metric]!.of === 'online') values[node * METRICS + metric] = nodeValue(table, metric, node);
+    for (let metric = 0; metric < metric_count; metric++) {
+      if (metricAt(metric).of === 'online')
+        values[node * metric_count + metric] = nodeValue(table, metric, node);
     }
   }
-  for (let metric = 0; metric < METRICS; metric++) {
-    const { kind, of } = metrics[metric]!;
+  for (let metric = 0; metric < metric_count; metric++) {
+    const { kind, of } = metricAt(metric);
     if (kind === 'pairs' || of === 'offline') continue;
     let total = 0;
-    for (const node of online) total += values[node * METRICS + metric]!;
+    for (const node of online) total += values[node * metric_count + metric]!;
     centre[metric] = kind === 'cv' ? total / Math.max(1, online.length) : 0;
     for (const node of online) {
-      const off = values[node * METRICS + metric]! - centre[metric]!;
+      const off = values[node * metric_count + metric]! - centre[metric]!;
       sum[metric]! += off;
       square[metric]! += off * off;
     }
@@ -93,14 +94,19 @@ export function openBase(table: Table, nodes: readonly number[]): AllocationBase
   let fixed = 0;
   for (const node of nodes) {
     if (table.offline[node] === 0) continue;
-    for (let metric = 0; metric < METRICS; metric++) {
-      if (metrics[metric]!.of === 'offline') fixed += weights[metric]! * nodeValue(table, metric, node);
+    for (let metric = 0; metric < metric_count; metric++) {
+      if (metricAt(metric).of === 'offline') fixed += weights[metric]! * nodeValue(table, metric, node);
     }
   }
   return {
     table,
     nodes,
     online_count: online.length,
+    metric_count,
+    weights,
+    deviations: [...weights.keys()].filter(
+      (metric) => metricAt(metric).kind === 'cv' && metric !== RESERVED_CV,
+    ),
     centre,
     sum,
     square,
@@ -141,21 +147,21 @@ interface Change {
 
 function changeOf(base: AllocationBase, node: number): Change {
   const { table, values, centre } = base;
-  const row = node * METRICS;
+  const row = node * base.metric_count;
   const change: Change = {
-    sum: new Float64Array(METRICS),
-    square: new Float64Array(METRICS),
+    sum: new Float64Array(base.metric_count),
+    square: new Float64Array(base.metric_count),
     total: 0,
     failing: nodeValue(table, N1_COUNT, node),
   };
-  for (const metric of deviations) {
+  for (const metric of base.deviations) {
     const before = values[row + metric]! - centre[metric]!;
     const after = nodeValue(table, metric, node) - centre[metric]!;
     change.sum[metric] = after - before;
     change.square[metric] = after * after - before * before;
   }
   for (const metric of sums) {
-    change.total += weights[metric]! * (nodeValue(table, metric, node) - values[row + metric]!);
+    change.total += base.weights[metric]! * (nodeValue(table, metric, node) - values[row + metric]!);
   }
   return change;
 }
@@ -166,7 +172,7 @@ function primaryChange(base: AllocationBase, node: number, demand: Demand): Chan
   addPrimary(table, node, demand, 0);
   const change = changeOf(base, node);
   undoTo(table, start);
-  change.total += weights[PAIRS]! * newPairs(base, node, demand);
+  change.total += base.weights[PAIRS]! * newPairs(base, node, demand);
   return change;
 }
 
@@ -205,8 +211,8 @@ function deviation(base: AllocationBase, metric: number, sum: number, square: nu
  */
 function untouched(base: AllocationBase): number {
   let score = base.fixed;
-  for (const metric of sums) score += weights[metric]! * base.sum[metric]!;
-  for (const count of base.pairs) if (count > 1) score += weights[PAIRS]! * (count - 1);
+  for (const metric of sums) score += base.weights[metric]! * base.sum[metric]!;
+  for (const count of base.pairs) if (count > 1) score += base.weights[PAIRS]! * (count - 1);
   return score;
 }
 
@@ -221,9 +227,9 @@ function reservedPart(
   reserved_square: number,
 ): number {
   return (
-    weights[N1_COUNT]! * (base.sum[N1_COUNT]! + failing) +
-    weights[RESERVED_TOTAL]! * (base.sum[RESERVED_TOTAL]! + reserved_sum) +
-    weights[RESERVED_CV]! * deviation(base, RESERVED_CV, reserved_sum, reserved_square)
+    base.weights[N1_COUNT]! * (base.sum[N1_COUNT]! + failing) +
+    base.weights[RESERVED_TOTAL]! * (base.sum[RESERVED_TOTAL]! + reserved_sum) +
+    base.weights[RESERVED_CV]! * deviation(base, RESERVED_CV, reserved_sum, reserved_square)
   );
 }
 
@@ -234,10 +240,10 @@ export function singleScores(base: AllocationBase, targets: readonly number[], d
   const constant = untouched(base);
   return Float64Array.from(targets, (node) => {
     const change = primaryChange(base, node, demand);
-    const failing = change.failing - base.values[node * METRICS + N1_COUNT]!;
+    const failing = change.failing - base.values[node * base.metric_count + N1_COUNT]!;
     let score = constant + change.total + reservedPart(base, failing, 0, 0);
-    for (const metric of deviations) {
-      score += weights[metric]! * deviation(base, metric, change.sum[metric]!, change.square[metric]!);
+    for (const metric of base.deviations) {
+      score += base.weights[metric]! * deviation(base, metric, change.sum[metric]!, change.square[metric]!);
     }
     return score;
   });
@@ -280,9 +286,11 @@ export function openPairs(
     changes.some(
       (change) => change !== undefined && (change.sum[metric] !== 0 || change.square[metric] !== 0),
     );
-  const shared = deviations.filter((metric) => changed(as_primary, metric) && changed(as_secondary, metric));
-  const by_secondary = deviations.filter((metric) => !changed(as_primary, metric));
-  const by_primary = deviations.filter(
+  const shared = base.deviations.filter(
+    (metric) => changed(as_primary, metric) && changed(as_secondary, metric),
+  );
+  const by_secondary = base.deviations.filter((metric) => !changed(as_primary, metric));
+  const by_primary = base.deviations.filter(
     (metric) => !shared.includes(metric) && !by_secondary.includes(metric),
   );
   const part = (changes: readonly (Change | undefined)[], which: readonly number[]): Float64Array => {
@@ -291,7 +299,7 @@ export function openPairs(
       if (change === undefined) continue;
       for (const metric of which) {
         parts[node]! +=
-          weights[metric]! * deviation(base, metric, change.sum[metric]!, change.square[metric]!);
+          base.weights[metric]! * deviation(base, metric, change.sum[metric]!, change.square[metric]!);
       }
       parts[node]! += change.total;
     }
@@ -320,10 +328,10 @@ export function pairScore(pairs: PairScores, primary: number, secondary: number)
     const metric = shared[index]!;
     const sum = p.sum[metric]! + s.sum[metric]!;
     const square = p.square[metric]! + s.square[metric]!;
-    score += weights[metric]! * deviation(base, metric, sum, square);
+    score += base.weights[metric]! * deviation(base, metric, sum, square);
   }
   if (pairs.any_locations && !pairs.demand.forthcoming) {
-    score += weights[LOCATIONS]! * commonLocations(base.table, primary, secondary);
+    score += base.weights[LOCATIONS]! * commonLocations(base.table, primary, secondary);
   }
   return score + reservedOfPair(pairs, p, primary, secondary);
 }
@@ -336,8 +344,8 @@ function reservedOfPair(pairs: PairScores, p: Change, primary: number, secondary
   const { base, demand } = pairs;
   const { table, values, centre } = base;
   const { state } = table;
-  const row = secondary * METRICS;
-  const failing_primary = p.failing - values[primary * METRICS + N1_COUNT]!;
+  const row = secondary * base.metric_count;
+  const failing_primary = p.failing - values[primary * base.metric_count + N1_COUNT]!;
   if (demand.forthcoming) return reservedPart(base, failing_primary, 0, 0);
   const at_node = secondary * STRIDE;
   const kept =
@@ -367,17 +375,17 @@ export function exactSingleScores(base: AllocationBase, demand: Demand): (node: 
   const { table, nodes } = base;
   const online = nodes.filter((node) => table.offline[node] === 0);
   const unchanged = metricValues(table, nodes);
-  const columns = metrics.map((_, metric) =>
-    Float64Array.from(online, (node) => base.values[node * METRICS + metric]!),
+  const columns = Array.from(base.weights, (_, metric) =>
+    Float64Array.from(online, (node) => base.values[node * base.metric_count + metric]!),
   );
   const place = new Map(online.map((node, index) => [node, index]));
-  const values = new Float64Array(METRICS);
+  const values = new Float64Array(base.metric_count);
   return (node) => {
     const index = place.get(node)!;
     const start = mark(table);
     addPrimary(table, node, demand, 0);
-    for (let metric = 0; metric < METRICS; metric++) {
-      const { kind, of } = metrics[metric]!;
+    for (let metric = 0; metric < base.metric_count; metric++) {
+      const { kind, of } = metricAt(metric);
       values[metric] = unchanged[metric]!;
       if (kind === 'pairs' || of === 'offline') continue;
       const column = columns[metric]!;
@@ -417,12 +425,12 @@ export function exactPairScore({ base, demand }: PairScores, primary: number, se
   addPrimary(table, primary, demand, commonLocations(table, primary, secondary));
   addSecondary(table, secondary, demand, primary);
   let score = 0;
-  for (let metric = 0; metric < METRICS; metric++) {
+  for (let metric = 0; metric < base.metric_count; metric++) {
     const value = updatedMetric(base, metric, [primary, secondary]);
-    score += weights[metric]! * value;
+    score += base.weights[metric]! * value;
   }
   undoTo(table, start);
-  return score + weights[PAIRS]! * newPairs(base, primary, demand);
+  return score + base.weights[PAIRS]! * newPairs(base, primary, demand);
 }
 
 /**
@@ -431,7 +439,7 @@ export function exactPairScore({ base, demand }: PairScores, primary: number, se
  */
 function updatedMetric(base: AllocationBase, metric: number, changed: readonly number[]): number {
   const { table, nodes, values } = base;
-  const { kind, of } = metrics[metric]!;
+  const { kind, of } = metricAt(metric);
   if (kind === 'pairs') {
     let beyond = 0;
     for (const count of base.pairs) if (count > 1) beyond += count - 1;
@@ -441,24 +449,25 @@ function updatedMetric(base: AllocationBase, metric: number, changed: readonly n
   let count = 0;
   for (const node of nodes) {
     if ((table.offline[node] === 1) !== (of === 'offline')) continue;
-    sum += of === 'offline' ? nodeValue(table, metric, node) : values[node * METRICS + metric]!;
+    sum += of === 'offline' ? nodeValue(table, metric, node) : values[node * base.metric_count + metric]!;
     count += 1;
   }
   if (of === 'offline') return sum;
   if (kind === 'sum') {
-    for (const node of changed) sum += nodeValue(table, metric, node) - values[node * METRICS + metric]!;
+    for (const node of changed)
+      sum += nodeValue(table, metric, node) - values[node * base.metric_count + metric]!;
     return sum;
   }
   const mean = sum / count;
   let variance = 0;
   for (const node of nodes) {
     if (table.offline[node] === 1) continue;
-    const off = values[node * METRICS + metric]! - mean;
+    const off = values[node * base.metric_count + metric]! - mean;
     variance += off * off;
   }
   variance /= count;
   for (const node of changed) {
-    const before = values[node * METRICS + metric]!;
+    const before = values[node * base.metric_count + metric]!;
     const after = nodeValue(table, metric, node);
     const by = after - before;
     const squares = count * (after * after - before * before) - 2 * sum * by - by * by;

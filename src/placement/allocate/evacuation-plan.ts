@@ -22,6 +22,7 @@ import {
 } from '../model/cluster.ts';
 import { FAILOVER, tryMove } from '../model/moves.ts';
 import { obstacleOn, obstacleText, whyNoStart } from '../model/obstacles.ts';
+import { whyNoPool } from '../model/pool-shortage.ts';
 import {
   addPrimary,
   buildTable,
@@ -194,6 +195,8 @@ function takeOver(
   if (refusal !== null) return `its secondary replica is on node ${name}, which ${refusal.text}`;
   if (to !== null && uuid !== to) return `its secondary replica is on node ${name}`;
   const wanted = { index, instance: cluster.instances[index]!, demand: table.demands[index]! };
+  const unusable = whyNoPool(table, secondary, wanted.demand);
+  if (unusable !== null) return `its secondary node ${name} ${unusable}`;
   const short = memoryRefusal(table, secondary, wanted);
   if (short !== null) return `${name}: ${short.text}`;
   const from = table.primary[index]!;

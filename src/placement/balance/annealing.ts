@@ -19,7 +19,7 @@ import {
   REPLACE_SECONDARY,
   tryMove,
 } from '../model/moves.ts';
-import { currentScore, enter, leave, metrics, openScore, type RunningScore } from '../model/score.ts';
+import { currentScore, enter, leave, metricCount, openScore, type RunningScore } from '../model/score.ts';
 import { FITS, forget, mark, type Table, undoTo } from '../model/table.ts';
 import { kindAllowed } from './move-kinds.ts';
 import type { MoveRules } from './search-state.ts';
@@ -80,7 +80,7 @@ export function anneal(table: Table, nodes: readonly number[], options: Annealin
     score: openScore(table, nodes),
     away: 0,
     current: 0,
-    saved: { sums: new Float64Array(metrics.length), squares: new Float64Array(metrics.length) },
+    saved: { sums: new Float64Array(metricCount(table)), squares: new Float64Array(metricCount(table)) },
     nodes: [],
     drawn: [],
     start: 0,

@@ -25,6 +25,7 @@ import {
 import {
   countPairs,
   deviation,
+  metricCount,
   metrics,
   pairsBeyondOne,
   rulePenalty,
@@ -223,7 +224,7 @@ const place_of_kind: { readonly [kind in MoveKind]: number } = {
 export function exactScore(search: MoveSearch): number {
   const { table, nodes, online } = search;
   const offline = nodes.length === online.length ? [] : nodes.filter((node) => table.offline[node] === 1);
-  const values = new Float64Array(metrics.length);
+  const values = new Float64Array(metricCount(table));
   for (const columns of [search.roles, search.copies]) {
     for (const same of columns.metrics) {
       const value = deviation(table, same[0]!, online);

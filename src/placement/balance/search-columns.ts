@@ -8,7 +8,9 @@
  * CPU, memory and network load metrics are equal. Values are scaled by weight / √nodes and stored relative to
  * their mean, so that a column adds √(squares - sums² / nodes) to the score.
  */
-import { metrics, nodeValue } from '../model/score.ts';
+
+import { sizeInFill } from '../model/pool-spaces.ts';
+import { metricAt, metrics, nodeValue, scoresPools } from '../model/score.ts';
 import type { Demand, Table } from '../model/table.ts';
 
 /**
@@ -52,7 +54,9 @@ const perCpu = (table: Table, node: number): number => 1 / (table.total_cpus[nod
 const perSpindle = (table: Table, node: number): number =>
   table.exclusive[node] === 1 ? 0 : 1 / table.high_spindles[node]!;
 const perDisk = (table: Table, node: number): number =>
-  table.exclusive[node] === 1 || table.total_disk[node] === 0 ? 0 : -1 / table.total_disk[node]!;
+  table.exclusive[node] === 1 || table.total_disk[node] === 0 || scoresPools(table)
+    ? 0
+    : -1 / table.total_disk[node]!;
 const each = (): number => 1;
 const real = (demand: Demand, amount: number): number => (demand.forthcoming ? 0 : amount);
 
@@ -101,6 +105,16 @@ const sources: readonly Source[] = [
   { metric: 9, part: 'copy', amount: (demand) => real(demand, demand.disk_load), unit: each },
 ];
 
+function poolSources(table: Table): readonly Source[] {
+  if (!scoresPools(table)) return [];
+  return table.pools.fills.map(({ total }, fill) => ({
+    metric: metrics.length + fill,
+    part: 'copy',
+    amount: (demand) => sizeInFill(table.pools, demand.pools, fill),
+    unit: (_, node) => (total[node] === 0 ? 0 : -1 / total[node]!),
+  }));
+}
+
 /**
  * Returns the spindles that a replica uses on exclusive storage, or 0 if the metric does not count spindles
  * there.
@@ -122,7 +136,7 @@ export function buildColumns(
   instances: readonly number[],
 ): Columns {
   const kept: { readonly source: Source; readonly metrics: number[] }[] = [];
-  for (const source of sources) {
+  for (const source of [...sources, ...poolSources(table)]) {
     if (source.part !== part) continue;
     const same = kept.find((column) => alike(table, column.source, source, nodes, instances));
     if (same === undefined) kept.push({ source, metrics: [source.metric] });
@@ -166,7 +180,7 @@ function spindleMetric(source: Source): boolean {
 }
 
 function scaleOf(columns: Columns, column: number, node_count: number): number {
-  const weight = columns.metrics[column]!.reduce((sum, metric) => sum + metrics[metric]!.weight, 0);
+  const weight = columns.metrics[column]!.reduce((sum, metric) => sum + metricAt(metric).weight, 0);
   return weight / Math.sqrt(node_count);
 }
 

@@ -25,6 +25,7 @@ import {
   hasSecondaryInHtools,
   type PlacementFailure,
   type PlacementInstance,
+  type PoolNeed,
   type Spec,
 } from '../model/cluster.ts';
 import { demandOf, mark, type Table, undoTo } from '../model/table.ts';
@@ -50,7 +51,15 @@ export interface CapacityRun {
   readonly failures: FailureCounts;
 }
 
+/** The storage pool of the hypothetical instances. The table must have been built with it. */
+export interface CapacityPool extends Omit<PoolNeed, 'size_mib'> {
+  readonly is_local: boolean;
+  /** The free space of a shared pool, if it is known. */
+  readonly shared_free_mib?: number;
+}
+
 export interface CapacityOptions extends AllocationOptions {
+  readonly pool?: CapacityPool | undefined;
   readonly template: DiskTemplate;
   readonly spindle_use: number;
   readonly candidates: Candidates;
@@ -96,12 +105,13 @@ export function capacityCandidates(
   table: Table,
   template: DiskTemplate,
   mayUse: (group: number) => boolean,
+  has_secondary = hasSecondaryInHtools(template),
 ): Candidates {
   const { nodes } = table.cluster;
   const online = nodes.flatMap(({ group }, node) =>
     table.offline[node] === 0 && mayUse(group) ? [node] : [],
   );
-  if (!hasSecondaryInHtools(template)) return { primaries: online, secondariesOf: null };
+  if (!has_secondary) return { primaries: online, secondariesOf: null };
   const secondaries = new Map(
     online.map((node) => {
       const mates = online.filter((other) => nodes[other]!.group === nodes[node]!.group);
@@ -113,13 +123,14 @@ export function capacityCandidates(
 }
 
 /** Returns a hypothetical instance of the given size, which can be placed any number of times. */
-function wantedOf(size: InstanceSize, { template, spindle_use }: CapacityOptions): Wanted {
+function wantedOf(size: InstanceSize, { template, spindle_use, pool }: CapacityOptions): Wanted {
   const instance: PlacementInstance = {
     name: 'new',
     uuid: 'new',
     memory_mib: size.memory_mib,
     disk_mib: size.disk_mib,
     disks: [{ size_mib: size.disk_mib, spindles: size.spindles }],
+    ...(pool && { pools: [{ ...pool, size_mib: size.disk_mib }], local_disk: pool.is_local }),
     vcpus: size.vcpus,
     status: 'running',
     auto_balance: true,
@@ -169,7 +180,7 @@ const least_long_run = 20;
 function fillUp(placing: Placing, wanted: Wanted, options: CapacityOptions, most: number | null): Filling {
   const trail = openTrail(placing, wanted);
   const unchecked = { ...options, capacity_checks: false };
-  if (!options.capacity_checks || hasSecondaryInHtools(wanted.instance.template)) {
+  if (!options.capacity_checks || options.candidates.secondariesOf !== null) {
     return { failures: extend(trail, unchecked, most), solutions: trail.solutions };
   }
   let limit = most;

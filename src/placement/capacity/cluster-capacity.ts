@@ -10,6 +10,7 @@ import { isRedundant, openRedundancy, type RedundancyOptions } from '../redundan
 import { type Residents, readResidents } from '../redundancy/residents.ts';
 import {
   type CapacityOptions,
+  type CapacityPool,
   type CapacityRun,
   capacityCandidates,
   fillStandard,
@@ -21,6 +22,9 @@ import {
 export interface CapacityRequest {
   /** If null, the first disk template that the cluster's instance policy allows is used. */
   readonly template?: DiskTemplate | null;
+  readonly pool?: CapacityPool | undefined;
+  /** Whether each instance needs two nodes. By default, this is decided as in the htools. */
+  readonly has_secondary?: boolean;
   /** If null, the standard spindle use of the instance policy is used. */
   readonly spindle_use?: number | null;
   /** If null, the standard size of the instance policy is used. */
@@ -94,7 +98,8 @@ export function measureCapacity(table: Table, request: CapacityRequest): Cluster
   const options: CapacityOptions = {
     template,
     spindle_use: request.spindle_use ?? policy.std.spindle_use,
-    candidates: capacityCandidates(table, template, mayUse),
+    pool: request.pool,
+    candidates: capacityCandidates(table, template, mayUse, request.has_secondary),
     limit: request.limit ?? null,
     force: false,
     capacity_checks: request.capacity_checks !== false,

@@ -4,7 +4,8 @@
  * the instances that would fit nowhere if the node failed.
  */
 
-import type { AllocPolicy, DiskTemplate, PlacementCluster } from '../model/cluster.ts';
+import { type AllocPolicy, type DiskTemplate, mirrorKind, type PlacementCluster } from '../model/cluster.ts';
+import { nodePool } from '../model/pool-spaces.ts';
 import { buildTable, type Table } from '../model/table.ts';
 import type { PlacementView } from '../placement-ask.ts';
 import { describeLoss, everyLoss, type LostTogether, lostTogether } from '../redundancy/loss.ts';
@@ -13,12 +14,13 @@ import { openRedundancy } from '../redundancy/redundancy.ts';
 import type { Loss, Redundancy } from '../redundancy/redundancy-model.ts';
 import { readResidents } from '../redundancy/residents.ts';
 import { soundRules } from '../rules/table-rules.ts';
-import { type InstanceSize, type PlacedSize, sizeOf } from './capacity.ts';
+import { type CapacityPool, type InstanceSize, type PlacedSize, sizeOf } from './capacity.ts';
 import { measureCapacity } from './cluster-capacity.ts';
 
 export interface ReportAsk {
   /** The disk template of the hypothetical new instances. */
   readonly template: DiskTemplate;
+  readonly pool?: CapacityPool | undefined;
   /** The UUIDs of nodes that fail together. If the list is not empty, only this failure is examined. */
   readonly lost: readonly string[];
   /** The kinds of failure to examine if `lost` is empty. */
@@ -36,7 +38,7 @@ export interface GroupReport {
   readonly name: string;
   readonly alloc_policy: AllocPolicy;
   readonly nodes: number;
-  /** The number of the group's nodes that accept instances. */
+  /** The number of the group's nodes that accept instances and can use the storage pool. */
   readonly usable: number;
   readonly standard: SizeCount;
   /** How many instances fit at decreasing sizes, with the largest size first. */
@@ -77,12 +79,12 @@ export interface ClusterReport {
 export function reportCluster({ cluster, refusals }: PlacementView, ask: ReportAsk): ClusterReport {
   const groups = ask.losses_only
     ? []
-    : cluster.groups.map((_, group) => reportGroup(cluster, refusals, group, ask.template));
+    : cluster.groups.map((_, group) => reportGroup(cluster, refusals, group, ask));
   return { template: ask.template, groups, ...losses(cluster, ask) };
 }
 
-function tableOf(cluster: PlacementCluster): Table {
-  return buildTable(cluster, { rules: soundRules(cluster) });
+function tableOf(cluster: PlacementCluster, pool?: CapacityPool): Table {
+  return buildTable(cluster, { rules: soundRules(cluster), pools: pool ? [{ ...pool, size_mib: 0 }] : [] });
 }
 
 function losses(cluster: PlacementCluster, ask: ReportAsk): Pick<ClusterReport, 'losses' | 'borne'> {
@@ -129,20 +131,27 @@ function reportGroup(
   cluster: PlacementCluster,
   refusals: PlacementView['refusals'],
   group: number,
-  template: DiskTemplate,
+  { template, pool }: ReportAsk,
 ): GroupReport {
   const { name, alloc_policy, policy } = cluster.groups[group]!;
   const own = ofGroup(cluster, group);
-  const usable = cluster.nodes.filter((node, at) => node.group === group && refusals[at] === null).length;
+  const accepting = [...cluster.nodes.keys()].filter(
+    (at) => cluster.nodes[at]!.group === group && refusals[at] === null,
+  );
+  const usable = accepting.filter((at) => !pool || !nodePool(cluster, at, pool)?.unusable).length;
   const standard = sizeOf(policy.std);
   const empty = { standard: { size: standard, count: 0 }, tiered: [] };
   const report = { name, alloc_policy, nodes: own.nodes.length, usable };
-  if (usable === 0) return { ...report, ...empty, stopped: 'no node in the group accepts instances' };
+  if (accepting.length === 0)
+    return { ...report, ...empty, stopped: 'no node in the group accepts instances' };
+  if (usable === 0) return { ...report, ...empty, stopped: 'no node in the group can use the storage pool' };
   if (alloc_policy === 'unallocable') return { ...report, ...empty, stopped: 'the group is unallocable' };
   // A group with one usable node can never survive its failure, so N+1 is not checked for it.
   const alone = usable === 1;
-  const measured = measureCapacity(tableOf(own), {
+  const measured = measureCapacity(tableOf(own, pool), {
     template,
+    pool,
+    ...(accepting.length > 1 && { has_secondary: mirrorKind[template] === 'internal' }),
     capacity_checks: !alone,
     accept_existing: alone,
     only_online: true,
@@ -155,10 +164,22 @@ function reportGroup(
       : null;
   return {
     ...report,
-    standard: { size: standard, count: measured.standard.placed.length },
-    tiered: counted(measured.tiered.placed),
+    standard: { size: standard, count: fitting(measured.standard.placed, pool).length },
+    tiered: counted(fitting(measured.tiered.placed, pool)),
     stopped,
   };
+}
+
+/**
+ * Leaves out the instances for which a shared pool has no space. The table counts only the nodes' own space.
+ */
+function fitting(placed: readonly PlacedSize[], pool: CapacityPool | undefined): readonly PlacedSize[] {
+  let free_mib = pool?.shared_free_mib ?? Number.POSITIVE_INFINITY;
+  return placed.filter(({ size }) => {
+    if (size.disk_mib > free_mib) return false;
+    free_mib -= size.disk_mib;
+    return true;
+  });
 }
 
 function ofGroup(cluster: PlacementCluster, group: number): PlacementCluster {

@@ -85,8 +85,11 @@ export interface PlacementNode {
   readonly free_memory_mib: number;
   readonly total_disk_mib: number;
   readonly free_disk_mib: number;
-  /** The reason why the node has no disk space at all, for messages. Skein only. */
-  readonly disk_problem?: string;
+  /**
+   * The local storage pools that the node has measured, and all pools that it cannot use. Any other pool is
+   * assumed to have enough space. The disk figures above limit only instances without `pools`. Skein only.
+   */
+  readonly pools?: readonly NodePool[];
   readonly total_cpus: number;
   readonly node_cpus: number;
   /**
@@ -125,6 +128,25 @@ export interface PlacementNode {
    * Empty if they are unknown. Skein only.
    */
   readonly failure_domains: readonly string[];
+}
+
+export interface NodePool {
+  readonly name: string;
+  /** Pools of one node with the same value share their free space. It is not empty. */
+  readonly space: string;
+  readonly total_mib: number;
+  readonly free_mib: number;
+  /** Why the node cannot use the pool, worded to follow the node's name. */
+  readonly unusable?: string;
+}
+
+/** The total size of an instance's disks in one storage pool. */
+export interface PoolNeed {
+  /** The pool's name. With `by_group`, it is a key that identifies that choice of pools. */
+  readonly pool: string;
+  readonly size_mib: number;
+  /** The name of the pool by the UUID of the group, for new disks whose pool depends on the node's group. */
+  readonly by_group?: Readonly<Record<string, string>>;
 }
 
 /** The huge pages of one size, and where they are mounted. */
@@ -186,6 +208,8 @@ export interface PlacementInstance {
   readonly disk_mib: number;
   /** The individual disks. If the source gives only the total, this is one disk of that size. */
   readonly disks: readonly PlacementDisk[];
+  /** What the disks need in each storage pool, on each of the instance's nodes. Never empty. Skein only. */
+  readonly pools?: readonly PoolNeed[];
   readonly vcpus: number;
   readonly status: RunStatus;
   readonly auto_balance: boolean;

@@ -69,6 +69,24 @@ export const metrics: readonly Metric[] = [
   { name: 'reserved_mem_rtotal', weight: 0.25, kind: 'sum', of: 'online' },
 ];
 
+/** It has the weight of `free_disk_cv` and `free_disk_cv_forth` together, which it replaces. */
+const pool_metric: Metric = { name: 'free_pool_cv', weight: 1, kind: 'cv', of: 'online' };
+
+/**
+ * Whether each storage pool has its own metric. One pool alone is scored as the htools score a node's disk.
+ */
+export const scoresPools = ({ pools }: Table): boolean => pools.fills.length > 1;
+
+/** Returns the number of a table's metrics. Those of its storage pools follow the {@link metrics}. */
+export const metricCount = (table: Table): number =>
+  metrics.length + (scoresPools(table) ? table.pools.fills.length : 0);
+
+export const metricAt = (metric: number): Metric =>
+  metric < metrics.length ? metrics[metric]! : pool_metric;
+
+const metricsOf = (table: Table): readonly Metric[] =>
+  scoresPools(table) ? [...metrics, ...table.pools.fills.map(() => pool_metric)] : metrics;
+
 /** Returns the value of a metric for one node. The `pairs` metric has no value per node, and gives 0. */
 export function nodeValue(table: Table, metric: number, node: number): number {
   const { state } = table;
@@ -111,9 +129,20 @@ export function nodeValue(table: Table, metric: number, node: number): number {
       return state[at + FORTH_INSTANCE_SPINDLES]! / table.high_spindles[node]!;
     case 17:
       return state[at + LOCATION_SCORE]!;
-    default:
+    case 18:
       return 0;
+    default:
+      return poolShare(table, metric - metrics.length, node);
   }
+}
+
+/**
+ * Returns the fraction of a pool that is free. A node without it counts as average, so it adds no imbalance.
+ */
+function poolShare({ pools, cluster }: Table, fill: number, node: number): number {
+  const { total, mean_free } = pools.fills[fill]!;
+  if (total[node] === 0) return mean_free[cluster.nodes[node]!.group]!;
+  return pools.fill_free[node * pools.fills.length + fill]! / total[node]!;
 }
 
 /**
@@ -122,6 +151,7 @@ export function nodeValue(table: Table, metric: number, node: number): number {
  */
 function diskShare(table: Table, node: number, free_disk: number, free_spindles: number): number {
   const exclusive = table.exclusive[node] === 1;
+  if (!exclusive && scoresPools(table)) return 1;
   const total = exclusive ? table.total_spindles[node]! : table.total_disk[node]!;
   return total === 0 ? 1 : (exclusive ? free_spindles : free_disk) / total;
 }
@@ -134,7 +164,7 @@ export function metricValues(table: Table, nodes: readonly number[]): Float64Arr
   const online = nodes.filter((node) => table.offline[node] === 0);
   if (online.length === 0) return new Float64Array(0);
   const offline = nodes.filter((node) => table.offline[node] === 1);
-  return Float64Array.from(metrics, ({ kind, of }, metric) => {
+  return Float64Array.from(metricsOf(table), ({ kind, of }, metric) => {
     if (kind === 'pairs') return pairsBeyondOne(countPairs(table, online));
     const counted = of === 'online' ? online : offline;
     return kind === 'cv' ? deviation(table, metric, counted) : total(table, metric, counted);
@@ -193,7 +223,7 @@ export function pairsBeyondOne(pairs: Int32Array): number {
 /** The score that metric values add up to. */
 export function weightedSum(values: ArrayLike<number>): number {
   let score = 0;
-  for (let metric = 0; metric < values.length; metric++) score += values[metric]! * metrics[metric]!.weight;
+  for (let metric = 0; metric < values.length; metric++) score += values[metric]! * metricAt(metric).weight;
   return score;
 }
 
@@ -255,15 +285,15 @@ export interface RunningScore {
  */
 export function openScore(table: Table, nodes: readonly number[]): RunningScore {
   const online = nodes.filter((node) => table.offline[node] === 0);
-  const centre = Float64Array.from(metrics, ({ kind }, metric) =>
+  const centre = Float64Array.from(metricsOf(table), ({ kind }, metric) =>
     kind === 'cv' && online.length > 0 ? total(table, metric, online) / online.length : 0,
   );
   const score: RunningScore = {
     nodes,
     online_count: online.length,
     centre,
-    sums: new Float64Array(metrics.length),
-    squares: new Float64Array(metrics.length),
+    sums: new Float64Array(centre.length),
+    squares: new Float64Array(centre.length),
     pairs: countPairs(table, []),
     rules: table.rules,
   };
@@ -283,8 +313,8 @@ export function enter(score: RunningScore, table: Table, node: number): void {
 
 function contribute(score: RunningScore, table: Table, node: number, by: number): void {
   const online = table.offline[node] === 0;
-  for (let metric = 0; metric < metrics.length; metric++) {
-    const { kind, of } = metrics[metric]!;
+  for (let metric = 0; metric < score.sums.length; metric++) {
+    const { kind, of } = metricAt(metric);
     if ((of === 'online') !== online || kind === 'pairs') continue;
     const value = nodeValue(table, metric, node) - score.centre[metric]!;
     score.sums[metric]! += by * value;
@@ -298,8 +328,8 @@ export function currentScore(score: RunningScore): number {
   const { online_count, sums, squares, rules } = score;
   let sum = rules === null ? 0 : rules.penalty;
   if (online_count === 0) return sum;
-  for (let metric = 0; metric < metrics.length; metric++) {
-    const { kind, weight } = metrics[metric]!;
+  for (let metric = 0; metric < score.sums.length; metric++) {
+    const { kind, weight } = metricAt(metric);
     if (kind === 'sum') {
       sum += weight * sums[metric]!;
     } else if (kind === 'cv') {

@@ -27,8 +27,10 @@ import {
   type PlacementCluster,
   type PlacementFailure,
   type PlacementInstance,
+  type PoolNeed,
   takesNodeDisk,
 } from './cluster.ts';
+import { buildPoolSpaces, clonePoolSpaces, leastLeft, type PoolSpaces, takeSpace } from './pool-spaces.ts';
 import { type ClusterTags, readTags } from './tags.ts';
 
 /**
@@ -103,6 +105,8 @@ export interface Demand {
   readonly memory: number;
   /** The disk space that it needs on each of its nodes, if `local` is true. */
   readonly disk: number;
+  /** What it needs in each storage pool. If null, `disk` is compared with the node's one disk figure. */
+  readonly pools: readonly PoolNeed[] | null;
   readonly vcpus: number;
   readonly spindle_use: number;
   /** The total spindles of its disks, or -1 if they are unknown. */
@@ -158,6 +162,8 @@ export interface Table {
   readonly demands: readonly Demand[];
   // The figures of each node that change when instances move, at `node * STRIDE + offset`.
   readonly state: Float64Array;
+  /** The storage pools. If local pools are in use, a node's disk figures are the sums over them. */
+  readonly pools: PoolSpaces;
   /**
    * The memory that `node` reserves for the primary instances of `other`, at index `node × nodes + other`.
    */
@@ -186,6 +192,8 @@ export interface TableOptions {
   readonly exclusion_tags?: readonly string[];
   /** Instances that are on no node yet; in the table they come after the cluster's own. */
   readonly waiting?: readonly PlacementInstance[];
+  /** The storage pools of hypothetical instances that will be added. */
+  readonly pools?: readonly PoolNeed[];
   /** The indexes of nodes to treat as offline. */
   readonly offline?: ReadonlySet<number>;
   /**
@@ -213,6 +221,19 @@ export function buildTable(cluster: PlacementCluster, options: TableOptions = {}
   const flag = (of: (node: PlacementCluster['nodes'][number], at: number) => boolean): Uint8Array =>
     Uint8Array.from(nodes, (node, at) => (of(node, at) ? 1 : 0));
   const min_disk = options.min_disk ?? 0;
+  const used = new Map(options.pools?.map((need) => [need.pool, need]));
+  const demands = instances.map((instance, at) => {
+    const demand = demandOf(instance, tags.exclusion[at] ?? none, tags.desired[at] ?? none);
+    if (demand.pools !== null)
+      for (const need of demand.pools) if (!used.has(need.pool)) used.set(need.pool, need);
+    return demand;
+  });
+  const pools = buildPoolSpaces(cluster, used.values());
+  const total_disk = figure((node, at) =>
+    pools.fills.length === 0
+      ? node.total_disk_mib
+      : pools.fills.reduce((sum, { total }) => sum + total[at]!, 0),
+  );
   const table: Table = {
     cluster,
     tags,
@@ -220,8 +241,8 @@ export function buildTable(cluster: PlacementCluster, options: TableOptions = {}
     total_memory: figure((node) => node.total_memory_mib),
     usable_memory: new Float64Array(nodes.length),
     missing_memory: new Float64Array(nodes.length),
-    total_disk: figure((node) => node.total_disk_mib),
-    low_disk: figure((node) => Math.floor(min_disk * node.total_disk_mib)),
+    total_disk,
+    low_disk: total_disk.map((total) => Math.floor(min_disk * total)),
     total_cpus: figure((node) => node.total_cpus),
     cpu_speed: figure((node) => node.cpu_speed),
     vcpu_ratio: figure((node) => options.max_cpu ?? policyOf(node.group).vcpu_ratio),
@@ -231,9 +252,8 @@ export function buildTable(cluster: PlacementCluster, options: TableOptions = {}
       (node, at) => node.offline || node.drained || !node.vm_capable || (options.offline?.has(at) ?? false),
     ),
     exclusive: flag((node) => node.exclusive_storage),
-    demands: instances.map((instance, at) =>
-      demandOf(instance, tags.exclusion[at] ?? none, tags.desired[at] ?? none),
-    ),
+    demands,
+    pools,
     state: new Float64Array(nodes.length * STRIDE),
     peers: new Float64Array(nodes.length * nodes.length),
     tag_counts: new Int32Array(nodes.length * tags.exclusion_names.length),
@@ -252,6 +272,7 @@ export function cloneTable(table: Table): Table {
   return {
     ...table,
     state: table.state.slice(),
+    pools: clonePoolSpaces(table.pools),
     peers: table.peers.slice(),
     tag_counts: table.tag_counts.slice(),
     real_tag_counts: table.real_tag_counts.slice(),
@@ -268,6 +289,9 @@ export function cloneTable(table: Table): Table {
  */
 export function copyTable(from: Table, to: Table): void {
   to.state.set(from.state);
+  to.pools.free.set(from.pools.free);
+  to.pools.forth_free.set(from.pools.forth_free);
+  to.pools.fill_free.set(from.pools.fill_free);
   to.peers.set(from.peers);
   to.tag_counts.set(from.tag_counts);
   to.real_tag_counts.set(from.real_tag_counts);
@@ -308,6 +332,7 @@ function newDemand(
   return {
     memory: instance.memory_mib,
     disk: instance.disk_mib,
+    pools: instance.pools ?? null,
     vcpus: instance.vcpus,
     spindle_use: instance.spindle_use,
     spindles: instance.disks.some((disk) => disk.spindles === null)
@@ -339,13 +364,15 @@ function newDemand(
  */
 function fill(table: Table, policyOf: (group: number) => InstancePolicy): void {
   const { cluster, state, demands } = table;
+  const { fills, fill_free } = table.pools;
   for (const [node, figures] of cluster.nodes.entries()) {
     const at = node * STRIDE;
-    state[at + FREE_DISK] = figures.free_disk_mib;
+    const in_pools = fills.reduce((sum, _, each) => sum + fill_free[node * fills.length + each]!, 0);
+    state[at + FREE_DISK] = fills.length === 0 ? figures.free_disk_mib : in_pools;
     state[at + USED_CPUS] = figures.node_cpus;
     state[at + FREE_SPINDLES] = figures.free_spindles;
     state[at + FORTH_FREE_MEMORY] = figures.free_memory_mib;
-    state[at + FORTH_FREE_DISK] = figures.free_disk_mib;
+    state[at + FORTH_FREE_DISK] = state[at + FREE_DISK]!;
     state[at + FORTH_USED_CPUS] = figures.node_cpus;
     state[at + FORTH_FREE_SPINDLES] = figures.free_spindles;
   }
@@ -388,6 +415,7 @@ function foundPrimary(table: Table, node: number, demand: Demand, common: number
     countPrimary(table, node, demand, common, 1);
   } else {
     if (demand.local) state[at + FORTH_FREE_DISK]! -= demand.disk;
+    takeSpace(table.pools, node, demand, 1);
     takeForthSpindles(table, node, demand);
   }
   countTags(table, node, demand, 1);
@@ -408,6 +436,7 @@ function foundSecondary(table: Table, node: number, demand: Demand, primary: num
     if (demand.reserves_memory) table.peers[node * table.node_count + primary]! += demand.memory;
   } else {
     if (demand.local) state[at + FORTH_FREE_DISK]! -= demand.disk;
+    takeSpace(table.pools, node, demand, 1);
     takeForthSpindles(table, node, demand);
   }
   if (demand.local && table.exclusive[node] === 0) {
@@ -419,6 +448,33 @@ function foundSecondary(table: Table, node: number, demand: Demand, primary: num
 /** Returns the node's memory that is neither allocated to an instance nor counted as missing. */
 export function unallocatedMemory(table: Table, node: number): number {
   return table.usable_memory[node]! - table.state[node * STRIDE + INSTANCE_MEMORY]!;
+}
+
+/**
+ * Returns the disk space that the node would have left with the instance, in the tightest of its pools. It is
+ * negative infinity if the node cannot use one of them.
+ * @param forth Whether the space of forthcoming instances counts as used.
+ */
+export function diskLeft({ pools, state }: Table, node: number, demand: Demand, forth: boolean): number {
+  if (demand.pools !== null)
+    return leastLeft(pools, forth ? pools.forth_free : pools.free, node, demand.pools, 1);
+  return state[node * STRIDE + (forth ? FORTH_FREE_DISK : FREE_DISK)]! - (demand.local ? demand.disk : 0);
+}
+
+/** Like {@link diskLeft}, for an instance whose disks are already on the node. */
+export function diskFree({ pools, state }: Table, node: number, demand: Demand): number {
+  if (demand.pools !== null) return leastLeft(pools, pools.free, node, demand.pools, 0);
+  return state[node * STRIDE + FREE_DISK]!;
+}
+
+function poolFailure(table: Table, node: number, demand: Demand): number {
+  return diskFree(table, node, demand) === Number.NEGATIVE_INFINITY ? NO_DISK : FITS;
+}
+
+/** Whether the instance would leave less free than `min_disk`, which applies to all pools together. */
+function leavesLowDisk(table: Table, node: number, demand: Demand, figure: number): boolean {
+  const low = table.low_disk[node]!;
+  return low > 0 && table.state[node * STRIDE + figure]! - demand.disk < low;
 }
 
 /** Returns the number of locations that two nodes share, or 0 if there is no secondary. */
@@ -452,14 +508,16 @@ export function mayMigrate(table: Table, source: number, target: number): boolea
  * can.
  */
 export function primaryFailure(table: Table, node: number, demand: Demand, force: boolean): number {
-  if (demand.forthcoming) return force ? FITS : forthPrimaryFailure(table, node, demand);
+  if (!demand.local && poolFailure(table, node, demand) !== FITS) return NO_DISK;
+  if (demand.forthcoming)
+    return force ? poolFailure(table, node, demand) : forthPrimaryFailure(table, node, demand);
   const { state } = table;
   const at = node * STRIDE;
   const unallocated = unallocatedMemory(table, node) - (demand.uses_memory ? demand.memory : 0);
   if (unallocated <= 0) return NO_MEMORY;
   if (demand.local) {
-    const disk = state[at + FREE_DISK]! - demand.disk;
-    if (disk <= 0 || (!force && disk < table.low_disk[node]!)) return NO_DISK;
+    const disk = diskLeft(table, node, demand, false);
+    if (disk <= 0 || (!force && leavesLowDisk(table, node, demand, FREE_DISK))) return NO_DISK;
     if (table.exclusive[node] === 1) {
       if (spindlesAfterAdding(state[at + FREE_SPINDLES]!, demand) < 0) return NO_SPINDLES;
     } else if (!force && state[at + INSTANCE_SPINDLES]! + demand.spindle_use > table.high_spindles[node]!) {
@@ -480,8 +538,8 @@ function forthPrimaryFailure(table: Table, node: number, demand: Demand): number
   const at = node * STRIDE;
   if (state[at + FORTH_FREE_MEMORY]! - demand.memory <= 0) return NO_MEMORY;
   if (demand.local) {
-    const disk = state[at + FORTH_FREE_DISK]! - demand.disk;
-    if (disk <= 0 || disk < table.low_disk[node]!) return NO_DISK;
+    const disk = diskLeft(table, node, demand, true);
+    if (disk <= 0 || leavesLowDisk(table, node, demand, FORTH_FREE_DISK)) return NO_DISK;
     if (table.exclusive[node] === 1) {
       if (spindlesAfterAdding(state[at + FORTH_FREE_SPINDLES]!, demand) < 0) return NO_SPINDLES;
     } else if (state[at + FORTH_INSTANCE_SPINDLES]! + demand.spindle_use > table.high_spindles[node]!) {
@@ -513,13 +571,16 @@ export function secondaryFailure(
   force: boolean,
   ignore_disks = false,
 ): number {
-  if (demand.forthcoming) return force ? FITS : forthSecondaryFailure(table, node, demand);
+  if (demand.forthcoming) {
+    if (!force) return forthSecondaryFailure(table, node, demand);
+    return ignore_disks ? FITS : poolFailure(table, node, demand);
+  }
   if (!demand.mirrored) return NO_DISK;
   const { state } = table;
   const at = node * STRIDE;
-  const disk = state[at + FREE_DISK]! - demand.disk;
+  const disk = diskLeft(table, node, demand, false);
   if (!ignore_disks && disk <= 0) return NO_DISK;
-  if (!force && disk < table.low_disk[node]!) return NO_DISK;
+  if (!force && (disk < 0 || leavesLowDisk(table, node, demand, FREE_DISK))) return NO_DISK;
   const exclusive = table.exclusive[node] === 1;
   if (exclusive && spindlesAfterAdding(state[at + FREE_SPINDLES]!, demand) < 0) return NO_SPINDLES;
   if (force) return FITS;
@@ -538,8 +599,8 @@ function forthSecondaryFailure(table: Table, node: number, demand: Demand): numb
   if (!demand.mirrored) return NO_DISK;
   const { state } = table;
   const at = node * STRIDE;
-  const disk = state[at + FORTH_FREE_DISK]! - demand.disk;
-  if (disk <= 0 || disk < table.low_disk[node]!) return NO_DISK;
+  const disk = diskLeft(table, node, demand, true);
+  if (disk <= 0 || leavesLowDisk(table, node, demand, FORTH_FREE_DISK)) return NO_DISK;
   const exclusive = table.exclusive[node] === 1;
   if (exclusive && spindlesAfterAdding(state[at + FORTH_FREE_SPINDLES]!, demand) < 0) return NO_SPINDLES;
   const spindles = exclusive ? 0 : state[at + FORTH_INSTANCE_SPINDLES]! + demand.spindle_use;
@@ -562,6 +623,7 @@ function spindlesAfterAdding(free: number, demand: Demand): number {
  */
 export function addPrimary(table: Table, node: number, demand: Demand, common: number): void {
   note(table, ADDED_PRIMARY, node, demand, -1);
+  takeSpace(table.pools, node, demand, 1);
   const { state } = table;
   const at = node * STRIDE;
   if (!demand.forthcoming) {
@@ -584,6 +646,7 @@ export function addPrimary(table: Table, node: number, demand: Demand, common: n
  */
 export function removePrimary(table: Table, node: number, demand: Demand, common: number): void {
   note(table, REMOVED_PRIMARY, node, demand, -1);
+  takeSpace(table.pools, node, demand, -1);
   const { state } = table;
   const at = node * STRIDE;
   if (!demand.forthcoming) {
@@ -606,6 +669,7 @@ export function removePrimary(table: Table, node: number, demand: Demand, common
  */
 export function addSecondary(table: Table, node: number, demand: Demand, primary: number): void {
   note(table, ADDED_SECONDARY, node, demand, primary);
+  takeSpace(table.pools, node, demand, 1);
   const { state } = table;
   const at = node * STRIDE;
   if (!demand.forthcoming) {
@@ -628,6 +692,7 @@ export function addSecondary(table: Table, node: number, demand: Demand, primary
  */
 export function removeSecondary(table: Table, node: number, demand: Demand, primary: number): void {
   note(table, REMOVED_SECONDARY, node, demand, primary);
+  takeSpace(table.pools, node, demand, -1);
   const { state } = table;
   const at = node * STRIDE;
   if (!demand.forthcoming) {
@@ -849,6 +914,8 @@ export function undoTo(table: Table, to: number): void {
       continue;
     }
     const primary = journal.primaries[entry]!;
+    const was_added = kind === ADDED_PRIMARY || kind === ADDED_SECONDARY;
+    takeSpace(table.pools, node, journal.demands[entry]!, was_added ? -1 : 1);
     if (kind === ADDED_PRIMARY) countTags(table, node, journal.demands[entry]!, -1);
     if (kind === REMOVED_PRIMARY) countTags(table, node, journal.demands[entry]!, 1);
     const at = node * STRIDE;

@@ -8,8 +8,9 @@
  * together, some node always accepts.
  */
 
-import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
+import { diskFree, FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
 import { mayRestart } from '../rules/table-rules.ts';
+import { addPoolLoad, leastOverSpaces, type PoolLoad } from './pool-loads.ts';
 import type { Redundancy } from './redundancy-model.ts';
 import { allowedOn, RECREATED, type Resident, TAKES_OVER } from './residents.ts';
 
@@ -42,6 +43,7 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
   if (taken_over === null) return false;
 
   let [memory, largest, disk, largest_disk] = [0, 0, 0, 0];
+  const pools: PoolLoad[] = [];
   let any = false;
   const ruled: (readonly [Resident, number])[] = [];
   for (const node of gone) {
@@ -50,6 +52,7 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
       if (rescue === TAKES_OVER) continue;
       if (instance.obstacles !== undefined) return false;
       any = true;
+      if (demand.pools !== null) addPoolLoad(pools, table.pools, demand.pools);
       if (demand.uses_memory) {
         memory += demand.memory;
         largest = Math.max(largest, demand.memory);
@@ -57,7 +60,7 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
       if (rescue === RECREATED) {
         const taker = group.find((other) => takes(redundancy, other, gone));
         if (taker === undefined || !allowedOn(table, taker, instance)) return false;
-        if (demand.local) {
+        if (demand.local && demand.pools === null) {
           disk += demand.disk;
           largest_disk = Math.max(largest_disk, demand.disk);
         }
@@ -69,13 +72,14 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
 
   // `shareOf` returns how much a node must have received before it refuses, as a fraction of all the memory
   // or disk space to place. These fractions must add up to more than 1 for each resource.
-  const needed = disk === 0 ? 1 : 2;
+  const needed = (disk === 0 ? 1 : 2) + pools.filter(({ column }) => column.fill >= 0).length;
   const shareOf = (node: number): number => {
     const free = unallocatedMemory(table, node) - (taken_over.get(node) ?? 0) - largest;
     const free_disk = table.state[node * STRIDE + FREE_DISK]! - largest_disk;
     if (free <= 0 || (disk > 0 && free_disk <= 0)) return 0;
     const by_memory = memory === 0 ? needed + 1 : free / memory;
-    return disk === 0 ? by_memory : Math.min(by_memory, free_disk / disk);
+    const share = Math.min(by_memory, leastOverSpaces(table.pools, pools, node, 0, shareOfSpace));
+    return disk === 0 ? share : Math.min(share, free_disk / disk);
   };
   const enough = (allowed: (node: number) => boolean): 'yes' | 'no' | 'none-allowed' => {
     let shares = 0;
@@ -97,6 +101,17 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
   );
 }
 
+const shareOfSpace = (free: number, largest: number, total: number): number =>
+  free <= largest ? 0 : (free - largest) / total;
+
+/** Returns whether a mirrored instance could write on its secondary, and later resync to its primary node. */
+export function replicasHaveSpace(table: Table, primary: number, { demand, secondary }: Resident): boolean {
+  return (
+    diskFree(table, secondary, demand) > 0 &&
+    (table.offline[primary] === 1 || diskFree(table, primary, demand) > 0)
+  );
+}
+
 /**
  * Returns, by node, the memory that the mirrored instances need when they fail over to their secondaries.
  * Returns null if not all of them can.
@@ -105,19 +120,15 @@ function copiesTakeOver(redundancy: Redundancy, gone: readonly number[]): Readon
   const { table, residents } = redundancy;
   const needed = new Map<number, number>();
   for (const node of gone) {
-    let copies = false;
-    for (const { rescue, secondary, demand } of residents.on[node]!) {
+    for (const resident of residents.on[node]!) {
+      const { rescue, secondary, demand } = resident;
       if (rescue !== TAKES_OVER) continue;
-      copies = true;
+      if (!replicasHaveSpace(table, node, resident)) return null;
       needed.set(secondary, (needed.get(secondary) ?? 0) + (demand.uses_memory ? demand.memory : 0));
     }
-    if (copies && table.offline[node] === 0 && table.state[node * STRIDE + FREE_DISK]! <= 0) return null;
   }
   for (const [taker, memory] of needed) {
-    const has_capacity =
-      takes(redundancy, taker, gone) &&
-      unallocatedMemory(table, taker) - memory > 0 &&
-      table.state[taker * STRIDE + FREE_DISK]! > 0;
+    const has_capacity = takes(redundancy, taker, gone) && unallocatedMemory(table, taker) - memory > 0;
     if (!has_capacity) return null;
   }
   return needed;

@@ -134,7 +134,7 @@ function weightsOf({ table, residents }: Redundancy, nodes: readonly number[]): 
       nodes.reduce((total, node) => total + of(node), 0),
     );
   const all_memory = sum((node) => table.cluster.nodes[node]!.total_memory_mib);
-  const all_disk = sum((node) => table.cluster.nodes[node]!.total_disk_mib);
+  const all_disk = sum((node) => table.total_disk[node]!);
   return nodes.map((node, at) => {
     const { memory, disk } = loads[at]!;
     const room = Math.max(0, unallocatedMemory(table, node) - largest);

@@ -3,7 +3,8 @@
  * and how much capacity is missing.
  */
 import type { PlacementInstance } from '../model/cluster.ts';
-import { FREE_DISK, mayMigrate, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
+import { tightestPool, whyNoPool } from '../model/pool-shortage.ts';
+import { diskLeft, mayMigrate, type Table, unallocatedMemory } from '../model/table.ts';
 import { lossesOf } from './loss.ts';
 import { bears, playLoss } from './redundancy.ts';
 import type { Redundancy } from './redundancy-model.ts';
@@ -68,10 +69,17 @@ function homelessInstance(
     const text = `${instance.name} would lose both of its replicas`;
     return { instance, short_memory_mib: 0, short_disk_mib: 0, text };
   }
+  const nameOf = (node: number): string => table.cluster.nodes[node]!.name;
   const online = targets.filter((node) => table.offline[node] === 0);
+  const able = online.filter((node) => whyNoPool(table, node, demand) === null);
+  if (able.length === 0 && online.length > 0) {
+    const why = `${nameOf(online[0]!)} ${whyNoPool(table, online[0]!, demand)}`;
+    const text = `${instance.name} has no other node with its storage; ${why}`;
+    return { instance, short_memory_mib: 0, short_disk_mib: demand.disk, text };
+  }
   const place = (most: (node: number) => number): { readonly node: number; readonly free: number } | null => {
     let best: { readonly node: number; readonly free: number } | null = null;
-    for (const node of online) {
+    for (const node of able) {
       const free = Math.max(0, most(node));
       if (best === null || free > best.free) best = { node, free };
     }
@@ -79,9 +87,9 @@ function homelessInstance(
   };
   const say = (need: number, what: string, best: { readonly node: number; readonly free: number }): string =>
     need === best.free
-      ? `${instance.name} needs ${need} MiB of ${what}, which would leave none on ${table.cluster.nodes[best.node]!.name}`
+      ? `${instance.name} needs ${need} MiB of ${what}, which would leave none on ${nameOf(best.node)}`
       : `${instance.name} needs ${need} MiB of ${what}, but at most ${best.free} MiB is free, on ` +
-        `${table.cluster.nodes[best.node]!.name} (${shortOf(need, best.free)} MiB short)`;
+        `${nameOf(best.node)} (${shortOf(need, best.free)} MiB short)`;
   const memory = demand.uses_memory ? demand.memory : 0;
   const by_memory = place((node) => unallocatedMemory(table, node));
   if (by_memory === null) {
@@ -96,26 +104,24 @@ function homelessInstance(
       text: say(memory, 'memory', by_memory),
     };
   }
-  const by_disk = place((node) => table.state[node * STRIDE + FREE_DISK]!);
+  const leftOn = (node: number): number => diskLeft(table, node, demand, false);
   // The instance's replica already exists on the secondary, so it needs no space for a whole new disk.
-  const full =
-    rescue === TAKES_OVER
-      ? [secondary, ...gone].find((node) => table.state[node * STRIDE + FREE_DISK]! <= demand.disk)
-      : undefined;
+  const full = rescue === TAKES_OVER ? [secondary, ...gone].find((node) => leftOn(node) <= 0) : undefined;
   if (full !== undefined && gone.every((node) => mayMigrate(table, node, secondary))) {
     const effect =
       full === secondary ? 'could not write new data' : 'could not resync its replica afterwards';
-    const text = `${instance.name} ${effect}, because the storage of ${table.cluster.nodes[full]!.name} is full`;
-    const short_disk_mib = shortOf(demand.disk, Math.max(0, table.state[full * STRIDE + FREE_DISK]!));
-    return { instance, short_memory_mib: 0, short_disk_mib, text };
+    const { where, need, free } = tightestPool(table, full, demand, false);
+    const unusable = whyNoPool(table, full, demand);
+    const why = unusable ? `${nameOf(full)} ${unusable}` : `the storage of ${nameOf(full)} is full${where}`;
+    const text = `${instance.name} ${effect}, because ${why}`;
+    return { instance, short_memory_mib: 0, short_disk_mib: shortOf(need, Math.max(0, free)), text };
   }
-  if (rescue !== TAKES_OVER && demand.local && by_disk !== null && by_disk.free <= demand.disk) {
-    return {
-      instance,
-      short_memory_mib: 0,
-      short_disk_mib: shortOf(demand.disk, by_disk.free),
-      text: say(demand.disk, 'disk', by_disk),
-    };
+  const node = able.reduce((best, other) => (leftOn(other) > leftOn(best) ? other : best));
+  if (rescue !== TAKES_OVER && demand.local && leftOn(node) <= 0) {
+    const { where, need, ...pool } = tightestPool(table, node, demand, false);
+    const free = Math.max(0, pool.free);
+    const text = say(need, `disk${where}`, { node, free });
+    return { instance, short_memory_mib: 0, short_disk_mib: shortOf(need, free), text };
   }
   const text = `${instance.name} fits on no node that its tags and policies allow`;
   return { instance, short_memory_mib: 0, short_disk_mib: 0, text };

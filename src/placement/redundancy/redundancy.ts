@@ -18,6 +18,7 @@ import {
   addSecondary,
   addSized,
   commonLocations,
+  diskLeft,
   FITS,
   FREE_DISK,
   lift,
@@ -35,7 +36,8 @@ import {
 } from '../model/table.ts';
 import { lacks, mayRestart } from '../rules/table-rules.ts';
 import { lossesOf, one_node } from './loss.ts';
-import { certainlyFits, takersOf } from './loss-capacity.ts';
+import { certainlyFits, replicasHaveSpace, takersOf } from './loss-capacity.ts';
+import { addPoolLoad, leastOverSpaces, type PoolLoad } from './pool-loads.ts';
 import type { Loss, Redundancy } from './redundancy-model.ts';
 import {
   allowedOn,
@@ -337,8 +339,9 @@ function updateRules(
 interface Homeless {
   readonly count: number;
   readonly memory: number;
-  /** The largest disk space that one of them needs on its new node, or -1 if none needs any. */
+  /** The largest disk space that one without pools needs on its new node, or -1 if none needs any. */
   readonly disk: number;
+  readonly pools: readonly PoolLoad[];
   /** True if the group's instance policy forbids re-creating one of them. */
   readonly refused: boolean;
   /** True if migration tags restrict the targets of the instances that can start on any node. */
@@ -355,6 +358,7 @@ function homelessOf(redundancy: Redundancy, node: number, extra: Resident | null
   let count = 0;
   let memory = 0;
   let disk = -1;
+  const pools: PoolLoad[] = [];
   let refused = false;
   let bound = false;
   let ruled = false;
@@ -364,17 +368,18 @@ function homelessOf(redundancy: Redundancy, node: number, extra: Resident | null
     count += 1;
     ruled ||= isRuled(table, resident);
     if (demand.uses_memory) memory = Math.max(memory, demand.memory);
+    if (demand.pools !== null) addPoolLoad(pools, table.pools, demand.pools);
     if (rescue === STARTS_ANYWHERE) {
       bound ||= table.tags.migration !== null;
       return;
     }
-    if (demand.local) disk = Math.max(disk, demand.disk);
+    if (demand.local && demand.pools === null) disk = Math.max(disk, demand.disk);
     const other = group_nodes[groupOf(table, node)]!.find((one) => one !== node);
     refused ||= other === undefined || !allowedOn(table, other, resident.instance);
   };
   for (const resident of residents.on[node]!) add(resident);
   if (extra !== null) add(extra);
-  return { count, memory, disk, refused, bound, ruled };
+  return { count, memory, disk, pools, refused, bound, ruled };
 }
 
 function isRuled({ rules }: Table, { index, instance }: Resident): boolean {
@@ -393,11 +398,13 @@ function placesOn(
   dead: number,
   node: number,
   unallocated: number,
-  free_disk: number,
+  taken_disk: number,
 ): number {
   if (homeless.bound && !mayMigrate(table, dead, node)) return 0;
-  const by_memory = places(unallocated, homeless.memory);
-  return homeless.disk < 0 ? by_memory : Math.min(by_memory, places(free_disk, homeless.disk));
+  const by_pools = leastOverSpaces(table.pools, homeless.pools, node, taken_disk, places);
+  const most = Math.min(places(unallocated, homeless.memory), by_pools);
+  if (homeless.disk < 0) return most;
+  return Math.min(most, places(table.state[node * STRIDE + FREE_DISK]! - taken_disk, homeless.disk));
 }
 
 /**
@@ -437,7 +444,7 @@ function placesNow(
 ): number {
   const needed = residents.take_over_memory[dead * table.node_count + node]!;
   const unallocated = unallocatedMemory(table, node) - needed;
-  return placesOn(table, homeless, dead, node, unallocated, table.state[node * STRIDE + FREE_DISK]!);
+  return placesOn(table, homeless, dead, node, unallocated, 0);
 }
 
 /**
@@ -445,16 +452,14 @@ function placesNow(
  * exclusive storage.
  */
 function copiesSurvive(table: Table, residents: Residents, node: number): boolean {
-  const { node_count } = table;
-  const row = node * node_count;
-  let any = false;
-  for (let other = 0; other < node_count; other++) {
-    if (residents.take_overs[row + other]! === 0) continue;
-    any = true;
-    if (unallocatedMemory(table, other) - residents.take_over_memory[row + other]! <= 0) return false;
-    if (table.state[other * STRIDE + FREE_DISK]! <= 0 || !mayMigrate(table, node, other)) return false;
+  const row = node * table.node_count;
+  for (const resident of residents.on[node]!) {
+    const { rescue, secondary } = resident;
+    if (rescue !== TAKES_OVER) continue;
+    if (unallocatedMemory(table, secondary) - residents.take_over_memory[row + secondary]! <= 0) return false;
+    if (!replicasHaveSpace(table, node, resident) || !mayMigrate(table, node, secondary)) return false;
   }
-  return !any || table.offline[node] === 1 || table.state[node * STRIDE + FREE_DISK]! > 0;
+  return true;
 }
 
 /** The precomputed N+1 figures of the checked nodes, before a new instance is added. */
@@ -468,8 +473,8 @@ export interface Outlook {
    */
   readonly most_taken_over: Float64Array;
   /**
-   * The checked nodes with instances that would need a new node, and the number of free slots that the other
-   * nodes have for them.
+   * The checked nodes with instances that would need a new node, and a number of free slots that the other
+   * nodes have at least for them.
    */
   readonly homeless: readonly (Homeless & { readonly node: number; readonly places: number })[];
 }
@@ -489,8 +494,14 @@ export function openOutlook(redundancy: Redundancy): Outlook {
     const own = homelessOf(redundancy, node, null);
     if (own.count === 0) return [];
     let sum = 0;
-    for (const other of takersOf(redundancy, node, [node]))
-      sum += placesNow(table, residents, own, node, other);
+    let most = 0;
+    for (const other of takersOf(redundancy, node, [node])) {
+      const slots = placesNow(table, residents, own, node, other);
+      sum += slots;
+      most = Math.max(most, slots);
+      // A new instance takes slots from only two nodes, so counting further would rarely prove more.
+      if (sum >= 2 * (own.count + most)) break;
+    }
     return [{ ...own, node, places: sum }];
   });
   return {
@@ -520,18 +531,17 @@ function copiesStaySafe(outlook: Outlook, added: Resident, primary: number): boo
   const { table, residents, judged } = outlook.redundancy;
   const { demand, secondary } = added;
   const memory = demand.uses_memory ? demand.memory : 0;
-  const disk = demand.local ? demand.disk : 0;
   if (outlook.most_taken_over[primary]! >= 0) {
     if (unallocatedMemory(table, primary) - memory - outlook.most_taken_over[primary]! <= 0) return false;
-    if (table.state[primary * STRIDE + FREE_DISK]! - disk <= 0) return false;
+    if (demand.local && diskLeft(table, primary, demand, false) <= 0) return false;
   }
   if (added.rescue !== TAKES_OVER || !judged.includes(primary)) return true;
   if (!mayMigrate(table, primary, secondary)) return false;
   const needed = residents.take_over_memory[primary * table.node_count + secondary]! + memory;
   return (
     unallocatedMemory(table, secondary) - needed > 0 &&
-    table.state[secondary * STRIDE + FREE_DISK]! - disk > 0 &&
-    table.state[primary * STRIDE + FREE_DISK]! - disk > 0
+    diskLeft(table, secondary, demand, false) > 0 &&
+    diskLeft(table, primary, demand, false) > 0
   );
 }
 
@@ -549,8 +559,7 @@ function doubtfulNodes(outlook: Outlook, added: Resident, primary: number): read
       (dead === primary && node === secondary ? memory : 0);
     const unallocated = unallocatedMemory(table, node) - taken_over - (node === primary ? memory : 0);
     const taken_disk = node === primary || node === secondary ? disk : 0;
-    const free_disk = table.state[node * STRIDE + FREE_DISK]! - taken_disk;
-    return placesOn(table, homeless, dead, node, unallocated, free_disk);
+    return placesOn(table, homeless, dead, node, unallocated, taken_disk);
   };
   for (const homeless of outlook.homeless) {
     const { node } = homeless;

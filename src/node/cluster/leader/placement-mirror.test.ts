@@ -35,7 +35,14 @@ test('the thread is sent the instances of nodes where something changed, and has
   await runOp(world, grow);
   assert.deepEqual([sent([move]), sent([{ ...move, node: node_uuid(1) }]), sent()], ['b,c', 'a,b,c', 'a,b']);
 
-  const making: Choice = { kind: 'making', job: 1, op: 0, instance: 'inst-a', starts: false, disk_mib: 0 };
+  const making: Choice = {
+    kind: 'making',
+    job: 1,
+    op: 0,
+    instance: 'inst-a',
+    starts: false,
+    unmade: [{ size: 0 }],
+  };
   assert.deepEqual([sent([making]), sent([{ ...making, starts: true }]), sent()], ['a', 'a', 'a']);
 
   for (const [op, rows] of [

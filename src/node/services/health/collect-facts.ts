@@ -10,7 +10,6 @@ import type { Cluster } from '../../../config/model.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
 import { recordedChoices } from '../../../ops/planning/choices.ts';
 import { createPlacementViewer } from '../../../ops/planning/placement-view.ts';
-import { mainLocalTemplate, reportsFor } from '../../../ops/planning/pool-space.ts';
 import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import { toStranded } from '../../../placement/redundancy/stranded.ts';
 import { within } from '../../../runtime/within.ts';
@@ -71,11 +70,7 @@ function watchRedundancy(member: Member) {
   const value: BackgroundValue<Facts['stranded']> = backgroundValue(env, 'N+1 redundancy', async () => {
     inputs = inputsNow();
     const live = member.liveNodes();
-    const reports = reportsFor(
-      (uuid) => live.get(uuid),
-      mainLocalTemplate(state.get('cluster', cluster_key)),
-    );
-    const view = viewer.view(reports, recordedChoices(state));
+    const view = viewer.view((uuid) => live.get(uuid), recordedChoices(state));
     const seen = unmetIn(live);
     const forecasts = await forecastFailures(predictionView(member), state.list('nodes'), (asks) =>
       member.placement.report(view, { type: 'failovers', asks }),

@@ -5,13 +5,7 @@
  */
 
 import { dirname } from 'node:path';
-import {
-  templateOf,
-  templatesWhere,
-  usesDrbd,
-  usesNodeSpace,
-  usesProviders,
-} from '../../../config/disk-templates.ts';
+import { templateOf, templatesWhere, usesDrbd, usesProviders } from '../../../config/disk-templates.ts';
 import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
@@ -19,7 +13,7 @@ import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
 import { noCapacity } from '../../planning/no-capacity.ts';
 import { admitReservation } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
-import { checkSharedPool } from '../../planning/shared-pools.ts';
+import { claimPoolSpace } from '../../planning/pool-claims.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -144,10 +138,15 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     );
   const second = mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
-  if (usesNodeSpace(disk_template) && !hasWholeExtents(disk_template, found.spec))
-    checkFreeSpace(ctx, nodes, size - before);
-  if (!facts.forthcoming)
-    checkSharedPool(ctx.ports.live(facts.owner.node), disk_template, found.spec, size - before);
+  const growth = { ...found.spec, dev_type: disk_template, size: size - before };
+  const asks_node = hasWholeExtents(disk_template, found.spec);
+  // A node that cannot measure default shared storage may still be able to use it.
+  const space = claimPoolSpace(
+    ctx,
+    nodes,
+    [growth],
+    (pool) => !asks_node && (pool.is_named || !pool.is_shared || !pool.unusable),
+  );
   const instance = needInstance(state, facts.uuid);
   if (facts.forthcoming) {
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -162,6 +161,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     disk: found.spec.uuid,
     size,
     nodes,
+    space,
     ...(skipsEmptySpace(state, facts) && { skips_empty: true }),
     shared:
       templateOf(disk_template).pool === 'shared-dir' && !facts.forthcoming
@@ -169,21 +169,6 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
         : null,
     ignored: obeyPolicy(name, violations, given.ignore_ipolicy),
   };
-}
-
-/**
- * Checks the free space on the nodes. A node that has not reported its free space is skipped, because images
- * use space only as they are written.
- */
-function checkFreeSpace({ state, ports }: RunContext, nodes: readonly string[], more_mib: number): void {
-  for (const uuid of nodes) {
-    const free_mib = ports.live(uuid)?.free_disk_mib;
-    if (free_mib === undefined || free_mib >= more_mib) continue;
-    throw noCapacity(
-      `node ${state.get('nodes', uuid)?.name ?? uuid} has ${free_mib} MiB free for disks, but ${more_mib} MiB are needed`,
-      'disk',
-    );
-  }
 }
 
 /**

@@ -13,7 +13,9 @@ import type { Instance, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
+import type { PoolClaim } from '../../placement-types.ts';
 import { built_in_allocator, needUsableNode, pickSecond, secondWarning } from '../../planning/pick-node.ts';
+import { claimNamedPoolSpace, needNamedPools } from '../../planning/pool-claims.ts';
 import { needLikeSectors } from '../../planning/sector-sizes.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -70,6 +72,7 @@ interface ReplaceParams {
 }
 
 interface Plan {
+  readonly space?: readonly PoolClaim[];
   readonly facts: InstanceFacts;
   /** The current secondary node, or null if there are no secondary replicas. */
   readonly from: string | null;
@@ -269,6 +272,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
     if (from === null)
       throw new OpError('OpPrereqError', `instance ${facts.name} has no secondary replica`, 'wrong_state');
     const { uuid, name: node_name } = needUsableNode(needNode(ctx.state, from));
+    needNamedPools(ctx, uuid, disks);
     needLikeSectors(ctx, replicas, uuid);
     return { facts, from, to: { uuid, name: node_name }, keeps };
   }
@@ -292,8 +296,13 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   needLikeSectors(ctx, replicas, to.uuid);
   const ignored = policyOfMove(ctx, facts, to, given.ignore_ipolicy || given.skein_repair);
   const warning = await secondWarning(ctx, instance, to);
+  // A replica that is reused or deleted first already has its space on the node.
+  const added = disks.map((disk) =>
+    deletes_kept || isReusable(disk, to.uuid) ? { ...disk, size: 0 } : disk,
+  );
   return {
     facts,
+    space: claimNamedPoolSpace(ctx, [to.uuid], added),
     from,
     to: { uuid: to.uuid, name: to.name },
     ignored,

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { limitsOfDisk } from '../../../node/local/guests/guest-spec.ts';
 import { mirroredDisks, resyncRate } from '../../../node/local/mirror/disks.ts';
-import { reportsForInstance } from '../../planning/pool-space.ts';
+import { knownPoolsOn } from '../../planning/node-pools.ts';
+import { poolNeedsOn } from '../../planning/pool-needs.ts';
 import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 
@@ -100,9 +101,12 @@ test('mirrored disks are on files or on logical volumes, and placement counts th
   const { live } = world.ports();
   const volume_group = { total_disk_mib: 2_000, free_disk_mib: 2_000 };
   const report = { ...live(node_uuid(1))!, free_disk_mib: 9_000, volume_group };
-  const freeFor = (uuid: string, storage?: string) =>
-    reportsForInstance(world.state, () => report, { uuid, template: 'mirror', storage })(node_uuid(1))
-      ?.free_disk_mib;
+  const freeFor = (uuid: string, storage?: string) => {
+    const stored = world.state.list('disks').filter(({ instance }) => instance === uuid);
+    const disk = stored[0] ?? { size: 1, params: storage ? { storage } : {} };
+    const [{ pool }] = poolNeedsOn(world.state, 'mirror', [disk], node_uuid(1));
+    return knownPoolsOn(world.state, node_uuid(1), report).get(pool)?.report?.free_disk_mib;
+  };
   lead(world, 1);
   const run = async (op: Parameters<typeof runOp>[1]) => String(await runOp(world, op));
   const cluster = (more: object) => run({ OP_ID: 'OP_CLUSTER_SET_PARAMS', ...more });

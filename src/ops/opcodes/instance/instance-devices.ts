@@ -24,6 +24,9 @@ import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
 import { shorten, wrongInput } from '../../params.ts';
+import type { PoolClaim } from '../../placement-types.ts';
+import { claimNamedPoolSpace, needNamedPools } from '../../planning/pool-claims.ts';
+import { needLikeSectors } from '../../planning/sector-sizes.ts';
 import { OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 import { checkDevices } from '../common/device-check.ts';
@@ -82,6 +85,7 @@ export interface DeviceChanges {
  * therefore be plain data.
  */
 export interface DevicePlan {
+  readonly space?: readonly PoolClaim[];
   readonly facts: InstanceFacts;
   /** All disks and NICs of the instance after the change. Each list is null if it does not change. */
   readonly disks: readonly NewDisk[] | null;
@@ -211,7 +215,12 @@ export function planDevices(
   const uuids = (...devices: readonly { readonly uuid: string }[]): readonly string[] =>
     when === 'now' ? devices.map(({ uuid }) => uuid) : [];
   const empty = uuids(...dataDisks(made)).filter((uuid) => !sources[uuid] && !disks?.adopted[uuid]);
+  needNamedPools(ctx, node, gained);
+  if (second !== null)
+    needLikeSectors(ctx, { primary: node, template: instance.disk_template, disks: made }, second);
+  const created = made.filter(({ uuid }) => !disks?.adopted[uuid]);
   const plan: DevicePlan = {
+    space: claimNamedPoolSpace(ctx, second === null ? [node] : [node, second], created),
     facts,
     disks: disks?.after ?? null,
     nics: nics && withEarlyAddresses(ctx, instance.uuid, nics.after),

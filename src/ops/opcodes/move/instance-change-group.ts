@@ -166,7 +166,7 @@ export async function chooseNodes(
   const answer = await ports.placement.choose(
     {
       type: 'allocate',
-      instance: wantedInstance(clusterOf(state), instance, disks, 'running'),
+      instance: wantedInstance(state, instance, disks, 'running'),
       node_count,
       group: groups.length === 1 ? groups[0]!.uuid : null,
       exclude: state.list('nodes').flatMap(({ uuid, group }): readonly (readonly [string, string])[] => {

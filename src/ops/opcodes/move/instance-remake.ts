@@ -14,8 +14,10 @@ import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
 import { flag, optional, parser } from '../../params.ts';
+import type { PoolClaim } from '../../placement-types.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from '../../planning/pick-node.ts';
+import { claimNamedPoolSpace } from '../../planning/pool-claims.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -41,6 +43,7 @@ const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true),
 
 /** The plan for an instance's new node and new disks. */
 export interface NewPlace {
+  readonly space?: readonly PoolClaim[];
   readonly facts: InstanceFacts;
   readonly os: string;
   /** The OS image for the first disk. Undefined if there is none. */
@@ -148,13 +151,15 @@ export async function planPlace(
       ? pickSecond(ctx, instance, [...new Set(taken)])
       : needUsableNode(needNode(state, other));
   const second = mirrored ? (await pick()).uuid : null;
+  const disks = planNewDisks(ctx, instance, instance.disk_template, target.uuid, second);
   return {
     facts,
     os: instance.os,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
     second,
     warning: second === null ? warning : await placeWarning(ctx, instance, { node: target.uuid, second }),
-    disks: planNewDisks(ctx, instance, instance.disk_template, target.uuid, second),
+    disks,
+    space: claimNamedPoolSpace(ctx, second === null ? [] : [second], disks),
     ...needsOf(ctx, instance, target.uuid),
   };
 }

@@ -7,7 +7,6 @@ import type { StateView } from '../../../../config/api.ts';
 import type { Instance } from '../../../../config/model.ts';
 import { isRehearsalCopy } from '../../../../config/sites/standby.ts';
 import { sameData } from '../../../../config/store/canonical.ts';
-import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import type { Choice } from '../../../../ops/placement-types.ts';
 import { stateWithChanged } from '../../../../ops/planning/admit-change.ts';
 import { leastMemory } from '../../../../ops/planning/ballooning.ts';
@@ -46,13 +45,13 @@ export function roomOn(
       state = stateWithChanged(state, 'instances', instance);
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
     const row = {
-      ...wantedInstance(clusterOf(state), instance, disks, 'running'),
+      ...wantedInstance(state, instance, disks, 'running'),
       memory_mib: leastMemory(state, instance, node),
     };
     const view = createPlacementViewer(state).view((uuid) => reports.get(uuid), earlier, new Set([node]));
     if (answerAsk(view, { type: 'admit', instance: row, node, admission: 'off' }).refused.length > 0)
       return false;
-    earlier.push({ kind: 'making', job: 0, op: 0, instance: instance.uuid, starts: true, disk_mib: 0 });
+    earlier.push({ kind: 'making', job: 0, op: 0, instance: instance.uuid, starts: true });
     return true;
   };
 }

@@ -1,12 +1,14 @@
 /** API methods about one instance that need no job: its console, a trial start, and why it is where it is. */
 
 import * as z from 'zod';
+import { runsOnAnyNode } from '../../../../config/disk-templates.ts';
 import type { Instance, Node } from '../../../../config/model.ts';
 import { type Remark, reasonsOf, remarkText } from '../../../../errors/error-info.ts';
 import type { ByteStream } from '../../../../mesh/mesh-types.ts';
 import { findNamedInstance } from '../../../../ops/engine/full-names.ts';
 import { diskRemarks, stalledResyncs } from '../../../../ops/opcodes/disk/disk-problems.ts';
 import { obstacleFinder, unmetRequirements } from '../../../../ops/planning/obstacles.ts';
+import { whyNoNamedPool } from '../../../../ops/planning/pool-claims.ts';
 import { obstacleText } from '../../../../placement/model/obstacles.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
 import { mayRead, pinned } from '../../../base/api/bearer.ts';
@@ -185,7 +187,27 @@ function obstacleLines(member: Member, instance: Instance): readonly string[] {
       return uuid === instance.owner.node && !obstacle.prevents_start
         ? `its own node ${node} cuts it off from its network: ${obstacle.reason}`
         : `node ${node} ${obstacleText(obstacle)}`;
-    });
+    })
+    .concat(poolLines(member, instance));
+}
+
+/** Names the nodes that could otherwise run the instance, but cannot use one of its storage pools. */
+function poolLines(member: Member, { disks: uuids, disk_template, owner }: Instance): readonly string[] {
+  const { state } = member;
+  const live = member.liveNodes();
+  const disks = uuids.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const holders = disks[0]?.mirror?.nodes ?? [owner.node];
+  const group = state.get('nodes', owner.node)?.group;
+  return state
+    .list('nodes')
+    .filter((node) =>
+      runsOnAnyNode(disk_template) ? node.vm_capable && node.group === group : holders.includes(node.uuid),
+    )
+    .flatMap(({ uuid, name }) => {
+      const reason = whyNoNamedPool(state, (node) => live.get(node), uuid, disks);
+      return reason === null ? [] : `node ${name} ${reason}`;
+    })
+    .slice(0, max_obstacles);
 }
 
 /** Finds an instance by its name or UUID, with its primary node. */

@@ -6,9 +6,12 @@
 
 import * as z from 'zod';
 import { isLocal, template_without_disks } from '../../../../config/disk-templates.ts';
+import { kindServes } from '../../../../config/storage/pool-kinds.ts';
+import { allPools } from '../../../../config/storage/pools.ts';
 import { findNamed } from '../../../../ops/engine/full-names.ts';
 import { copyBehind, troubleOf } from '../../../../ops/maintenance/trouble.ts';
 import { needGroup, nodesToReboot } from '../../../../ops/opcodes/common/lookup.ts';
+import { needPoolFor } from '../../../../ops/opcodes/disk/requested-pool.ts';
 import {
   evacuation_modes,
   evacuationRefusal,
@@ -16,6 +19,7 @@ import {
   planEvacuation,
 } from '../../../../ops/planning/evacuation.ts';
 import { readLost } from '../../../../ops/planning/loss-query.ts';
+import { capacityPool, forHtools } from '../../../../ops/planning/pool-view.ts';
 import { OpError } from '../../../../ops/types.ts';
 import { type BalancePlan, balanceLines } from '../../../../placement/balance/balance-plan.ts';
 import type { ClusterReport } from '../../../../placement/capacity/cluster-report.ts';
@@ -59,23 +63,31 @@ export const report_methods = {
    * any two nodes (`2`) or of any one rack (`rack`). The read is linearizable.
    */
   'cluster.capacity': clusterMethod({
-    params: z.object({ disk_template: z.string().optional(), lost: z.string().optional() }),
+    params: z.object({
+      disk_template: z.string().optional(),
+      pool: z.string().max(255).optional(),
+      lost: z.string().optional(),
+    }),
     access: readsHosts,
-    async run(member, { disk_template, lost }, ctx): Promise<ClusterReport> {
+    async run(member, { disk_template, pool, lost }, ctx): Promise<ClusterReport> {
       const { state } = member;
       await readState(member, false, true);
       await ctx.pace();
       const enabled = state.get('cluster', 'cluster')?.enabled_disk_templates ?? [];
-      const template = disk_template ?? enabled[0] ?? template_without_disks;
+      const kind = pool === undefined ? undefined : allPools(state).find(({ name }) => name === pool)?.kind;
+      const served = kind && enabled.find((each) => kindServes(kind, each));
+      const template = disk_template ?? served ?? enabled[0] ?? template_without_disks;
       if (!enabled.includes(template)) {
         const text = `disk template ${JSON.stringify(template)} is not enabled: expected one of ${enabled.join(', ')}`;
         throw new ApiFailure('invalid', text, 'skein cluster info');
       }
+      if (pool !== undefined) named(() => needPoolFor(state, pool, template));
       const asked = lost === undefined ? null : named(() => readLost(state, lost));
       const names_nodes = asked !== null && 'lost' in asked;
       const sums = await report(member, ctx, {
         type: 'capacity',
         template: template as DiskTemplate,
+        pool: capacityPool(state, member.liveNodes(), template, pool),
         lost: names_nodes ? asked.lost : [],
         losses: names_nodes ? [] : asked === null ? lossesOfNote(state) : [asked],
         losses_only: asked !== null,
@@ -150,7 +162,7 @@ export const report_methods = {
     async run(member, _params, ctx): Promise<{ cluster: PlacementCluster }> {
       await readState(member, false, true);
       await ctx.pace();
-      const { cluster } = viewNow(member);
+      const cluster = forHtools(member.state, viewNow(member).cluster);
       await ctx.pace(sizeOf(cluster));
       const leader = knownLeader(member);
       const leads = member.state.list('nodes').find((node) => node.member === leader)?.uuid;

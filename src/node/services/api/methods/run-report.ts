@@ -1,7 +1,6 @@
 /** Computes a placement report for a user's request, on a worker thread and one at a time. */
 import { recordedChoices } from '../../../../ops/planning/choices.ts';
 import { createPlacementViewer, type PlacementViewer } from '../../../../ops/planning/placement-view.ts';
-import { mainLocalTemplate, reportsFor } from '../../../../ops/planning/pool-space.ts';
 import type { PlacementView } from '../../../../placement/placement-ask.ts';
 import type { Report, ReportOf } from '../../../../placement/reports.ts';
 import { type ApiContext, ApiFailure } from '../../../base/api/api-server.ts';
@@ -21,14 +20,13 @@ const viewers = new WeakMap<Member, PlacementViewer>();
 export function viewNow(member: Member, failed?: string): PlacementView {
   const { state } = member;
   const live = member.liveNodes();
-  const reports = reportsFor((uuid) => live.get(uuid), mainLocalTemplate(state.get('cluster', 'cluster')));
   // Ignore the moves in progress whose source is the failed node. Such a move would end, so its instance has
   // to be placed like the others of that node.
   const choices = recordedChoices(state).filter(
     (choice) => choice.kind !== 'move' || state.get('instances', choice.instance)?.owner.node !== failed,
   );
   if (!viewers.has(member)) viewers.set(member, createPlacementViewer(state));
-  return viewers.get(member)!.view(reports, choices);
+  return viewers.get(member)!.view((uuid) => live.get(uuid), choices);
 }
 
 const queues = new WeakMap<Member, FairQueue>();

@@ -26,6 +26,7 @@ import { checkDevices } from '../../common/device-check.ts';
 import { checkExclusive } from '../../common/exclusive-check.ts';
 import { clusterOf, findInstance, groupOfNode, needNetwork, refuseBlacklisted } from '../../common/lookup.ts';
 import { checkCpuMask, checkHvConflicts, checkHvParams } from '../../common/param-check.ts';
+import { requestedPool } from '../../disk/requested-pool.ts';
 import { inDiskOrder, missingStateDisks, withFirmwareDefaults } from '../../disk/state-disks.ts';
 import type { PassedOver } from '../../move/target-check.ts';
 import { nicInProject, nodesOutsideProject } from '../../project/project-limits.ts';
@@ -141,6 +142,8 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     nic_count: given.nics.length,
     disk_template,
   });
+  // A wrong pool name must not be reported as a lack of space in the default pool.
+  for (const { params = {} } of requests) requestedPool(state, disk_template, params);
   const locked = given.opportunistic_locking ? nodesNotHeld(state, ctx.job) : [];
   const { node, second, warning } =
     given.pnode !== null
