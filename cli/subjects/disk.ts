@@ -6,6 +6,10 @@ export const disk = {
     extstorage: ['name', 'valid', 'dtotal', 'dfree'],
   },
   outcomes: {
+    OP_POOL_ADD: (op) => `added storage pool ${op.pool_name}`,
+    OP_POOL_SET_PARAMS: (op) => `modified storage pool ${op.pool_name}`,
+    OP_POOL_MARK: (op) => `marked storage pool ${op.pool_name} on ${op.node_name}`,
+    OP_POOL_REMOVE: (op) => `removed storage pool ${op.pool_name}`,
     OP_DISK_REMOVE: (op) => `removed disk ${op.disk}`,
   },
 } as const satisfies Subject;

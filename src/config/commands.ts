@@ -24,6 +24,7 @@ import * as nodes from './nodes/commands.ts';
 import * as projects from './projects/commands.ts';
 import * as sites from './sites/commands.ts';
 import * as snapshots from './snapshots/commands.ts';
+import * as storage from './storage/commands.ts';
 import { checkShape } from './store/check-shape.ts';
 import { type CommandDeclaration, type CommandWith, command, type Subject } from './store/declare-command.ts';
 import { mergeUnique } from './store/merge-unique.ts';
@@ -51,6 +52,7 @@ export const subjects = [
   projects,
   sites,
   snapshots,
+  storage,
 ] as const satisfies readonly Subject[];
 
 /** Applies all of the commands or none. */

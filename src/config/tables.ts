@@ -17,6 +17,7 @@ import { node_tables } from './nodes/tables.ts';
 import { project_tables } from './projects/tables.ts';
 import { site_tables } from './sites/tables.ts';
 import { snapshot_tables } from './snapshots/tables.ts';
+import { storage_tables } from './storage/tables.ts';
 import type { TableDeclaration } from './store/declare-table.ts';
 import { mergeUnique } from './store/merge-unique.ts';
 
@@ -38,6 +39,7 @@ const declared = mergeUnique([
   project_tables,
   site_tables,
   snapshot_tables,
+  storage_tables,
 ]);
 
 /** The names of all tables. Their order is part of the state hash, so a new table goes last. */
@@ -77,6 +79,7 @@ export const table_names = [
   'replica_comparisons',
   'replica_generations',
   'pending_removals',
+  'pool_markers',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

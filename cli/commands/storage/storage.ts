@@ -15,6 +15,7 @@ import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
+import { addPoolCommands } from './pool.ts';
 
 const pool_columns = ['Type', 'Node', 'Location', 'Size', 'Free', 'Problem'].map(
   (title): Column => ({ title, align: title === 'Size' || title === 'Free' ? 'right' : 'left' }),
@@ -51,7 +52,11 @@ async function listProviders(session: Session, names: string[], options: ListOpt
 }
 
 export const register: Register = (program, wrap) => {
-  const storage = program.command('storage').description('show storage pools and external storage providers');
+  const storage = program
+    .command('storage')
+    .description('manage storage pools, and show external storage providers');
+  const pool = storage.command('pool').description('manage named storage pools');
+  addPoolCommands(pool, wrap);
   addExamples(storage.command('pools'), 'skein storage pools')
     .description('list the storage pools of all nodes, with their free space')
     .option('--no-headers', 'do not print column headers')

@@ -9,6 +9,7 @@ import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';
 import type { TransferDriver } from '../../../src/drivers/transfer/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { KeeperClient } from '../../../src/keeper/keeper-client.ts';
+import { guardPools } from '../../../src/node/base/host/pool-guard.ts';
 import { storageHost } from '../../../src/node/base/host/storage-host.ts';
 import { guardedKeeper } from '../../../src/node/cluster/lease/guarded-keeper.ts';
 import type { HostDrivers } from '../../../src/node/start/make-drivers.ts';
@@ -100,25 +101,28 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
       store: deps.mirrors,
       knobs: () => world.mirrors.draws,
     }),
-    storage: createSimStorage(
-      storageHost(() => state && { state, node_uuid }),
-      proc,
-      knobs,
-      deps.own_files,
-      world.shared_files,
-      {
-        mirrors: deps.mirrors,
-        isFull: () => world.mirrors.stalled.faultOn(kernel.host) === 'full',
-        deleted: (disk) => world.volumeDeleted(kernel.host, disk),
-        takeDelayMs(call) {
-          const key = `${kernel.host} ${call}`;
-          const delay_ms = world.slow_volume_calls.get(key) ?? 0;
-          world.slow_volume_calls.delete(key);
-          return delay_ms;
+    storage: guardPools(
+      createSimStorage(
+        storageHost(() => state && { state, node_uuid }),
+        proc,
+        knobs,
+        deps.own_files,
+        world.shared_files,
+        {
+          mirrors: deps.mirrors,
+          isFull: () => world.mirrors.stalled.faultOn(kernel.host) === 'full',
+          deleted: (disk) => world.volumeDeleted(kernel.host, disk),
+          takeDelayMs(call) {
+            const key = `${kernel.host} ${call}`;
+            const delay_ms = world.slow_volume_calls.get(key) ?? 0;
+            world.slow_volume_calls.delete(key);
+            return delay_ms;
+          },
         },
-      },
-      { net: world.drbd, here: world.drbd.hosts.get(kernel.host)! },
-      { ceph: world.ceph, host_name: kernel.host },
+        { net: world.drbd, here: world.drbd.hosts.get(kernel.host)! },
+        { ceph: world.ceph, host_name: kernel.host },
+      ),
+      () => state && { state, node_uuid },
     ),
     adaptActions: (real) => simulatedActions(real, world, proc),
     backup: no_backups,

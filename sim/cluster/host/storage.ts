@@ -41,6 +41,15 @@ export interface VolumeWorld {
 
 const mib = 1 << 20;
 
+/** The markers of each file system's pools, by location. Like its files, they outlive an agent. */
+const markers = new WeakMap<object, Map<string, Set<string>>>();
+
+function markersAt(files: object, location: string): Set<string> {
+  const all = markers.get(files) ?? new Map<string, Set<string>>();
+  markers.set(files, all.set(location, all.get(location) ?? new Set()));
+  return all.get(location)!;
+}
+
 export function createSimStorage(
   host: StorageHost,
   proc: SimProcess,
@@ -94,20 +103,23 @@ export function createSimStorage(
     }
     return {
       capabilities: () => proc.answer(1, () => ({ available: true, reason: '', details: {} })),
-      pools() {
+      markers: {
+        read: (at) => proc.answer(0.5, () => [...markersAt(files, at)]),
+        add: (at, marker) => act(() => void markersAt(files, at).add(marker)),
+        remove: (at, marker) => act(() => void markersAt(files, at).delete(marker)),
+      },
+      pools(at = location()) {
         const free_mib = files !== shared_files && volumes.isFull?.() ? 0 : total_disk_mib - usedMib(files);
         const usage = {
           pool: templateOf(template).pool!,
-          location: location(),
+          location: at,
           total_mib: total_disk_mib,
           free_mib,
         };
         return proc.answer(0.5, () => [usage]);
       },
-      list: async () =>
-        [...files.keys()].filter(
-          (path) => templateOf(template).pool === null || path.startsWith(`${location()}/`),
-        ),
+      list: async (at = location()) =>
+        [...files.keys()].filter((path) => templateOf(template).pool === null || path.startsWith(`${at}/`)),
       activate: async (disk) => ({ kind: 'file', path: pathOf(disk) }),
       deactivate: async () => undefined,
       generations: simGenerations(proc, volumes.mirrors, exists),

@@ -5,6 +5,8 @@
 
 import { isPoolEnabled, storage_pools, templateOf } from '../disk-templates.ts';
 import { cluster_key } from '../keys.ts';
+import { pool_kinds } from '../storage/pool-kinds.ts';
+import { isOnNode, poolOfDisk } from '../storage/pools.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { cluster_parameters } from './cluster-parameters.ts';
 
@@ -32,8 +34,8 @@ export function volumeGroupOf(state: Pick<TableReader, 'get'>, node_uuid: string
 }
 
 /**
- * Returns the storage directories of the enabled disk templates. The list is empty for a node that cannot run
- * guests.
+ * Returns the storage directories of the enabled disk templates, and then those of the node's named pools.
+ * The list is empty for a node that cannot run guests.
  */
 export function storageDirsOf(
   state: Pick<TableReader, 'get' | 'list'>,
@@ -55,8 +57,23 @@ export function storageDirsOf(
       path: shared_file_storage_dir,
       shared: true,
       label: `${storage_pools['shared-dir'].label} ${shared_file_storage_dir}`,
-      needed: state.list('disks').some(({ dev_type }) => templateOf(dev_type).pool === 'shared-dir'),
+      needed: state
+        .list('disks')
+        .some(
+          (disk) =>
+            templateOf(disk.dev_type).pool === 'shared-dir' && poolOfDisk(cluster, disk)?.origin !== 'named',
+        ),
     });
+  for (const pool of cluster.storage_pools ?? []) {
+    const { is_directory, shared, label } = pool_kinds[pool.kind];
+    if (is_directory && isOnNode(pool, node_uuid))
+      found.push({
+        path: pool.location,
+        shared,
+        label: `${label} ${pool.location} of storage pool ${pool.name}`,
+        needed: true,
+      });
+  }
   return found;
 }
 

@@ -27,6 +27,7 @@ import { meta_key } from '../keys.ts';
 import { checkLevel } from '../levels.ts';
 import { lifetimeKey, validityOf } from '../lifetimes/lifetime.ts';
 import type { JoinToken, Node } from '../model.ts';
+import { leavePools } from '../storage/commands.ts';
 import { type CommandWith, command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -112,6 +113,7 @@ function applyNodeJoin(draft: Draft, request: NodeJoin): NodeJoined {
   if (former !== null) {
     forgetUnseen(draft, former.uuid);
     forgetRemovals(draft, former.uuid);
+    leavePools(draft, former.uuid, command.uuid, command.time);
     draft.delete('nodes', former.uuid);
     // The host keeps its detached disks, which must now refer to its new UUID.
     for (const disk of draft.find('disks', `detached ${former.uuid}`))

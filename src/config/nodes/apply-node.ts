@@ -18,6 +18,7 @@ import { checkLevel, levelHas } from '../levels.ts';
 import type { Node, PowerOff } from '../model.ts';
 import { refuseUnreached } from '../networks/apply-network.ts';
 import { forgetSnapshotCopies } from '../snapshots/apply-snapshot.ts';
+import { leavePools } from '../storage/commands.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -139,6 +140,7 @@ export const node_commands = {
       forgetKeptReplicas(draft, node, command.time);
       forgetUnseen(draft, node.uuid);
       forgetRemovals(draft, node.uuid);
+      leavePools(draft, node.uuid, null, command.time);
       draft.delete('nodes', node.uuid);
     },
   }),

@@ -12,6 +12,8 @@ export interface PoolKindTraits {
   readonly needs_param?: string;
   /** Whether all nodes of a pool reach the same storage. Otherwise each node has its own. */
   readonly shared: boolean;
+  /** Set if the location is the path of a directory. */
+  readonly is_directory?: true;
   /** The name of the kind in messages. */
   readonly label: string;
   /** Returns the disk parameters that make the storage driver use a pool at this location. */
@@ -19,8 +21,14 @@ export interface PoolKindTraits {
 }
 
 const rows = {
-  dir: { serves: 'file-dir', shared: false, label: 'directory', params: () => ({}) },
-  'shared-dir': { serves: 'shared-dir', shared: true, label: 'shared directory', params: () => ({}) },
+  dir: { serves: 'file-dir', shared: false, is_directory: true, label: 'directory', params: () => ({}) },
+  'shared-dir': {
+    serves: 'shared-dir',
+    shared: true,
+    is_directory: true,
+    label: 'shared directory',
+    params: () => ({}),
+  },
   vg: {
     serves: 'volume-group',
     shared: false,

@@ -16,6 +16,7 @@ import { requireLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import { enforceProjects, hasSeparateParts } from '../projects/enforce.ts';
 import { enforceSites } from '../sites/enforce.ts';
+import { enforcePools } from '../storage/enforce.ts';
 import { downgrade } from './downgrade.ts';
 import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
@@ -31,6 +32,7 @@ export function applyCommand(draft: Draft, command: Command, depth = 0): unknown
   const before = draft.copy();
   const value = applyWith(applyPart, draft, command, depth);
   attachMissingGroups({ before, after: draft }, command.time);
+  enforcePools({ before, after: draft });
   enforceProjects({ before, after: draft }, command);
   enforceSites({ before, after: draft }, command.time);
   return value;

@@ -2,13 +2,15 @@
  * Tests whether a storage directory works by writing to it. The mount table is not enough, because it does
  * not show that a file server or a disk has failed.
  */
+
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { createQueue } from '../../runtime/turns.ts';
+import { realPlace } from '../storage/mount-info.ts';
 import { isOnRootFileSystem } from '../storage/root-file-system.ts';
-import { filesIn, isHanging, type OpenFile } from '../storage/storage-files.ts';
+import { filesIn, isHanging, type OpenFile, type StorageFiles } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 import { probe_file_prefix, type StorageProbe } from './types.ts';
 
@@ -88,7 +90,18 @@ export function tryWrite(directory: string): Promise<void> {
   });
 }
 
+function withoutLinks(files: StorageFiles, path: string): Promise<string> {
+  return files.realpath(path).catch(async (error: unknown) => {
+    if (codeOf(error) !== 'ENOENT') throw error;
+    return join(await withoutLinks(files, dirname(path)), basename(path));
+  });
+}
+
 export const storage_probe: StorageProbe = {
+  async locate(directory) {
+    const path = await withoutLinks(filesIn(directory), directory);
+    return realPlace(await readFile('/proc/self/mountinfo', 'utf8'), path);
+  },
   async problemOf(directory) {
     try {
       await tryWrite(directory);

@@ -1,4 +1,5 @@
 /** The driver interface for host health checks. */
+import type { RealPlace } from '../storage/mount-info.ts';
 
 /** A definite fault of a host. */
 export interface HealthProblem {
@@ -31,6 +32,8 @@ export interface StorageProbe {
    */
   withMarker<T>(directory: string, use: (name: string) => Promise<T>): Promise<T>;
   hasMarker(directory: string, name: string): Promise<boolean>;
+  /** Follows links and mounts. The end of the path need not exist. */
+  locate(directory: string): Promise<RealPlace>;
 }
 
 export interface HealthDriver {

@@ -29,8 +29,8 @@ export function filesOrVolumes(
   const driver: StorageDriver = {
     ...createVolumeIo(withVolume),
     capabilities: () => files.capabilities(),
-    pools: () => files.pools(),
-    list: () => files.list(),
+    pools: files.pools,
+    list: files.list,
     info: (disk) => of(disk).info(disk),
     create: (disk) => of(disk).create(disk),
     copy: (disk, ...rest) => of(disk).copy(disk, ...rest),
@@ -38,8 +38,11 @@ export function filesOrVolumes(
     remove: (disk) => of(disk).remove(disk),
     activate: (disk, use) => of(disk).activate(disk, use),
     deactivate: (disk) => of(disk).deactivate(disk),
-    fit: async (disks, round) =>
-      (await (disks[0] && of(disks[0]).fit?.(disks, round))) ?? disks.map(({ size }) => size),
+    async fit(disks, round) {
+      const on_lvm = disks.filter(isVolume);
+      const sizes = await volumes.fit?.(on_lvm, round);
+      return disks.map((disk) => sizes?.[on_lvm.indexOf(disk)] ?? disk.size);
+    },
     isThin: async (disk) => (await of(disk).isThin?.(disk)) ?? false,
     tag: async (disk) => await of(disk).tag?.(disk),
     generations: {

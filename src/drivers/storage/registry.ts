@@ -3,7 +3,13 @@
  * table.
  */
 
-import { isLocal, poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
+import {
+  isLocal,
+  poolLocation,
+  type TemplateName,
+  template_names,
+  templateOf,
+} from '../../config/disk-templates.ts';
 import { createAdoptedDeviceDriver } from './blockdev/adopted-devices.ts';
 import { createDisklessDriver } from './diskless.ts';
 import { createDrbdDriver } from './drbd/drbd.ts';
@@ -13,6 +19,7 @@ import { filesOrVolumes } from './files-or-volumes.ts';
 import { createGlusterDriver } from './gluster/gluster-files.ts';
 import { createVolumeAdoption } from './lvm/adoption.ts';
 import { createLogicalVolumeDriver } from './lvm/logical-volumes.ts';
+import { namedLocations } from './named-pools.ts';
 import { createRbdDriver } from './rbd/rbd-driver.ts';
 import type { StorageDriver, StorageHost } from './types.ts';
 
@@ -30,12 +37,14 @@ const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string)
 };
 
 function directoryOf(template: TemplateName, host: StorageHost): ImageFileOptions {
+  function defaultDirs(): readonly string[] {
+    const cluster = host.cluster();
+    const directory = cluster === undefined ? '' : poolLocation(cluster, template);
+    return directory === '' ? [] : [directory];
+  }
   return {
-    allowedDirs() {
-      const cluster = host.cluster();
-      const directory = cluster === undefined ? '' : poolLocation(cluster, template);
-      return directory === '' ? [] : [directory];
-    },
+    defaultDirs,
+    allowedDirs: () => [...defaultDirs(), ...namedLocations(host, templateOf(template).pool!)],
   };
 }
 
@@ -47,6 +56,7 @@ function logicalVolumes(template: TemplateName, host: StorageHost): StorageDrive
   return createLogicalVolumeDriver(
     () => host.cluster()?.volume_group_name ?? '',
     () => ({
+      named_pools: namedLocations(host, 'volume-group'),
       params: host.diskParams(template),
       exclusive: host.nodeParams?.()['exclusive_storage'] === true,
       // Only disk templates that keep a disk on one node get thick LVM snapshots. Those are removed with

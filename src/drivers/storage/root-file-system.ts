@@ -3,9 +3,11 @@
  * call on such a path cannot hang on a file server, and if the root file system hangs, the host is lost
  * anyway.
  */
+
 import { readFileSync } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join } from 'node:path';
+import { parseMountInfo } from './mount-info.ts';
 
 const local_types = new Set(['btrfs', 'ext2', 'ext3', 'ext4', 'f2fs', 'overlay', 'tmpfs', 'xfs', 'zfs']);
 /**
@@ -33,13 +35,7 @@ let last: Survey | null = null;
 
 /** @param mountinfo the text of `/proc/self/mountinfo` */
 export function foreignMounts(mountinfo: string): ReadonlySet<string> {
-  const mounts = Array.from(mountinfo.matchAll(/^\S+ \S+ (\S+) \S+ (\S+) .*? - (\S+)/gm), (match) => ({
-    device: match[1]!,
-    point: match[2]!.replace(/\\([0-7]{3})/g, (_, octal: string) =>
-      String.fromCharCode(Number.parseInt(octal, 8)),
-    ),
-    type: match[3]!,
-  }));
+  const mounts = parseMountInfo(mountinfo);
   const root = mounts.findLast(({ point }) => point === '/');
   if (root === undefined || !local_types.has(root.type)) return new Set(['/']);
   return new Set(

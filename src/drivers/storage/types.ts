@@ -118,6 +118,17 @@ export interface PoolUsage {
   readonly thin_pool?: Pick<PoolUsage, 'total_mib' | 'free_mib' | 'problem'>;
 }
 
+/** The markers by which the storage at a location is recognized. Changes are durable and idempotent. */
+export interface PoolMarkers {
+  /**
+   * Rejects if the storage does not exist or cannot be read.
+   * @param cached If true, the answer may be as old as that of {@link StorageDriver.pools}.
+   */
+  read(location: string, cached?: boolean): Promise<readonly string[]>;
+  add(location: string, marker: string): Promise<void>;
+  remove(location: string, marker: string): Promise<void>;
+}
+
 export interface DiskCopyOptions {
   /** True if the source is about to be removed, so that the copy may be a hard link to it. */
   readonly may_share: boolean;
@@ -147,12 +158,15 @@ export interface VolumeIo {
 
 export interface StorageDriver extends VolumeIo {
   capabilities(): Promise<Capabilities>;
-  /** The pools that the cluster has configured for this template. Never rejects. */
-  pools(): Promise<readonly PoolUsage[]>;
+  /** Measures the pool at `location`, or else the template's default pools. Never rejects. */
+  pools(location?: string): Promise<readonly PoolUsage[]>;
   /**
    * The {@link VolumeInfo.path} of everything in those pools, including what other templates have put there.
+   * Only drivers of directories take a location.
    */
-  list(): Promise<readonly string[]>;
+  list(location?: string): Promise<readonly string[]>;
+  /** Present if the template's storage can be a named pool. */
+  readonly markers?: PoolMarkers;
   info(disk: DiskSpec): Promise<VolumeInfo>;
   /**
    * A new volume reads as zeros. Rejects with `exists` if it exists with another size. A failure leaves

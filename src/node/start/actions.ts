@@ -80,6 +80,7 @@ import { copyImage, fetchChecksum, fetchImage, pruneImages } from '../local/imag
 import { ejectMedium } from '../local/images/media.ts';
 import { writeOsImage } from '../local/images/os-image.ts';
 import { forwardingGuests } from '../local/mirror/forwarding-guests.ts';
+import { checkOverlap, checkPool, markPool, unmarkPool } from '../local/pools/pool-actions.ts';
 import { acceptPoint } from '../local/sites/points/accept.ts';
 import { compactPoint } from '../local/sites/points/compact.ts';
 import { loadPoint } from '../local/sites/points/load.ts';
@@ -188,6 +189,10 @@ export const real_actions: Actions = {
   'switch.check': checkSwitch,
   'switch.create': createSwitch,
   'node.storage': storageOfNode,
+  'pool.check': checkPool,
+  'pool.overlap': checkOverlap,
+  'pool.mark': markPool,
+  'pool.unmark': unmarkPool,
   'disk.fit': fitDisks,
   'disk.tag': tagDisk,
   'lvm.report': reportLvm,

@@ -36,6 +36,7 @@ import type { KeeperClient } from '../../keeper/keeper-client.ts';
 import type { Env } from '../../runtime/env.ts';
 import type { AgentOptions } from '../base/agent-options.ts';
 import type { Drivers } from '../base/host/drivers.ts';
+import { guardPools } from '../base/host/pool-guard.ts';
 import { storageHost } from '../base/host/storage-host.ts';
 import type { Actions } from '../base/steps/types.ts';
 import { guardedKeeper } from '../cluster/lease/guarded-keeper.ts';
@@ -117,7 +118,7 @@ export function createDrivers(
   );
   return {
     hypervisors,
-    storage,
+    storage: guardPools(storage, () => state && { state, node_uuid }),
     takeover: createTakeover(
       storageHost(() => state && { state, node_uuid }),
       storage,

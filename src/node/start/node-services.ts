@@ -194,6 +194,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     ...node,
     generations,
     captures: createOpenCaptures(env.after),
+    state_dirs: [options.data_dir, options.run_dir, options.log_dir],
     log_dir: options.log_dir,
     version: deps.version,
     mayStart,

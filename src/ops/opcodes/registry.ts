@@ -126,6 +126,10 @@ import { instanceClone } from './snapshot/instance-clone.ts';
 import { snapshotCreate } from './snapshot/snapshot-create.ts';
 import { snapshotRemove } from './snapshot/snapshot-remove.ts';
 import { snapshotRollback } from './snapshot/snapshot-rollback.ts';
+import { poolAdd } from './storage/pool-add.ts';
+import { poolMark } from './storage/pool-mark.ts';
+import { poolRemove } from './storage/pool-remove.ts';
+import { poolSetParams } from './storage/pool-set-params.ts';
 import { clusterVerify, clusterVerifyConfig, clusterVerifyGroup } from './verify/cluster-verify.ts';
 import { clusterVerifyDisks, groupVerifyDisks } from './verify/verify-disks.ts';
 
@@ -192,6 +196,10 @@ const all: readonly Opcode<unknown>[] = [
   firewallSetParams,
   imageAdd,
   imageRemove,
+  poolAdd,
+  poolSetParams,
+  poolMark,
+  poolRemove,
   instanceConsole,
   instanceEject,
   instanceClone,

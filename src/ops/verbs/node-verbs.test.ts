@@ -41,7 +41,8 @@ hasVerbs(
   true,
   `backup.describe backup.find backup.list disk.fit disk.info disk.inspect disk.may-mirror
     instance.describe instance.may-plug instance.state lvm.report node.check
-    node.check-certificate node.lacks-addresses node.look-up node.storage node.verify switch.check takeover.check
+    node.check-certificate node.lacks-addresses node.look-up node.storage node.verify pool.check pool.overlap
+    switch.check takeover.check
     takeover.dry-start takeover.record transfer.check`,
 );
 hasVerbs('deletes', true, `disk.remove instance.unreceive`);

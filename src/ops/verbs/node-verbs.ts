@@ -10,6 +10,7 @@ import { guest_verbs } from './guest-verbs.ts';
 import { host_verbs } from './host-verbs.ts';
 import { image_verbs } from './image-verbs.ts';
 import { migration_verbs } from './migration-verbs.ts';
+import { pool_verbs } from './pool-verbs.ts';
 import { replica_verbs } from './replica-verbs.ts';
 import { snapshot_verbs } from './snapshot-verbs.ts';
 import { takeover_verbs } from './takeover-verbs.ts';
@@ -23,6 +24,7 @@ export const node_verbs = {
   ...host_verbs,
   ...image_verbs,
   ...migration_verbs,
+  ...pool_verbs,
   ...replica_verbs,
   ...snapshot_verbs,
   ...takeover_verbs,

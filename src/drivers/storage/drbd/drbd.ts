@@ -11,6 +11,7 @@ import { DriverError } from '../../types.ts';
 import { withBlockDevice } from '../block-device.ts';
 import { createLogicalVolumeDriver } from '../lvm/logical-volumes.ts';
 import { createLvm } from '../lvm/lvm-command.ts';
+import { namedLocations } from '../named-pools.ts';
 import type { ReplicatedDisk } from '../replication.ts';
 import type { DiskSpec, StorageDriver, StorageHost, VolumeInfo } from '../types.ts';
 import { createVolumeIo, withFencedWrites } from '../volume-io.ts';
@@ -29,7 +30,10 @@ export function metadataSize(size_mib: number): number {
 }
 
 export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDriver {
-  const lvm = createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? '');
+  const lvm = createLogicalVolumeDriver(
+    () => host.cluster()?.volume_group_name ?? '',
+    () => ({ params: {}, exclusive: false, named_pools: namedLocations(host, 'volume-group') }),
+  );
   const lvm_commands = createLvm();
   const turns = createTurns();
   const replication = createReplication(host, run_dir, async (disk) => {

@@ -10,6 +10,7 @@ import {
 } from '../../../config/disk-templates.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
+import { anyAvailable } from '../any-pool.ts';
 import { filesIn, isHanging, type OpenFile } from '../storage-files.ts';
 import type { DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
 import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
@@ -17,11 +18,14 @@ import { createGenerationFiles, isGenerationFile } from './generation-files.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
 import { checkFreeSpace, createImage, removeImage } from './image-lifecycle.ts';
 import { codeOf, type ImagePath, imagePath, imageSize } from './image-path.ts';
+import { isMarkerFile, marker_files } from './marker-files.ts';
 import { createReflinkSnapshots } from './reflinks.ts';
 
 export interface ImageFileOptions {
   /** The directories that may contain disks. It is called each time, because the configuration can change. */
   readonly allowedDirs: () => readonly string[];
+  /** Those of them that are not named pools. The default is all of them. */
+  readonly defaultDirs?: () => readonly string[];
 }
 
 export async function withImageFile<T>(
@@ -35,10 +39,11 @@ export async function withImageFile<T>(
 
 export function createImageFileDriver(
   template: TemplateName,
-  { allowedDirs }: ImageFileOptions,
+  { allowedDirs, defaultDirs = allowedDirs }: ImageFileOptions,
 ): StorageDriver {
   const label = `${template} storage directory`;
   const pathOf = (disk: DiskSpec): ImagePath => imagePath(disk, allowedDirs(), label);
+  const dirsAt = (location?: string): readonly string[] => (location ? [location] : defaultDirs());
 
   const withImage: WithVolume = async (disk, flags, use) => await withImageFile(pathOf(disk), flags, use);
 
@@ -47,11 +52,12 @@ export function createImageFileDriver(
   const driver: StorageDriver = {
     ...createVolumeIo(withImage),
     capabilities: () => capabilitiesOf(allowedDirs(), label),
-    pools: () => Promise.all(allowedDirs().map((dir) => usageOf(templateOf(template).pool!, dir))),
-    list: async () =>
-      (await Promise.all(allowedDirs().map((dir) => filesIn(dir).filesUnder(dir))))
+    pools: (location) => Promise.all(dirsAt(location).map((dir) => usageOf(templateOf(template).pool!, dir))),
+    list: async (location) =>
+      (await Promise.all(dirsAt(location).map((dir) => filesIn(dir).filesUnder(dir))))
         .flat()
-        .filter((path) => !isGenerationFile(path)),
+        .filter((path) => !isGenerationFile(path) && !isMarkerFile(path)),
+    markers: marker_files,
 
     async info(disk) {
       const where = pathOf(disk);
@@ -112,18 +118,21 @@ async function usageOf(pool: PoolName, location: string): Promise<PoolUsage> {
 
 async function capabilitiesOf(dirs: readonly string[], label: string): Promise<Capabilities> {
   if (dirs.length === 0) return { available: false, reason: `no ${label} is configured`, details: {} };
-  const free_mib: Record<string, number> = {};
-  for (const dir of dirs) {
-    try {
-      await filesIn(dir).access(dir, constants.W_OK | constants.X_OK);
-      const { bavail, bsize } = await filesIn(dir).statfs(dir);
-      free_mib[dir] = Math.floor((bavail * bsize) / bytes_per_mib);
-    } catch (error) {
-      const is_read_only = (error as NodeJS.ErrnoException).code === 'EROFS';
-      const next = is_read_only ? '; mount it for writing' : '; create or mount it';
-      const reason = `${label} "${dir}": ${(error as Error).message}${isHanging(error) ? '' : next}`;
-      return { available: false, reason, details: { free_mib } };
-    }
+  return await anyAvailable(dirs.map((dir) => checkDirectory(dir, label)));
+}
+
+async function checkDirectory(dir: string, label: string): Promise<Capabilities> {
+  try {
+    await filesIn(dir).access(dir, constants.W_OK | constants.X_OK);
+    const { bavail, bsize } = await filesIn(dir).statfs(dir);
+    return {
+      available: true,
+      reason: '',
+      details: { free_mib: { [dir]: Math.floor((bavail * bsize) / bytes_per_mib) } },
+    };
+  } catch (error) {
+    const next = codeOf(error) === 'EROFS' ? '; mount it for writing' : '; create or mount it';
+    const reason = `${label} "${dir}": ${(error as Error).message}${isHanging(error) ? '' : next}`;
+    return { available: false, reason, details: { free_mib: {} } };
   }
-  return { available: true, reason: '', details: { free_mib } };
 }

@@ -9,16 +9,18 @@
 import type { Params } from '../../../config/model.ts';
 import { createTurns } from '../../../runtime/turns.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
-import { DriverError } from '../../types.ts';
+import { type Capabilities, DriverError } from '../../types.ts';
+import { anyAvailable } from '../any-pool.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
 import type { DiskSpec, SnapshotPair, Snapshots, StorageDriver } from '../types.ts';
 import { createVolumeIo } from '../volume-io.ts';
 import { createGenerationTags } from './generation-tags.ts';
 import { afterLayout, allocatableMib, type Layout, planLayout, type Wish } from './layout.ts';
 import { createLvm, type Lvm } from './lvm-command.ts';
+import { createMarkerTags } from './marker-tags.ts';
 import { sectorBytes } from './sector-size.ts';
 import type { LvmReport, VolumeGroup } from './types.ts';
-import { findingsIn, type Placing, unreadable, usageIn } from './usage.ts';
+import { findingsIn, type Placing, unreadable, usageAt, usageIn } from './usage.ts';
 import {
   growing_tag,
   idOf,
@@ -39,6 +41,8 @@ import { removeMissing, setAllocatable } from './volume-manager.ts';
 export interface NodeDefaults {
   readonly params: Params;
   readonly exclusive: boolean;
+  /** The locations of the named pools in LVM. */
+  readonly named_pools?: readonly string[];
   /** True if thick volumes may get LVM snapshots, which are removed with their origin. */
   readonly thick_snapshots?: boolean;
 }
@@ -121,6 +125,18 @@ function lvmSnapshots(deps: SnapshotDeps): Snapshots {
   return { isPossible: canSnapshot, create: createSnapshot };
 }
 
+async function capabilitiesOf(lvm: Lvm, location: string): Promise<Capabilities> {
+  const [group = ''] = location.split('/');
+  if (group === '') return { available: false, reason: 'no volume group is configured', details: {} };
+  try {
+    await lvm.report('vgs', group, ['vg_name']);
+    return { available: true, reason: '', details: {} };
+  } catch (error) {
+    const hint = error instanceof DriverError && error.hint !== '' ? `; ${error.hint}` : '';
+    return { available: false, reason: `${(error as Error).message}${hint}`, details: {} };
+  }
+}
+
 /**
  * Creates the driver. Both functions are called for every use, because the configuration can change.
  * @param volumeGroup Returns the name of the cluster's volume group, or '' if there is none.
@@ -143,6 +159,9 @@ export function createLogicalVolumeDriver(
     last = { at_ms: performance.now(), report: readLvm(lvm) };
     return last.report;
   }
+
+  const recent = (): Promise<LvmReport> =>
+    last !== undefined && performance.now() - last.at_ms < usage_max_age_ms ? last.report : read();
 
   /** Runs a change of a volume. The changes of one volume are serialized. */
   function changing<T>(disk: DiskSpec, act: (volume: VolumeName) => Promise<T>): Promise<T> {
@@ -213,27 +232,23 @@ export function createLogicalVolumeDriver(
   return {
     ...createVolumeIo(withBlockDevice((disk) => pathOf(nameOf(disk)))),
 
-    async capabilities() {
-      const group = volumeGroup();
-      if (group === '') return { available: false, reason: 'no volume group is configured', details: {} };
-      try {
-        await lvm.report('vgs', group, ['vg_name']);
-        return { available: true, reason: '', details: {} };
-      } catch (error) {
-        const hint = error instanceof DriverError && error.hint !== '' ? `; ${error.hint}` : '';
-        return { available: false, reason: `${(error as Error).message}${hint}`, details: {} };
-      }
-    },
+    capabilities: () =>
+      anyAvailable(
+        [volumeGroup(), ...(defaults().named_pools ?? [])].map((each) => capabilitiesOf(lvm, each)),
+      ),
 
-    async pools() {
-      const group = volumeGroup();
+    markers: createMarkerTags(lvm, recent, changingSpace),
+
+    async pools(location) {
+      const group = location?.split('/')[0] ?? volumeGroup();
       if (group === '') return [];
-      const recent = last !== undefined && performance.now() - last.at_ms < usage_max_age_ms;
       try {
-        const report = await (recent ? last!.report : read());
-        if (!sectors.has(report)) sectors.set(report, await sectorBytes(report, group));
-        const sector_bytes = sectors.get(report);
-        return [{ ...usageIn(report, placing()), ...(sector_bytes && { sector_bytes }) }];
+        const report = await recent();
+        const found = report.groups.find(({ name }) => name === group);
+        if (found && !sectors.has(found)) sectors.set(found, await sectorBytes(report, group));
+        const sector_bytes = found && sectors.get(found);
+        const usage = location ? usageAt(report, location, defaults().exclusive) : usageIn(report, placing());
+        return [{ ...usage, ...(sector_bytes && { sector_bytes }) }];
       } catch (error) {
         return [unreadable(group, `volume group ${group} cannot be read: ${(error as Error).message}`)];
       }

@@ -46,6 +46,8 @@ export interface VolumeGroup {
   readonly size_mib: number;
   readonly free_mib: number;
   readonly extent_mib: number;
+  /** Absent if it has none. */
+  readonly tags?: readonly string[];
   readonly physical: readonly PhysicalVolume[];
   readonly volumes: readonly LogicalVolume[];
 }

@@ -102,3 +102,11 @@ export function usageIn(report: LvmReport, placing: Placing): PoolUsage {
     }),
   };
 }
+
+/** Returns the usage of one volume group (`VG`) or thin pool (`VG/POOL`), with the warnings of that group. */
+export function usageAt(report: LvmReport, location: string, exclusive: boolean): PoolUsage {
+  const [group = '', thin_pool = ''] = location.split('/');
+  const groups = report.groups.filter(({ name }) => name === group);
+  const { thin_pool: thin, ...whole } = usageIn({ ...report, groups }, { group, thin_pool, exclusive });
+  return { ...whole, ...thin, location };
+}

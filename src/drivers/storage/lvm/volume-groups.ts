@@ -4,7 +4,7 @@ import type { Lvm } from './lvm-command.ts';
 import type { LogicalVolume, LvmReport, PhysicalVolume, VolumeGroup } from './types.ts';
 
 const fields = {
-  vg: ['vg_name', 'vg_size', 'vg_free', 'vg_extent_size'],
+  vg: ['vg_name', 'vg_size', 'vg_free', 'vg_extent_size', 'vg_tags'],
   pv: ['pv_name', 'pv_size', 'pv_free', 'pv_attr'],
   lv: [
     'lv_uuid',
@@ -82,6 +82,7 @@ function volumeGroup(row: Row<'vg'>, { pv = [], lv = [], seg = [] }: Section): V
     size_mib: mibOf(row.vg_size),
     free_mib: mibOf(row.vg_free),
     extent_mib,
+    ...(row.vg_tags && { tags: row.vg_tags.split(',') }),
     physical: pv.map(physicalVolume),
     volumes: lv.map((each) => logicalVolume(each, segments.get(each.lv_uuid) ?? [], extent_mib)),
   };

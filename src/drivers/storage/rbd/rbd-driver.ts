@@ -6,7 +6,7 @@
 import { createTurns } from '../../../runtime/turns.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
-import type { DiskSpec, PoolUsage, StorageDriver, StorageHost } from '../types.ts';
+import type { DiskSpec, StorageDriver, StorageHost } from '../types.ts';
 import { copyToUri, createUriIo, withFencedUriWrites } from '../uri/uri-io.ts';
 import { runCeph } from './ceph-command.ts';
 import { createImageClients } from './image-clients.ts';
@@ -14,24 +14,9 @@ import { type CephPool, type Image, imageOf, imageSpec, imageUri, poolIn } from 
 import { createImageSnapshots } from './image-snapshots.ts';
 import { createImage, growImage, removeImage, sizeOf, temporaryOf } from './images.ts';
 import { isOwnClient, mapImage, unmapImage } from './kernel-mapping.ts';
+import { createMarkerKeys } from './marker-keys.ts';
 import { usageOf } from './pool-usage.ts';
-
-/**
- * How long the pool's usage is cached. Every node asks for it, and the `ceph` command takes a quarter of a
- * second of CPU time.
- */
-const usage_max_age_ms = 30_000;
-
-/** The returned function asks Ceph only if the last answer is old or was about another pool. */
-function cachedUsage(): (where: CephPool) => Promise<PoolUsage> {
-  let last: { readonly key: string; readonly at_ms: number; readonly value: Promise<PoolUsage> } | undefined;
-  return (where) => {
-    const key = JSON.stringify(where);
-    if (last?.key !== key || performance.now() - last.at_ms > usage_max_age_ms)
-      last = { key, at_ms: performance.now(), value: usageOf(where) };
-    return last.value;
-  };
-}
+import { recentAnswers } from './recent-answers.ts';
 
 /**
  * Checks only that Ceph can be reached, and not that the node's default pool exists, because a disk may be in
@@ -49,11 +34,12 @@ async function capabilitiesOf(where: () => CephPool): Promise<Capabilities> {
 
 export function createRbdDriver(host: StorageHost): StorageDriver {
   const defaultPool = (): CephPool => poolIn(host.diskParams('rbd'));
+  const poolAt = (pool?: string): CephPool => ({ ...defaultPool(), ...(pool && { pool }) });
   const imageFor = (disk: DiskSpec): Image => imageOf(disk, host.diskParams('rbd'));
   const uriOf = (disk: DiskSpec): string => imageUri(imageFor(disk));
   const { close, ...io } = createUriIo(uriOf);
   const clients = createImageClients(runCeph, { nodeUuid: () => host.nodeUuid() ?? '', isOwnClient });
-  const usage = cachedUsage();
+  const usage = recentAnswers(usageOf);
   const turns = createTurns();
   const inTurn = <T>(disk: DiskSpec, act: (image: Image) => Promise<T>): Promise<T> =>
     turns.take(disk.uuid, () => act(imageFor(disk)));
@@ -79,7 +65,8 @@ export function createRbdDriver(host: StorageHost): StorageDriver {
   const driver: StorageDriver = {
     ...io,
     capabilities: () => capabilitiesOf(defaultPool),
-    pools: async () => [await usage(defaultPool())],
+    pools: async (location) => [await usage(poolAt(location), true)],
+    markers: createMarkerKeys(poolAt),
 
     async list() {
       const where = defaultPool();

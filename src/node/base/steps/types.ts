@@ -29,6 +29,8 @@ export interface ActionWorld {
   readonly node_uuid: string;
   readonly boot: number;
   readonly log_dir: string;
+  /** The directories of the agent's own files, which no storage pool may overlap. */
+  readonly state_dirs?: readonly string[];
   readonly version: string;
   /**
    * Returns null if this host may start guests now, or else the reason: it has no valid lease, or has not yet

@@ -5,6 +5,7 @@
 
 import { duplicateRefusal } from '../../../config/backups/backups.ts';
 import type { Actions } from '../../base/steps/types.ts';
+import { overlapWithPools } from '../pools/overlap.ts';
 import { findDuplicate } from './duplicates.ts';
 import { marker_name, markerText, needMounted } from './marker.ts';
 import { openStore, storeDriver } from './stores.ts';
@@ -17,6 +18,9 @@ import { whyReadOnly } from './target-owner.ts';
  */
 export const probeTarget: Actions['backup.probe'] = async (world, { target, mode, token }) => {
   const { name, kind, location, timeout_s } = target;
+  const is_new_directory = kind !== 's3' && (mode === 'create' || mode === 'check');
+  const overlap = is_new_directory ? await overlapWithPools(world, location) : null;
+  if (overlap !== null) throw new Error(overlap);
   if (mode === 'create' && kind !== 's3')
     await storeDriver(world.drivers).directory(location, timeout_s).create();
   const store = openStore(world, target);

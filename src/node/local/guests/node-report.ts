@@ -7,6 +7,7 @@ import type { StateView } from '../../../config/api.ts';
 import { storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
 import { haParams } from '../../../config/ha/ha-settings.ts';
 import { known_levels } from '../../../config/levels.ts';
+import { nodePools } from '../../../config/storage/node-pools.ts';
 import type { ProbeReport } from '../../../ops/host-problems.ts';
 import type { NodeCopy } from '../../../ops/types.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -21,6 +22,7 @@ import type { ResyncPacer } from '../mirror/pace/pacer.ts';
 import { createTimeLeft } from '../mirror/pace/time-left.ts';
 import { createStallWatch } from '../mirror/stalls.ts';
 import { watchWritePaths } from '../mirror/write-paths.ts';
+import { watchNodePools } from '../pools/pool-watch.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
@@ -29,8 +31,7 @@ import { type HaltedGuestsDeps, watchHaltedGuests } from './halted-guests.ts';
 import { createHealthWatch } from './health-watch.ts';
 import { defaultHypervisor } from './host-resources.ts';
 import { followSwitch } from './host-switch.ts';
-import { spaceOfPool, watchVolumeGroup } from './pools.ts';
-import { watchSharedPools } from './shared-pools.ts';
+import { spaceOfPool } from './pools.ts';
 import { createStorageWatch, type StorageProblem } from './storage-watch.ts';
 
 export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'endProcess'> {
@@ -71,7 +72,15 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     env,
     driver: drivers.health,
     name,
-    directories: () => ['/', options.data_dir, state.get('cluster', 'cluster')?.file_storage_dir || '/'],
+    directories() {
+      // A degraded node is evacuated, which the failure of one pool among several must not cause.
+      const has_others = nodePools(state, node_uuid).some(({ origin }) => origin === 'named');
+      return [
+        '/',
+        options.data_dir,
+        (!has_others && state.get('cluster', 'cluster')?.file_storage_dir) || '/',
+      ];
+    },
     leaseMs: () => haParams(state).lease_ms,
   });
   const noteStorage = (text: string): void =>
@@ -115,9 +124,8 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       }),
   );
 
-  const volumes = watchVolumeGroup({ env, state, drivers, node_uuid }, noteStorage);
-  const storageProblems = (): readonly StorageProblem[] => [...storage.problems(), ...volumes.warnings()];
-  const sharedPoolSpace = watchSharedPools({ state, drivers }, node_uuid);
+  const pools = watchNodePools({ ...deps, writeProblem: storage.problemOf, onChange: noteStorage });
+  const storageProblems = (): readonly StorageProblem[] => [...storage.problems(), ...pools.problems()];
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
   const tendHalted = watchHaltedGuests(deps);
   const limitGuests = followGuestLimits({ env, state, drivers, node_uuid, mayStart });
@@ -135,18 +143,16 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     async collect(thorough = true) {
       const progress = addTimeLeft(markStalled(deps.mirrorProgress()));
       const write_paths = writePaths();
+      const space = pools.report(thorough);
       const storage_problems = storageProblems();
       const network_problems = drivers.guest_networks?.problems.list() ?? [];
       const broken_nics = drivers.guest_networks?.problems.brokenNics() ?? [];
       if (thorough) can_reboot = await measures.isProgram(reboot_program);
-      const volume_group = volumes.space();
-      const shared_pools = sharedPoolSpace();
       const found = {
         ...(await facts.collect(defaultHypervisor(state), thorough)),
         levels: env.levels ?? known_levels,
         version: deps.version,
-        ...(volume_group && { volume_group }),
-        ...(shared_pools && { shared_pools }),
+        ...space,
         ...(!can_reboot && { no_reboot_program: reboot_program }),
         ...(storage_problems.length > 0 && {
           storage_problems: storage_problems.map(({ text }) => text),

@@ -15,6 +15,7 @@ export type StorageProblem = ErrorInfo & { readonly text: string };
 export interface StorageWatch {
   /** Returns a problem, with a one-sentence description, for each directory that does not work. */
   problems(): readonly StorageProblem[];
+  problemOf(directory: string): string | undefined;
   stop(): void;
 }
 
@@ -56,5 +57,9 @@ export function createStorageWatch({ env, probe, directories, onChange }: Storag
   }
 
   const task = startTask(env, 'storage-tests', { every_ms: () => (probe ? every_ms : null), run: tick });
-  return { problems: () => [...problems.values()], stop: task.stop };
+  return {
+    problems: () => [...problems.values()],
+    problemOf: (path) => problems.get(path)?.text,
+    stop: task.stop,
+  };
 }

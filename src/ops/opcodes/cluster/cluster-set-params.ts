@@ -64,6 +64,7 @@ import { openScreenWarning } from '../instance/open-console.ts';
 import { image_source } from '../instance/os-image.ts';
 import { readMacPrefix } from '../network/network-spec.ts';
 import { changedSwitches, checkSwitches, createSwitches } from '../node/switch-change.ts';
+import { checkNewDirectories } from '../storage/pool-steps.ts';
 import { balancingChange, changedBalancing } from './balancing-change.ts';
 import { changedCollectors, collector_params } from './collector-change.ts';
 import { checkDefaultMemory, checkDefaults } from './defaults-check.ts';
@@ -216,6 +217,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       return wanted;
     });
     if (Object.keys(changes).length === 0) return null;
+    await checkNewDirectories(ctx, changes);
     await checkDefaults(ctx, changes, given.force);
     const switches = namesSwitch(given.ndparams)
       ? await ctx.learn('switches', () => changedSwitches(ctx.state, { cluster: changes }))

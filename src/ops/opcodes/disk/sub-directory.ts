@@ -4,8 +4,8 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { poolLocation } from '../../../config/disk-templates.ts';
 import type { Disk, Instance } from '../../../config/model.ts';
+import { poolOfDisk } from '../../../config/storage/pools.ts';
 import { name, type Param } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 
@@ -27,7 +27,7 @@ export interface DiskHome extends Pick<Instance, 'uuid' | 'name'> {
 export function diskHomeOf(state: StateView, instance: Instance): DiskHome {
   const first = state.get('disks', instance.disks[0] ?? '');
   const cluster = clusterOf(state);
-  const base = poolLocation(cluster, first?.dev_type ?? instance.disk_template);
+  const base = (first && poolOfDisk(cluster, first)?.location) ?? '';
   const path = String(first?.logical_id[1]);
   const parts = path.startsWith(`${base}/`) ? path.slice(base.length + 1).split('/') : [];
   return {

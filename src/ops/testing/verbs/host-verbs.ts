@@ -101,6 +101,10 @@ export const host_verbs = {
     const { wanted } = args;
     return { problem: wanted.links.includes('used') ? 'the interface is in use' : null };
   },
+  'pool.check': ({ node }) => ({ problem: node.problems?.[0] ?? null, marked: false }),
+  'pool.overlap': () => ({ problem: null }),
+  'pool.mark': () => null,
+  'pool.unmark': () => null,
   'switch.create': () => null,
   'node.storage': () => ({ size: 1000, used: 10, free: 900 }),
   'test.secrets': ({ args }) => ({ found: Object.keys(args.secrets as object) }),

@@ -1,0 +1,42 @@
+/** Reads the mount table, and finds where a path really is. This module does no I/O. */
+import { join, relative } from 'node:path';
+
+/** `root` is the directory of the file system that is mounted at `point`. */
+type Mount = Readonly<Record<'device' | 'root' | 'point' | 'type' | 'source', string>>;
+
+export interface RealPlace {
+  /** The path without symbolic links. */
+  readonly path: string;
+  /** Directories with the same value share their free space. */
+  readonly space_id: string;
+  /** The file system, followed by the path inside it. It is the same through every bind mount. */
+  readonly origin: string;
+}
+
+/** @param mountinfo the text of `/proc/self/mountinfo` */
+export function parseMountInfo(mountinfo: string): readonly Mount[] {
+  return Array.from(mountinfo.matchAll(/^\S+ \S+ (\S+) (\S+) (\S+) .*? - (\S+) ?(\S*)/gm), (match) => {
+    const [, device = '', root = '', point = '', type = '', source = ''] = match.map((field) =>
+      field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8))),
+    );
+    return { device, root, point, type, source };
+  });
+}
+
+/** @param path A path without symbolic links. */
+export function realPlace(mountinfo: string, path: string): RealPlace {
+  const {
+    device = '',
+    root = '/',
+    point = '/',
+    type,
+    source = '',
+  } = parseMountInfo(mountinfo)
+    .filter((mount) => join(path, '/').startsWith(join(mount.point, '/')))
+    .sort((a, b) => a.point.length - b.point.length)
+    .at(-1) ?? {};
+  // The exports of an NFS server can have the same device and root, and differ only in their sources.
+  const origin = join(device, source, root, relative(point, path), '.');
+  // Each ZFS dataset is a device, but all of them take their space from the ZFS pool.
+  return { path, origin, space_id: type === 'zfs' ? source.split('/')[0]! : device };
+}

@@ -1,0 +1,46 @@
+/** Measures one storage pool of this node. */
+
+import { markerOf, missingMarkerText, needsMarker } from '../../../config/storage/markers.ts';
+import { pool_kinds } from '../../../config/storage/pool-kinds.ts';
+import type { Pool } from '../../../config/storage/pools.ts';
+import { isHanging } from '../../../drivers/storage/storage-files.ts';
+import type { PoolUsage } from '../../../drivers/storage/types.ts';
+import { driverOfKind } from '../../base/host/pool-guard.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
+
+export type PoolHost = Pick<ActionWorld, 'state' | 'drivers' | 'measures' | 'node_uuid'>;
+
+export type Measured = Omit<PoolUsage, 'pool'> & {
+  readonly space_id?: string;
+  /** Set for a directory that does not answer, which the regular test writes report too. */
+  readonly hangs?: true;
+};
+
+async function measure(
+  { state, drivers, measures, node_uuid }: PoolHost,
+  pool: Pool,
+  cached: boolean,
+): Promise<Measured> {
+  const { kind, location } = pool;
+  const driver = driverOfKind(drivers.storage, kind);
+  if (
+    needsMarker(state, pool, node_uuid) &&
+    !(await driver.markers!.read(location, cached)).includes(markerOf(pool))
+  )
+    throw new Error(missingMarkerText(pool, state.get('nodes', node_uuid)?.name ?? node_uuid));
+  const place = pool_kinds[kind].is_directory && (await measures.storage?.locate(location));
+  const [usage] = await driver.pools(location);
+  return { ...usage!, ...(place && usage!.total_mib > 0 && { space_id: place.space_id }) };
+}
+
+/**
+ * A pool without its marker has no space, because that would be the space of other storage. Never rejects.
+ */
+export function measurePool(host: PoolHost, pool: Pool, cached = true): Promise<Measured> {
+  const { kind, location } = pool;
+  return measure(host, pool, cached).catch((error: Error) => {
+    const hangs = pool_kinds[kind].is_directory && isHanging(error);
+    const problem = hangs ? `${location} does not answer: check its file server or disk` : error.message;
+    return { location, total_mib: 0, free_mib: 0, problem, ...(hangs && { hangs }) };
+  });
+}

@@ -1,0 +1,38 @@
+/** Removes a named storage pool that holds nothing. Only its markers are deleted from the storage. */
+
+import { configuredPools } from '../../../config/storage/pools.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { name, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { clusterOf } from '../common/lookup.ts';
+import { refuseEarly } from '../common/refusals.ts';
+import { hostsOfPool, poolLocks } from './pool-steps.ts';
+
+const parse = parser({ pool_name: name });
+
+export const poolRemove: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_POOL_REMOVE',
+  version: 1,
+  rights: 'cluster',
+  parse,
+  summary: ({ pool_name }) => summary('OP_POOL_REMOVE', pool_name),
+  locks: poolLocks,
+  async run(ctx: RunContext, { pool_name }) {
+    const command = { type: 'pool-remove', time: ctx.wall(), name: pool_name } as const;
+    const { pool, nodes } = await ctx.learn('plan', () => {
+      refuseEarly(ctx, command);
+      const found = configuredPools(clusterOf(ctx.state)).find((each) => each.name === pool_name)!;
+      const works = (node: string): boolean => !ctx.ports.live(node)?.pools?.[pool_name]?.disk_problem;
+      return { pool: found, nodes: hostsOfPool(ctx.state, found).up.filter(works) };
+    });
+    await ctx.commit('remove', [command]);
+    ctx.pointOfNoReturn();
+    await Promise.all(
+      nodes.map((node, at) =>
+        ctx.step(`unmark-${at}`, node, 'pool.unmark', { pool }, { tolerate_lost: true }),
+      ),
+    );
+    return null;
+  },
+};
