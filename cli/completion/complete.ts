@@ -17,6 +17,11 @@ const timeout_ms = 1_500;
 async function namesOf(session: Session, kind: NameKind): Promise<readonly string[]> {
   if (kind === 'labnode') return labNodeNames(session.terminal.cwd, session.terminal.env);
   const client = await session.connect();
+  if (kind === 'pool') {
+    // Unlike the list of pools with their space, this needs no answer from any storage, and members may ask.
+    const { pools = [] } = await client.call('instance.choices', {}, { timeout_ms });
+    return pools.map(({ name }) => name);
+  }
   const answer = await client.call(
     'query',
     { resource: kind, names: [], stale: true },

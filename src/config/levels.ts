@@ -83,6 +83,8 @@ const since = {
   'the machine of a node': 6,
   'a removal that waits for a dead host': 6,
   'a VM generation ID': 6,
+  'a mapping of storage pools': 6,
+  'granting a storage pool to a project': 6,
   'backup format 2': 6,
   'balancing by load': 6,
   'downloading an image by name': 6,

@@ -7,6 +7,7 @@ import type { Command } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import { counted } from '../../../src/text/quantities.ts';
 import { parseNodePair } from '../../options/node-pair.ts';
+import { addPoolOptions, type PoolOptions, poolMapOf } from '../../options/pool-choice.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { formatTime } from '../../output/fields.ts';
 import { printObjects } from '../../output/info-command.ts';
@@ -24,7 +25,7 @@ interface BackupOptions extends SubmitOptions {
   readonly otherInstance?: boolean;
 }
 
-interface CopyOptions extends BackupOptions {
+interface CopyOptions extends BackupOptions, PoolOptions {
   readonly node?: string;
   readonly diskTemplate?: string;
   readonly trustSettings?: boolean;
@@ -123,7 +124,8 @@ function seriesParams(backups: readonly ListedBackup[], options: BackupOptions):
   };
 }
 
-function copyParams({ node, diskTemplate, trustSettings, defaultStorage }: CopyOptions): object {
+function copyParams(options: CopyOptions): object {
+  const { node, diskTemplate, trustSettings, defaultStorage, pool } = options;
   const [pnode, snode] = parseNodePair(node);
   return defined({
     pnode,
@@ -131,6 +133,8 @@ function copyParams({ node, diskTemplate, trustSettings, defaultStorage }: CopyO
     disk_template: diskTemplate,
     trust_settings: trustSettings,
     default_storage: defaultStorage,
+    pool,
+    pool_map: poolMapOf(options),
   });
 }
 
@@ -244,7 +248,7 @@ async function remove(
 }
 
 function addCopyOptions(command: Command): Command {
-  return addSubmitOptions(command)
+  return addPoolOptions(addSubmitOptions(command))
     .argument('<instance>', 'the instance that was backed up, which may have been removed')
     .argument('[backup]', 'its ID (default: the newest)')
     .option('--target <backup-target>', 'look only in this target')

@@ -16,6 +16,7 @@ import {
   osParametersOf,
 } from '../../options/os-parameters.ts';
 import { parseBackendParams } from '../../options/param-types.ts';
+import { addPoolOptions, type PoolOptions, poolMapOf } from '../../options/pool-choice.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { addListFields } from '../../output/list.ts';
 import { confirm } from '../../runtime/confirm.ts';
@@ -75,7 +76,7 @@ async function exportInstance(session: Session, name: string, options: ExportOpt
   return submitJobs(session, [[exportOp(name, { ...options, shutdown: !options.noshutdown })]], options);
 }
 
-interface ImportOptions extends SubmitOptions, OsParameterOptions {
+interface ImportOptions extends SubmitOptions, OsParameterOptions, PoolOptions {
   readonly srcNode?: string;
   readonly srcDir?: string;
   readonly node?: string;
@@ -101,6 +102,8 @@ export function importOp(name: string, options: ImportOptions): OpInput {
     group_name: options.nodeGroup,
     disk_template: options.diskTemplate,
     disks: options.disk === undefined && options.osSize === undefined ? undefined : disksOf(options),
+    skein_pool: options.pool,
+    skein_pool_map: poolMapOf(options),
     skein_no_nics: options.nics === false ? true : undefined,
     beparams:
       options.backendParameters === undefined ? undefined : parseBackendParams(options.backendParameters),
@@ -148,7 +151,7 @@ function addCommands(backup: Command, wrap: Wrap): void {
   addOsParameterOptions(
     addSubmitOptions(
       addExamples(
-        backup.command('import'),
+        addPoolOptions(backup.command('import')),
         { note: 'Restore an instance that was removed', line: 'skein backup import web1' },
         {
           note: 'Restore it under another name, without network interfaces',

@@ -1,11 +1,12 @@
 /** `skein instance clone`: copies an instance, or one of its snapshots, into a new instance. */
 import type { Command } from 'commander';
 import { parseNodePair } from '../../options/node-pair.ts';
+import { addPoolOptions, type PoolOptions, poolMapOf } from '../../options/pool-choice.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
-interface CloneOptions extends SubmitOptions {
+interface CloneOptions extends SubmitOptions, PoolOptions {
   readonly snapshot?: string;
   readonly diskTemplate?: string;
   readonly node?: string;
@@ -27,6 +28,8 @@ function cloneParams(options: CloneOptions): Readonly<Record<string, unknown>> {
   const all = {
     snapshot_name,
     disk_template,
+    pool: options.pool,
+    pool_map: poolMapOf(options),
     pnode,
     snode,
     ignore_ipolicy,
@@ -38,12 +41,13 @@ function cloneParams(options: CloneOptions): Readonly<Record<string, unknown>> {
 }
 
 export function registerClone(parent: Command, wrap: Wrap): void {
-  addSubmitOptions(
+  const command = addSubmitOptions(
     addExamples(parent.command('clone'), 'skein instance clone web1 web2', {
       note: 'Look at an earlier state without a rollback',
       line: 'skein instance clone --snapshot before-upgrade --no-start web1 web1-old',
     }),
-  )
+  );
+  addPoolOptions(command)
     .description('copy an instance, even while it runs; the copy gets new addresses')
     .argument('<instance>')
     .argument('<new-name>')

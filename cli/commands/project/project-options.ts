@@ -11,6 +11,8 @@ export interface ProjectOptions extends SubmitOptions {
   readonly quota?: string;
   readonly networks?: string;
   readonly groups?: string;
+  readonly pools?: string;
+  readonly revokePools?: string;
   readonly backupTargets?: string;
   readonly backupLimits?: string;
 }
@@ -49,11 +51,18 @@ function parseBackupLimits(text: string): Record<string, number> {
 
 const names = (list: string): readonly string[] => (list === '' ? [] : list.split(','));
 
+function parsePool(text: string): readonly [string, number | null] {
+  const [name = '', limit = 'none'] = text.split(/=(.*)/);
+  return [name, limit === 'none' ? null : parseSize(limit, `--pools ${name}`)];
+}
+
 export function projectParams({
   description,
   quota,
   networks,
   groups,
+  pools,
+  revokePools,
   backupTargets,
   backupLimits,
 }: ProjectOptions): object {
@@ -62,6 +71,8 @@ export function projectParams({
     ...(quota !== undefined && { quota: parseQuota(quota) }),
     ...(networks !== undefined && { networks: names(networks) }),
     ...(groups !== undefined && { groups: names(groups) }),
+    ...(pools !== undefined && { pools: Object.fromEntries(names(pools).map(parsePool)) }),
+    ...(revokePools !== undefined && { revoke_pools: names(revokePools) }),
     ...(backupTargets !== undefined && { backup_targets: names(backupTargets) }),
     ...(backupLimits !== undefined && { backup_limits: parseBackupLimits(backupLimits) }),
   };
@@ -78,6 +89,10 @@ export function addProjectOptions(command: Command): Command {
     .option(
       '--groups <names>',
       'all node groups that its instances may be placed in; an empty list allows every group',
+    )
+    .option(
+      '--pools <pools>',
+      'grant storage pools, each with an optional quota, such as fast=200g,bulk; other grants stay',
     )
     .option('--backup-targets <names>', 'all backup targets that its members may use')
     .option(

@@ -15,12 +15,29 @@ import type { Register, Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 import { addProjectOptions, type ProjectOptions, projectParams } from './project-options.ts';
 
-function usageLine(resource: string, used: number, limit: number | undefined): string {
+function usageLine(
+  resource: string,
+  used: number,
+  limit: number | undefined,
+  label: string = resource,
+): string {
   const shown = (value: number): string =>
     resource === 'memory' || resource === 'disk' ? formatSize(value, 'h') : String(value);
-  const start = `    ${resource.padEnd(10)} ${shown(used)}`;
+  const start = `    ${label.padEnd(10)} ${shown(used)}`;
   if (limit === undefined) return `${start} (no limit)`;
   return `${start} of ${shown(limit)}${used > limit ? ' (over the limit)' : ''}`;
+}
+
+function poolLines(row: Row): readonly string[] {
+  const quotas = new Map(Object.entries((row.pools ?? {}) as Record<string, number | null>));
+  const usage = new Map(Object.entries((row.pool_usage ?? {}) as Record<string, number>));
+  const usable = (row.usable_pools ?? []) as readonly string[];
+  const lines = [...new Set([...usable, ...usage.keys()])].map((name) => {
+    const used = usage.get(name) ?? 0;
+    if (usable.includes(name)) return usageLine('disk', used, quotas.get(name) ?? undefined, name.padEnd(18));
+    return `    ${name.padEnd(18)} ${formatSize(used, 'h')} (not granted)`;
+  });
+  return lines.length === 0 ? [] : ['  Storage pools:', ...lines];
 }
 
 function infoLines(row: Row): readonly string[] {
@@ -34,6 +51,7 @@ function infoLines(row: Row): readonly string[] {
     ...(row.description ? [`  Description: ${row.description}`] : []),
     '  Usage:',
     ...Object.entries(usage).map(([resource, used]) => usageLine(resource, used, quota[resource])),
+    ...poolLines(row),
     `  Networks: ${list('networks') || 'none'}`,
     `  Node groups: ${list('groups') || 'all'}`,
     `  Backup targets: ${list('backup_targets') || 'none'}`,
@@ -65,6 +83,7 @@ function registerChanges(project: Command, wrap: Wrap): void {
     addExamples(project.command('modify'), 'skein project modify shop --quota vcpus=64,disk=none'),
   )
     .description('change the quota of a project, or what it may use')
+    .option('--revoke-pools <names>', 'revoke the grants of these storage pools; its disks stay there')
     .argument('<project>')
     .action(
       wrap((session, project_name: string, options: ProjectOptions) => {

@@ -45,7 +45,7 @@ async function modify(session: Session, name: string, options: ModifyOptions): P
   const { pause = false, resume = false } = options;
   if (pause && resume) throw usageError('--pause and --resume exclude each other', 'one of them');
   const before = (await session.call('site.list', {})).find((site) => site.name === name);
-  const changes = { ...settingsOf(options, before?.networks), ...(pause !== resume && { paused: pause }) };
+  const changes = { ...settingsOf(options, before), ...(pause !== resume && { paused: pause }) };
   if (Object.keys(changes).length === 0) throw usageError('nothing to change', 'skein site modify --help');
   const site = await session.call('site.set', { name, ...changes });
   if (session.globals.json) session.printJson(site);

@@ -6,6 +6,8 @@
 import type { Command } from 'commander';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { collect } from '../../options/collect.ts';
+import { mergeMapping, type NameMapping } from '../../options/name-mapping.ts';
+import { poolMapOf } from '../../options/pool-choice.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { usageError } from '../../runtime/exit-status.ts';
 
@@ -14,13 +16,12 @@ export interface SiteOptions {
   readonly target?: string;
   readonly diskTemplate?: string;
   readonly network?: readonly string[];
+  readonly poolMap?: readonly string[];
   readonly bandwidth?: string;
   readonly startWait?: string;
   readonly minKeep?: string;
   readonly keepRemoved?: string;
 }
-
-type Networks = Readonly<Record<string, string>>;
 
 export const addSiteOptions = (command: Command): Command =>
   command
@@ -36,6 +37,11 @@ export const addSiteOptions = (command: Command): Command =>
     .option(
       '--network <theirs=ours>',
       'map a network or link of that site to one here; THEIRS= removes the mapping',
+      collect,
+    )
+    .option(
+      '--pool-map <theirs=ours>',
+      'map a storage pool of that site to one here, for new standby disks; THEIRS= removes the mapping',
       collect,
     )
     .option('--bandwidth <mbit>', 'limit for all transfers to that site in Mbit/s, or 0 for none')
@@ -55,18 +61,6 @@ export const addSiteOptions = (command: Command): Command =>
 export const splitLists = (lists: readonly string[]): readonly string[] =>
   lists.flatMap((list) => list.split(',')).map((item) => item.trim());
 
-function mergeNetworks(before: Networks, given: readonly string[]): Networks {
-  const networks = new Map(Object.entries(before));
-  for (const pair of splitLists(given)) {
-    const [, theirs, ours] = /^([^=\s]+)=([^=\s]*)$/.exec(pair) ?? [];
-    if (theirs === undefined)
-      throw usageError(`--network ${pair}: expected THEIRS=OURS`, '--network office=office-dr');
-    if (ours) networks.set(theirs, ours);
-    else networks.delete(theirs);
-  }
-  return Object.fromEntries(networks);
-}
-
 function parseBandwidth(text: string): number {
   const match = /^(\d{1,7}) ?(mbit(\/s)?)?$/i.exec(text);
   if (match) return Number(match[1]);
@@ -75,14 +69,18 @@ function parseBandwidth(text: string): number {
 
 export function settingsOf(
   options: SiteOptions,
-  networks: Networks = {},
+  before: { readonly networks?: NameMapping; readonly pools?: NameMapping } = {},
 ): Omit<ApiMethods['site.set']['params'], 'name'> {
   const { address, target, diskTemplate, network, bandwidth, startWait, minKeep, keepRemoved } = options;
+  const pools = poolMapOf(options, before.pools);
   return {
     ...(address && { addresses: splitLists(address) }),
     ...(target !== undefined && { target }),
     ...(diskTemplate !== undefined && { disk_template: diskTemplate === 'default' ? null : diskTemplate }),
-    ...(network && { networks: mergeNetworks(networks, network) }),
+    ...(network && {
+      networks: mergeMapping(before.networks ?? {}, network, '--network', 'THEIRS=OURS', 'office=office-dr'),
+    }),
+    ...(pools && { pools }),
     ...(bandwidth !== undefined && { bandwidth_mbit: parseBandwidth(bandwidth) }),
     ...(startWait !== undefined && { start_wait_s: parseDuration(startWait, '--start-wait') }),
     ...(minKeep !== undefined && { min_keep_s: parseDuration(minKeep, '--min-keep') }),

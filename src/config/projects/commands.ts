@@ -7,6 +7,7 @@ import * as is from '../field-schemas.ts';
 import { opAt } from '../jobs/job-schemas.ts';
 import { checkLevel } from '../levels.ts';
 import { refuseReserved } from '../sites/site-target.ts';
+import { configuredPools } from '../storage/pools.ts';
 import { command, type Obstacle } from '../store/declare-command.ts';
 import { born, type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
@@ -15,9 +16,10 @@ import { checkBoundaries } from './boundaries.ts';
 import { instance_project } from './instance-project.ts';
 import { needProject, parseMember } from './lookup.ts';
 import * as schemas from './project-schemas.ts';
-import { holdQuota } from './quota.ts';
+import { addHold, holdQuota } from './quota.ts';
 import { running_size_release } from './running-size.ts';
 import type { Project } from './tables.ts';
+import { no_usage } from './usage.ts';
 
 const { description, quota, networks, groups, backup_targets } = schemas.project.shape;
 
@@ -54,6 +56,7 @@ export const commands = {
           groups,
           backup_targets,
           backup_limits: schemas.backupLimits,
+          pools: schemas.poolGrants,
         }),
       ),
     },
@@ -108,9 +111,22 @@ export const commands = {
       holdQuota(draft, trial, { job, op });
     },
   }),
+  /**
+   * Reserves MiB in storage pools until the opcode ends. A job that copies disks to other pools needs this,
+   * because the command that switches to the copies is never refused for a quota.
+   */
+  'pool-quota-hold': command({
+    level: 6,
+    fields: { ...opAt, project: is.name, pools: z.record(is.name, is.ordinal) },
+    apply(draft, { job, op, project, pools }): void {
+      addHold(draft, needProject(draft, project), { job, op }, no_usage, new Map(Object.entries(pools)));
+    },
+  }),
 };
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  for (const { name, pools } of level < 6 ? draft.values('projects') : [])
+    if (pools) yield [15, `grants of storage pools; revoke those of project ${name} first`];
   if (level >= 5) return;
   for (const { name, project } of draft.values('backup_schedules'))
     if (project !== undefined) yield [15, `backup schedules of projects; remove ${name} first`];
@@ -132,7 +148,11 @@ function storedLimits(draft: Draft, backup_limits: BackupLimits): Pick<Project, 
     : {};
 }
 
-function put(draft: Draft, { backup_limits, ...project }: Project): void {
+function put(draft: Draft, { backup_limits, pools, ...project }: Project): void {
+  if (pools) checkLevel('granting a storage pool to a project', draft.cluster().feature_level);
+  for (const name of Object.keys(pools ?? {}))
+    if (!configuredPools(draft.cluster()).some((pool) => pool.name === name))
+      refuse('not-found', `there is no storage pool ${shown(name)}`);
   for (const uuid of project.networks) draft.network(uuid);
   for (const uuid of project.groups ?? []) draft.group(uuid);
   for (const name of project.backup_targets)
@@ -141,6 +161,7 @@ function put(draft: Draft, { backup_limits, ...project }: Project): void {
   for (const name of project.backup_targets) refuseReserved(draft, name);
   draft.put('projects', project.name, {
     ...project,
+    ...(pools && Object.keys(pools).length > 0 && { pools }),
     ...(backup_limits && storedLimits(draft, backup_limits)),
   });
 }

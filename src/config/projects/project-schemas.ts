@@ -23,6 +23,9 @@ export const quota = z.strictObject({
 export type Quota = Infer<typeof quota>;
 export type Usage = Required<Quota>;
 
+/** The quota in MiB of each storage pool that is granted, by its name. Null means no limit. */
+export const poolGrants = z.record(is.name, z.nullable(is.count));
+
 export const backupLimits = z.strictObject({
   schedules: is.count,
   runs_per_day: is.ordinal,
@@ -58,5 +61,7 @@ export const project = z.strictObject({
   backup_targets: z.array(is.name).max(64),
   /** Undefined while the project has the default limits (see backup-limits.ts). */
   backup_limits: z.exactOptional(backupLimits),
+  /** Undefined if there are none. The default pools need no grant, but may have a quota. */
+  pools: z.exactOptional(poolGrants),
   grants: z.array(grant).max(max_grants),
 });

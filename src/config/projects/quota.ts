@@ -12,9 +12,12 @@ import { sameData } from '../store/canonical.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { changed, type Transition } from './changes.ts';
+import { type PoolAmounts, poolQuota, poolRises, poolUsage } from './pool-usage.ts';
 import type { Usage } from './project-schemas.ts';
 import type { Project, QuotaHold } from './tables.ts';
 import {
+  type CountedVolume,
+  countedVolumes,
   imageMib,
   instanceUsage,
   isSize,
@@ -50,9 +53,8 @@ function followsOriginal({ after }: Transition, uuid: string): boolean {
 }
 
 /** Returns the change in usage of each project, by project name. A decrease is negative. */
-function usageChanges(change: Transition): ReadonlyMap<string, Usage> {
+function usageChanges(change: Transition, instances: readonly string[]): ReadonlyMap<string, Usage> {
   const totals = new Map<string, Usage>();
-  const instances = [...touchedInstances(change)].filter((uuid) => !followsOriginal(change, uuid));
   for (const [draft, sign] of [
     [change.before, -1],
     [change.after, 1],
@@ -115,23 +117,93 @@ function refuseExcess(before: Draft, project: Project, asked: Usage, own: QuotaH
     if (used[resource] + held + asked[resource] <= limit) return [];
     resources.push(nouns[resource]);
     const unit = isSize(resource) ? ' MiB' : '';
-    const reserved = held > 0 ? `, ${held}${unit} reserved by running jobs` : '';
-    return `${nouns[resource]} (${used[resource]}${unit} used${reserved}, ${asked[resource]}${unit} more requested, limit ${limit}${unit})`;
+    return excessText(nouns[resource], unit, used[resource], held, asked[resource], limit);
   });
-  if (problems.length > 0)
-    refuse(
-      'over-quota',
-      `project ${project.name} would exceed its quota of ${problems.join(' and of ')}`,
-      because('quota-exceeded', { project: project.name, resources }),
-    );
+  if (problems.length > 0) refuseOverQuota(project, resources, problems);
 }
 
-function* rises(change: Transition): Iterable<readonly [Project, Usage]> {
-  for (const [name, difference] of usageChanges(change)) {
+function excessText(
+  noun: string,
+  unit: string,
+  used: number,
+  held: number,
+  asked: number,
+  limit: number,
+): string {
+  const reserved = held > 0 ? `, ${held}${unit} reserved by running jobs` : '';
+  return `${noun} (${used}${unit} used${reserved}, ${asked}${unit} more requested, limit ${limit}${unit})`;
+}
+
+function refuseOverQuota(
+  { name }: Project,
+  resources: readonly string[],
+  problems: readonly string[],
+): never {
+  refuse(
+    'over-quota',
+    `project ${name} would exceed its quota of ${problems.join(' and of ')}`,
+    because('quota-exceeded', { project: name, resources }),
+  );
+}
+
+const heldIn = ({ pools = {} }: Partial<QuotaHold>, name: string): number =>
+  Object.hasOwn(pools, name) ? pools[name]! : 0;
+
+function refusePoolExcess(
+  before: Draft,
+  project: Project,
+  asked: PoolAmounts,
+  own: QuotaHold | undefined,
+): void {
+  const others = activeHolds(before, project).filter((hold) => hold !== own);
+  for (const [name, mib] of asked) {
+    const limit = poolQuota(before.cluster(), project, name);
+    if (limit === null || mib <= heldIn(own ?? {}, name)) continue;
+    if (limit === undefined)
+      refuse(
+        'denied',
+        `project ${project.name} may not use storage pool ${name}; an administrator can grant it with skein project modify ${project.name} --pools ${name}`,
+        because('project-refuses'),
+      );
+    const used = poolUsage(before, project.name).get(name) ?? 0;
+    const held = others.reduce((sum, hold) => sum + heldIn(hold, name), 0);
+    if (used + held + mib <= limit) continue;
+    const noun = `disk space in pool ${name}`;
+    refuseOverQuota(project, [noun], [excessText(noun, ' MiB', used, held, mib, limit)]);
+  }
+}
+
+/** Returns the project's volumes in `draft` that the change may have touched. */
+function touchedVolumes(
+  { after }: Transition,
+  draft: Draft,
+  instances: readonly string[],
+  project: string,
+): readonly CountedVolume[] {
+  const owned = instances
+    .flatMap((uuid) => draft.get('instances', uuid) ?? [])
+    .filter((instance) => instance.project === project);
+  const detached = [...after.writtenKeys('disks')]
+    .flatMap((uuid) => draft.get('disks', uuid) ?? [])
+    .filter((disk) => disk.detached?.project === project);
+  return [...detached, ...owned.flatMap((instance) => countedVolumes(draft, instance))];
+}
+
+function* rises(change: Transition): Iterable<readonly [Project, Usage, PoolAmounts]> {
+  const instances = [...touchedInstances(change)].filter((uuid) => !followsOriginal(change, uuid));
+  for (const [name, difference] of usageChanges(change, instances)) {
     const project = change.after.get('projects', name);
+    if (project === undefined) continue;
+    const volumesIn = (draft: Draft) => touchedVolumes(change, draft, instances, name);
+    const pools = poolRises(
+      change.after.cluster(),
+      project,
+      volumesIn(change.before),
+      volumesIn(change.after),
+    );
     const rise = { ...no_usage };
     for (const resource of quota_resources) rise[resource] = Math.max(0, difference[resource]);
-    if (project !== undefined && !sameData(rise, no_usage)) yield [project, rise];
+    if (pools.size > 0 || !sameData(rise, no_usage)) yield [project, rise, pools];
   }
 }
 
@@ -141,10 +213,11 @@ function* rises(change: Transition): Iterable<readonly [Project, Usage]> {
  * was lowered since.
  */
 export function checkQuotas(change: Transition, by: OpAt | null): void {
-  for (const [project, rise] of rises(change)) {
+  for (const [project, rise, pools] of rises(change)) {
     const holds = activeHolds(change.before, project);
     const own = holds.find(({ job, op }) => job === by?.job && op === by.op);
     refuseExcess(change.before, project, rise, own);
+    refusePoolExcess(change.before, project, pools, own);
     if (own !== undefined)
       change.after.put('projects', project.name, { ...project, holds: holds.filter((hold) => hold !== own) });
   }
@@ -155,11 +228,13 @@ export function checkQuotas(change: Transition, by: OpAt | null): void {
  * the change has been applied.
  */
 export function holdQuota(draft: Draft, trial: Draft, by: OpAt): void {
-  for (const [project, amount] of rises({ before: draft, after: trial })) {
-    refuseExcess(draft, project, amount, undefined);
-    draft.put('projects', project.name, {
-      ...project,
-      holds: [...activeHolds(draft, project), { ...by, amount }],
-    });
-  }
+  for (const [project, amount, pools] of rises({ before: draft, after: trial }))
+    addHold(draft, project, by, amount, pools);
+}
+
+export function addHold(draft: Draft, project: Project, by: OpAt, amount: Usage, pools: PoolAmounts): void {
+  refuseExcess(draft, project, amount, undefined);
+  refusePoolExcess(draft, project, pools, undefined);
+  const hold = { ...by, amount, ...(pools.size > 0 && { pools: Object.fromEntries(pools) }) };
+  draft.put('projects', project.name, { ...project, holds: [...activeHolds(draft, project), hold] });
 }

@@ -20,4 +20,6 @@ export interface QuotaHold {
   readonly job: number;
   readonly op: number;
   readonly amount: schemas.Usage;
+  /** The MiB in each storage pool that has a quota. */
+  readonly pools?: Readonly<Record<string, number>>;
 }

@@ -6,6 +6,7 @@
 import { cluster_key } from '../keys.ts';
 import type { Cluster, Disk, Image, Instance, Snapshot } from '../model.ts';
 import { addressesOf, heldNics } from '../networks/pool.ts';
+import type { PooledDisk } from '../storage/pools.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import type { Usage } from './project-schemas.ts';
 import { countedSize } from './running-size.ts';
@@ -31,19 +32,31 @@ export const imageMib = ({ file_bytes }: Pick<Image, 'file_bytes'>): number =>
 /**
  * A snapshot that is being removed counts as gone, because it may wait a long time for a node that is down.
  */
-const snapshotMib = ({ status, temporary, volumes }: Snapshot): number =>
-  status === 'removing' || temporary ? 0 : sum(volumes.map(({ size }) => size));
+const snapshotVolumes = ({ status, temporary, volumes }: Snapshot): readonly CountedVolume[] =>
+  status === 'removing' || temporary ? [] : volumes;
+
+export type CountedVolume = PooledDisk & Pick<Disk, 'size'>;
+
+/** Returns the instance's disks and the volumes of its snapshots. Replicas are not counted. */
+export function countedVolumes(
+  state: Pick<UsageView, 'get' | 'find'>,
+  instance: Instance,
+): readonly CountedVolume[] {
+  const disks = [...instance.disks, ...(instance.retired?.disks ?? []).map(({ uuid }) => uuid)];
+  return [
+    ...disks.flatMap((uuid) => state.get('disks', uuid) ?? []),
+    ...state.find('snapshots', `instance ${instance.uuid}`).flatMap(snapshotVolumes),
+  ];
+}
 
 export function instanceUsage(state: Pick<UsageView, 'get' | 'find'>, instance: Instance): Usage {
   const { vcpus, maxmem } = countedSize(state.get('cluster', cluster_key) as Cluster, instance);
-  const disks = [...instance.disks, ...(instance.retired?.disks.map(({ uuid }) => uuid) ?? [])];
-  const snapshots = state.find('snapshots', `instance ${instance.uuid}`);
   const addresses = heldNics(instance).flatMap((nic) => addressesOf(nic).map((ip) => `${nic.network} ${ip}`));
   return {
     instances: 1,
     vcpus,
     memory: maxmem,
-    disk: sum(disks.map((uuid) => state.get('disks', uuid)?.size ?? 0)) + sum(snapshots.map(snapshotMib)),
+    disk: sum(countedVolumes(state, instance).map(({ size }) => size)),
     addresses: new Set(addresses).size,
   };
 }

@@ -11,7 +11,7 @@ import { newNetwork } from '../networks/network-schemas.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
-import { pointId, type RecoveryPoint, replicaReport, type SiteReplica } from './replica.ts';
+import { max_warnings, pointId, type RecoveryPoint, replicaReport, type SiteReplica } from './replica.ts';
 
 const { error } = replicaReport.shape;
 
@@ -97,7 +97,7 @@ export const point_commands = {
    */
   'replica-load-end': command({
     level: 4,
-    fields: { instance: is.id, id: pointId, warnings: z.array(is.text).max(32) },
+    fields: { instance: is.id, id: pointId, warnings: z.array(is.text).max(max_warnings) },
     apply(draft, { instance, id, warnings }): void {
       const { loading, ...replica } = needStandby(draft, instance);
       if (loading?.to !== id)

@@ -7,6 +7,7 @@ import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
+import { configuredPools } from '../storage/pools.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
@@ -40,6 +41,15 @@ function checkTarget(draft: Draft, site: string, target: string): void {
 function checkExpiry(draft: Draft, { keep_removed_s }: Pick<Site, 'keep_removed_s'>): void {
   if (keep_removed_s !== undefined)
     checkLevel('an expiry for the points of removed instances', draft.cluster().feature_level);
+}
+
+function checkPools(draft: Draft, { pools }: Pick<Site, 'pools'>, old?: Site): void {
+  if (pools === undefined) return;
+  checkLevel('a mapping of storage pools', draft.cluster().feature_level);
+  const known = configuredPools(draft.cluster()).map(({ name }) => name);
+  for (const [theirs, ours] of Object.entries(pools))
+    if (ours !== old?.pools?.[theirs] && !known.includes(ours))
+      refuse('not-found', `there is no storage pool ${shown(ours)}`);
 }
 
 /**
@@ -79,6 +89,7 @@ export const site_commands = {
       if (old === undefined) draft.checkLimit('sites');
       checkTarget(draft, name, settings.target);
       checkExpiry(draft, settings);
+      checkPools(draft, settings);
       const token = token_expires !== null && { token_expires };
       draft.put('sites', name, { ...settings, ...token, name, key, cluster_uuid: null, ctime: time });
     },
@@ -134,6 +145,7 @@ export const site_commands = {
       const given = Object.entries(changes).filter(([, value]) => value !== undefined);
       const site: Site = { ...old, ...Object.fromEntries(given) };
       checkExpiry(draft, site);
+      checkPools(draft, site, old);
       if (site.target !== old.target) {
         checkTarget(draft, name, site.target);
         leaveTarget(draft, name);

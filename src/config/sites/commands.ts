@@ -21,6 +21,9 @@ export const commands = mergeUnique([
 ]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
+  for (const { name, pools = {} } of level < 6 ? draft.values('sites') : [])
+    if (Object.keys(pools).length > 0)
+      yield [16, `mappings of storage pools; remove those of site ${name} first`];
   for (const { role, absent, epoch, peer } of level < 5 ? draft.values('site_replicas') : [])
     if (role === 'primary' && peer && (absent ? peer.epoch < epoch : isRemoved(peer)))
       yield [16, 'a promotion or a restore that the other site does not know of; wait until it answers'];
@@ -37,6 +40,8 @@ function forgetRemovals(draft: Draft): void {
 }
 
 export function forgetAbove(draft: Draft, level: number): void {
+  for (const { pools, ...site } of [...draft.values('sites')])
+    if (level < 6 && pools) draft.put('sites', site.name, site);
   if (level < 5) forgetRemovals(draft);
   if (level < 5) forgetComparisons(draft);
   for (const { announced, ...site } of [...draft.values('sites')])

@@ -15,7 +15,7 @@ import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { isAcknowledged, isRemoved, withNextLife } from './life.ts';
-import type { SiteReplica } from './replica.ts';
+import { max_warnings, type SiteReplica } from './replica.ts';
 import { inRole } from './roles.ts';
 
 type Reader = Pick<TableReader, 'get'>;
@@ -119,7 +119,7 @@ export const removal_commands = {
    */
   'replica-adjusted': command({
     level: 5,
-    fields: { instance: is.id, warnings: is.text.array().max(32), yielded: z.boolean() },
+    fields: { instance: is.id, warnings: is.text.array().max(max_warnings), yielded: z.boolean() },
     apply(draft, { instance, warnings, yielded }): void {
       const replica = draft.get('site_replicas', instance);
       if (replica?.role !== 'standby') refuse('stale', `instance ${instance} is no longer a standby`);

@@ -212,3 +212,6 @@ export function reportOf(replica: SiteReplica): ReplicaReport {
   const optional = { ...(life && { life }), ...(compared && { compared }) };
   return { instance, role, epoch, handover, promoted_from, applied, starting, error, ...optional };
 }
+
+/** The most warnings that are stored for a standby. */
+export const max_warnings = 32;

@@ -31,6 +31,8 @@ export const siteSettings = z.strictObject({
   disk_template: z.nullable(is.name),
   /** Maps the name of a network or link at the other site to the one that is used here. */
   networks: z.record(is.name, is.name),
+  /** Maps the name of a storage pool at the other site to the one that new standby disks get here. */
+  pools: z.exactOptional(z.record(is.name, is.name)),
   /** The bandwidth limit for all transfers to that site together. 0 means unlimited. */
   bandwidth_mbit: is.count,
   /**

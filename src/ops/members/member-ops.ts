@@ -58,7 +58,11 @@ const instance_settings: Rules = {
   disk_template: settings.diskTemplate,
 };
 
-const copy_settings: Rules = { disk_template: settings.diskTemplate, ...all(['default_storage']) };
+const copy_settings: Rules = {
+  disk_template: settings.diskTemplate,
+  ...settings.pool_choice_rules,
+  ...all(['default_storage']),
+};
 
 /**
  * A reinstall with an OS definition is refused, because its scripts would mount the member's disk on the
@@ -141,6 +145,7 @@ const table: Readonly<Record<string, MemberOp>> = {
   OP_INSTANCE_CLONE: onInstance({
     new_name: objects.newInstanceName,
     disk_template: settings.diskTemplate,
+    ...settings.pool_choice_rules,
     ...all(['snapshot_name', 'start', 'freeze', 'wait_for_sync']),
   }),
   OP_INSTANCE_RENAME: onInstance({ new_name: objects.newInstanceName }),

@@ -15,11 +15,13 @@ import {
 import type { Nic } from '../../config/model.ts';
 import { namesRates } from '../../config/networks/nic-rates.ts';
 import { fillHvParams } from '../../config/params.ts';
+import { usablePools } from '../../config/projects/pool-usage.ts';
 import { clusterOf } from '../opcodes/common/lookup.ts';
 import { disk_changes, nic_changes } from '../opcodes/instance/instance-devices.ts';
-import { isObject, shorten } from '../params.ts';
+import { isObject, shorten, wrongInput } from '../params.ts';
 import { needOwn, ownDisk, usableImage, usableNetwork, usableSecurityGroup } from './object-rules.ts';
-import { among, fields, harmless, malformed, type Rule, type Rules, reserved } from './scope.ts';
+import { namesOwnPool } from './own-pool.ts';
+import { among, fields, harmless, malformed, type Rule, type Rules, reserved, unavailable } from './scope.ts';
 
 const max_timeout_s = 600;
 
@@ -101,7 +103,27 @@ const withoutNulls = (device: unknown): unknown =>
     ? Object.fromEntries(Object.entries(device).filter(([, value]) => value !== null))
     : device;
 
-const diskFields = fields('the disk parameter', all(['size', 'mode', 'name']));
+export const usablePool: Rule = (name, { state, project }) => {
+  if (usablePools(clusterOf(state), project).some((pool) => pool.name === name)) return name;
+  throw unavailable('storage pool', name);
+};
+
+export const pool_choice_rules: Rules = {
+  pool: usablePool,
+  pool_map(map, scope, what) {
+    if (!isObject(map)) throw malformed(what, 'an object');
+    for (const name of Object.values(map)) usablePool(name, scope, what);
+    return map;
+  },
+};
+
+const diskPool: Rule = (name, scope, what) => {
+  usablePool(name, scope, what);
+  if (namesOwnPool(scope.state, scope.op, name)) return name;
+  throw wrongInput(`choose a disk template that storage pool ${name} can hold, with -t TEMPLATE`);
+};
+
+const diskFields = fields('the disk parameter', { ...all(['size', 'mode', 'name']), pool: diskPool });
 
 export const newDisk: Rule = (disk, scope, what) => diskFields(withoutNulls(disk), scope, what);
 

@@ -66,6 +66,8 @@ export interface InstanceBackup {
     readonly uuid: string;
     readonly size: number;
     readonly params?: Params;
+    /** The name of the disk's pool, if that is a named one. Releases up to 0.2.0 ignore it. */
+    readonly pool?: string;
     readonly role?: DiskRole;
     readonly mode: 'rw' | 'ro';
     readonly name: string | null;

@@ -76,6 +76,7 @@ const settings = z.object({
         uuid: is.id,
         size: is.ordinal.max(max_disk_mib),
         params: z.exactOptional(is.params),
+        pool: z.exactOptional(is.name),
         role: z.exactOptional(z.enum(disk_roles)),
         mode: z.enum(['rw', 'ro']),
         name: label,

@@ -9,6 +9,7 @@ import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { Instance } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import { namedPoolOf, withoutPlace } from '../../../ops/opcodes/disk/copied-pool.ts';
 import type { InstanceBackup } from '../../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
@@ -46,8 +47,21 @@ export function backupOf(state: StateView, instance: Instance, wall_s: number): 
     disks: instance.disks.flatMap((id) => {
       const disk = state.get('disks', id);
       if (disk === undefined) return [];
-      const { size, mode, params, role } = disk;
-      return [{ uuid: id, size, mode, name: disk.name, ...(params && { params }), ...(role && { role }) }];
+      const { size, mode, role } = disk;
+      const pool = namedPoolOf(state, disk, instance.owner.node);
+      // Releases up to 0.2.0 would take the parameter `pool` for a name in Ceph, or use our volume group.
+      const params = pool === undefined ? disk.params : withoutPlace(disk.params ?? {});
+      return [
+        {
+          uuid: id,
+          size,
+          mode,
+          name: disk.name,
+          ...(params && { params }),
+          ...(pool && { pool }),
+          ...(role && { role }),
+        },
+      ];
     }),
   };
 }

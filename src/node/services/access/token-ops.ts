@@ -9,6 +9,7 @@ import { isFilterName, namesFilters } from '../../../config/firewall/filter-para
 import { os_image_param } from '../../../config/instances/os-parameters.ts';
 import type { Disk, OpInput } from '../../../config/model.ts';
 import { findNamedInstance } from '../../../ops/engine/full-names.ts';
+import { namesOwnPool } from '../../../ops/members/own-pool.ts';
 import { findNetwork } from '../../../ops/opcodes/common/lookup.ts';
 import { findDetached } from '../../../ops/opcodes/disk/detached-disks.ts';
 import { disk_changes, nic_changes } from '../../../ops/opcodes/instance/instance-devices.ts';
@@ -71,13 +72,15 @@ function needFilteredNics(who: Bearer, op: OpInput): void {
 }
 
 /**
- * Requires `cluster:modify` for all but the basic fields of a disk. The others can name any volume of a host,
- * a storage server, or the parameters of a script that root runs.
+ * Requires `cluster:modify` for all but the basic fields of a disk and the cluster's own pools. The others
+ * can name any volume of a host, a storage server, or the parameters of a script that root runs.
  */
-function needDisks(who: Bearer, disks: unknown): void {
-  for (const [key, value] of [disks].flat(2).filter(isObject).flatMap(Object.entries))
+function needDisks(who: Bearer, op: OpInput): void {
+  for (const [key, value] of [op['disks']].flat(2).filter(isObject).flatMap(Object.entries)) {
+    if (key === 'pool' && namesOwnPool(who.state, op, value)) continue;
     if (value !== null && !['size', 'mode', 'name', 'uuid', 'skein_from'].includes(key))
       needAll(who, 'cluster', 'modify', `${shortened(key)} of a disk`);
+  }
 }
 
 /**
@@ -146,7 +149,7 @@ export function permitOp({ roles: _roles, ...who }: Bearer, op: OpInput): OpInpu
   needParams(who, op, [key, ...params]);
   needNics(who, op['nics']);
   if (kind === 'instance' && verb === 'modify') needFilteredNics(who, op);
-  needDisks(who, op['disks']);
+  needDisks(who, op);
   // An image path or URL needs `cluster:modify`. Root on a host would otherwise copy any file or URL into a
   // disk that the caller can read.
   if (isObject(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))

@@ -24,6 +24,10 @@ export const instance_choices = z.object({
   project: name.optional().describe('The project whose choices these are'),
   os: z.array(name).describe('The OS definitions, if the request has os=1'),
   disk_templates: z.array(z.object({ name, groups })),
+  pools: z
+    .array(z.object({ name, disk_templates: z.array(name) }))
+    .optional()
+    .describe('The storage pools, if the cluster has named ones'),
   networks: z.array(z.object({ name, subnet: z.string().nullable(), groups })),
 });
 

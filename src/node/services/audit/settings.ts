@@ -59,7 +59,7 @@ export const settings_of = {
     ),
   security_groups: (group) => pick(group, 'description allow drop'),
   projects: (project, state) => ({
-    ...pick(project, 'description quota backup_targets backup_limits'),
+    ...pick(project, 'description quota pools backup_targets backup_limits'),
     networks: namesOf(state, 'networks', project.networks),
     groups: project.groups === null ? 'all' : namesOf(state, 'groups', project.groups),
   }),
@@ -72,7 +72,7 @@ export const settings_of = {
   sites: (site) =>
     pick(
       site,
-      'addresses target disk_template networks bandwidth_mbit start_wait_s min_keep_s keep_removed_s paused',
+      'addresses target disk_template networks pools bandwidth_mbit start_wait_s min_keep_s keep_removed_s paused',
     ),
   users: ({ rights, password_hash, totp }) => ({
     rights,

@@ -126,7 +126,17 @@ export const backupRestore: Opcode<RestoreParams> = {
       return { ...given, request: { ...request, project } };
     }
     const stray = (
-      ['pnode', 'snode', 'disk_template', 'no_nics', 'new_addresses', 'default_storage', 'project'] as const
+      [
+        'pnode',
+        'snode',
+        'disk_template',
+        'no_nics',
+        'new_addresses',
+        'default_storage',
+        'pool',
+        'pool_map',
+        'project',
+      ] as const
     ).find((key) => given[key]);
     if (stray)
       throw wrongInput(

@@ -3,12 +3,14 @@
  * override are taken from the export.
  */
 
+import type { StateView } from '../../../config/api.ts';
 import { dataDisks } from '../../../config/disks/state-disks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { findNetwork, needNode } from '../common/lookup.ts';
+import { namesPlace, type PoolChoice, paramsOfCopy, withoutPlace } from '../disk/copied-pool.ts';
 import { restoredParams } from '../disk/own-params.ts';
 import { stateDiskRequest } from '../disk/state-disks.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
@@ -108,18 +110,25 @@ export function withBackupState(
 
 /** Gives the disks the parameters that they have in the backup, unless the request overrides them. */
 export function withBackupParams(
+  state: StateView,
   disks: readonly DiskRequest[],
   backup: InstanceBackup,
   template: string,
+  choice: PoolChoice,
 ): readonly DiskRequest[] {
   return disks.map((disk, at) => {
-    const params = dataDisks(backup.disks)[at]?.params;
-    if (params === undefined) return disk;
+    const { params = {}, pool } = dataDisks(backup.disks)[at] ?? {};
     // If the request names another storage provider, the parameters of the former provider are dropped,
     // because the new one would not know them.
     const is_other = (disk.params?.provider ?? params.provider) !== params.provider;
     const restored = restoredParams({ dev_type: is_other ? '' : backup.disk_template, params }, template);
-    return { ...disk, params: { ...restored, ...disk.params } };
+    const original = { dev_type: backup.disk_template || template, params, pool };
+    const leaves_pool = pool === undefined ? disk.params?.pool !== undefined : namesPlace(disk.params);
+    const carried = leaves_pool
+      ? withoutPlace(restored)
+      : paramsOfCopy(state, original, template, choice, restored);
+    const merged = { ...carried, ...disk.params };
+    return Object.keys(merged).length === 0 ? disk : { ...disk, params: merged };
   });
 }
 

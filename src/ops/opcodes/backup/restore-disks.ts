@@ -11,10 +11,11 @@ import { fillDiskParams } from '../../../config/params.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import type { StoredBackup } from '../../verbs/backup-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
+import { type PoolChoice, paramsOfCopy, poolOfCopy } from '../disk/copied-pool.ts';
 import { carriedParams, selectsStorage } from '../disk/own-params.ts';
 import type { DiskRequest } from '../instance/instance-spec.ts';
 
-export interface Trust {
+export interface Trust extends PoolChoice {
   readonly trust_settings: boolean;
   /**
    * If true, the backup's disk parameters that select storage or credentials are dropped, so that the disks
@@ -44,18 +45,23 @@ export function restoredDisks(
   { settings, inherited_params }: Pick<StoredBackup, 'settings' | 'inherited_params'>,
   template: string,
   original: Instance | undefined,
-  { trust_settings, default_storage }: Trust,
+  trust: Trust,
 ): readonly DiskRequest[] {
+  const { trust_settings, default_storage } = trust;
   const known = knownParams(state, template, original);
-  return settings.disks.flatMap(({ size, mode, name, role, params = {} }, at): DiskRequest[] => {
+  return settings.disks.flatMap(({ size, mode, name, role, pool, params = {} }, at): DiskRequest[] => {
     if (role !== undefined) return [];
     // A disk's other parameters are meaningless without its provider.
     const inherited = templateOf(template).providers ? [] : (inherited_params?.[at] ?? []);
-    const kept = Object.entries(carriedParams({ dev_type: settings.disk_template, params }, template)).filter(
+    const saved = { dev_type: settings.disk_template, params, pool };
+    const carried = Object.entries(carriedParams(saved, template)).filter(
       ([key]) => !selectsStorage(template, key) || !(default_storage || inherited.includes(key)),
     );
+    const kept = Object.entries(paramsOfCopy(state, saved, template, trust, Object.fromEntries(carried)));
+    // The name of one of this cluster's pools needs no trust, unlike that of a pool in Ceph.
+    const trusted: readonly Params[] = [...known, { pool: poolOfCopy(state, saved, template, trust) ?? '' }];
     const unknown = kept.filter(
-      ([key, value]) => selectsStorage(template, key) && !known.some((set) => set[key] === value),
+      ([key, value]) => selectsStorage(template, key) && !trusted.some((set) => set[key] === value),
     );
     if (unknown.length > 0 && !trust_settings)
       throw wrongInput(

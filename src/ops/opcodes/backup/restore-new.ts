@@ -19,6 +19,7 @@ import { projectByUuid, projectOfJob } from '../../members/scope.ts';
 import { flag, name, nullable, oneOf, optional, type Parsed, shorten, wrongInput } from '../../params.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { clusterOf, findInstance } from '../common/lookup.ts';
+import { pool_choice_params } from '../disk/copied-pool.ts';
 import {
   type CreateParams,
   type CreateSettings,
@@ -48,6 +49,7 @@ export const copy_params = {
   disk_template: nullable(oneOf(...template_names)),
   trust_settings: optional(flag, false),
   default_storage: optional(flag, false),
+  ...pool_choice_params,
 };
 
 /**
@@ -56,7 +58,7 @@ export const copy_params = {
  */
 export function copyRequest(
   instance_name: string,
-  { pnode, snode, disk_template }: Parsed<typeof copy_params>,
+  { pnode, snode, disk_template }: Pick<Parsed<typeof copy_params>, 'pnode' | 'snode' | 'disk_template'>,
   more: Omit<OpInput, 'OP_ID'>,
 ): CreateParams {
   const blank = { mode: 'create', no_install: true, start: false, disks: [], nics: [] };
@@ -192,7 +194,7 @@ function planRestore(
     ...(same_cluster ? settings : readable),
     ...(is_recreation && { tags: recreatedTags(state, located, confined !== undefined) }),
     // Only the parameters that restoredDisks has accepted may reach the new disks.
-    disks: settings.disks.map(({ params: _params, ...disk }) => disk),
+    disks: settings.disks.map(({ params: _params, pool: _pool, ...disk }) => disk),
   };
   const inherits =
     is_recreation && levelHas(clusterOf(state).feature_level, 'the original UUID of an instance');

@@ -40,6 +40,7 @@ import {
 } from '../common/lookup.ts';
 import { refuseEarly } from '../common/refusals.ts';
 import { adoptVolume } from '../disk/adoption.ts';
+import { namedPoolOf, namesPlace, paramsOfCopy } from '../disk/copied-pool.ts';
 import { diskToAttach } from '../disk/detached-disks.ts';
 import { emptyDiskCommands, skipsEmptySpace } from '../disk/empty-space.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
@@ -264,6 +265,18 @@ function asNewDisk({ serial_no: _serial, ctime: _born, mtime: _changed, ...disk 
   return { ...disk, mirror };
 }
 
+/** An added disk that names no place goes to the named pool of the instance's first disk. */
+function besideFirstDisk(
+  { state }: RunContext,
+  { disks, owner }: Instance,
+  request: DiskRequest,
+): DiskRequest {
+  const first = state.get('disks', disks[0] ?? '');
+  const pool = first && namedPoolOf(state, first, owner.node);
+  if (pool === undefined || request.adopt !== undefined || namesPlace(request.params)) return request;
+  return { ...request, params: { ...request.params, pool } };
+}
+
 function changeDisks(
   ctx: RunContext,
   instance: Instance,
@@ -304,7 +317,9 @@ function changeDisks(
   const planCopy = (template: string, from: NewDisk): NewDisk => {
     const { size, mode, name } = from;
     // An attached disk is stored like the instance's other disks.
-    const { storage: _former, ...params } = carriedParams(from, template);
+    const { storage: _former, ...carried } = carriedParams(from, template);
+    const original = { ...from, pool: namedPoolOf(ctx.state, from, instance.owner.node) };
+    const params = paramsOfCopy(ctx.state, original, template, {}, carried);
     const copy = plan(template, { size_mib: size, mode, name, params });
     sources[copy.uuid] = placed(instance.name, [from])[0]!;
     return copy;
@@ -335,7 +350,7 @@ function changeDisks(
       }
       const request = readDisk(fields, index);
       check(request);
-      const device = plan(disk_template, request);
+      const device = plan(disk_template, besideFirstDisk(ctx, instance, request));
       if (request.adopt !== undefined) adopted[device.uuid] = request.adopt;
       return { device, shown: { size: request.size_mib, mode: request.mode } };
     },

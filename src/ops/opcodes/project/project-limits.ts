@@ -9,10 +9,13 @@ import { withoutTraffic } from '../../../config/firewall/filter-params.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { withSourceCheck } from '../../../config/projects/boundaries.ts';
 import { allowsNode, needAllowedNode, needProject } from '../../../config/projects/lookup.ts';
+import { poolRises } from '../../../config/projects/pool-usage.ts';
+import type { CountedVolume } from '../../../config/projects/usage.ts';
 import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { commitIfAny } from '../../engine/optional-steps.ts';
 import { wrongInput } from '../../params.ts';
-import { needNetwork, needNode } from '../common/lookup.ts';
+import { clusterOf, needNetwork, needNode } from '../common/lookup.ts';
 import { asOpError } from '../common/refusals.ts';
 import { eachFamily, type NicRequest } from '../instance/instance-spec.ts';
 
@@ -39,6 +42,45 @@ export async function holdQuotaFor(
   await ctx.commit('hold-quota', [
     { type: 'quota-hold', time: ctx.wall(), job: ctx.job, op: ctx.op, commands: timeless },
   ]);
+}
+
+/** Reserves the quota of the storage pools in which the volumes `next` will replace `former`. */
+export async function holdPoolQuota(
+  ctx: RunContext,
+  instance_uuid: string,
+  former: readonly string[],
+  next: readonly CountedVolume[],
+): Promise<void> {
+  if (!isInProject(ctx, instance_uuid)) return;
+  await commitIfAny(ctx, 'hold-pool-quota', () => poolHolds(ctx, instance_uuid, former, next));
+}
+
+function poolHolds(
+  ctx: RunContext,
+  instance_uuid: string,
+  former: readonly string[],
+  next: readonly CountedVolume[],
+): readonly Command[] {
+  const { state, job, op } = ctx;
+  const project = state.get('projects', state.get('instances', instance_uuid)?.project ?? '');
+  if (project === undefined) return [];
+  const rises = poolRises(
+    clusterOf(state),
+    project,
+    former.flatMap((uuid) => state.get('disks', uuid) ?? []),
+    next,
+  );
+  if (rises.size === 0) return [];
+  return [
+    {
+      type: 'pool-quota-hold',
+      time: ctx.wall(),
+      job,
+      op,
+      project: project.name,
+      pools: Object.fromEntries(rises),
+    },
+  ];
 }
 
 /**

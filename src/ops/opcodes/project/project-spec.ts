@@ -10,7 +10,17 @@ import {
 } from '../../../config/projects/backup-limits.ts';
 import { type QuotaResource, quota_resources } from '../../../config/projects/usage.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { integer, isObject, listOf, name, nullable, type Param, type Parsed } from '../../params.ts';
+import {
+  integer,
+  isObject,
+  listOf,
+  name,
+  nullable,
+  type Param,
+  type Parsed,
+  shorten,
+  wrongInput,
+} from '../../params.ts';
 import { description } from '../common/description.ts';
 import { cluster_shared, needGroup, needNetwork } from '../common/lookup.ts';
 import { refuseEarly } from '../common/refusals.ts';
@@ -51,6 +61,16 @@ const backup_limits: Param<Partial<BackupLimits>> = {
       : undefined,
 };
 
+const pools: Param<Readonly<Record<string, number | null>>> = {
+  expected: 'an object with the quota of each storage pool to grant, a number of MiB or null for no limit',
+  required: true,
+  schema: { type: 'object', additionalProperties: limit.schema },
+  read: (value) =>
+    isObject(value) && Object.values(value).every((mib) => limit.read(mib) === mib)
+      ? (value as Record<string, number | null>)
+      : undefined,
+};
+
 export const project_params = {
   project_name: name,
   description,
@@ -59,15 +79,27 @@ export const project_params = {
   groups: nullable(listOf(name, 256)),
   backup_targets: nullable(listOf(name, 64)),
   backup_limits: nullable(backup_limits),
+  pools: nullable(pools),
+  revoke_pools: nullable(listOf(name, 256)),
 };
 export type ProjectParams = Parsed<typeof project_params>;
 
 type Settings = Pick<
   Project,
-  'description' | 'quota' | 'networks' | 'groups' | 'backup_targets' | 'backup_limits'
+  'description' | 'quota' | 'networks' | 'groups' | 'backup_targets' | 'backup_limits' | 'pools'
 >;
 
 const unique = (items: readonly string[]): readonly string[] => [...new Set(items)];
+
+function changedPools(given: ProjectParams, present: Partial<Settings>): NonNullable<Project['pools']> {
+  const granted = new Map(Object.entries({ ...present.pools, ...given.pools }));
+  for (const pool of unique(given.revoke_pools ?? []))
+    if (!granted.delete(pool))
+      throw wrongInput(
+        `project ${given.project_name} has no grant of storage pool ${shorten(pool)}; to keep it out of a default pool, give it a quota of 0 there`,
+      );
+  return Object.fromEntries(granted);
+}
 
 /**
  * Returns the settings that the request changes, in their stored form. Limits that the request does not
@@ -86,6 +118,7 @@ export function givenSettings(
     ...(given.networks && { networks: unique(given.networks.map((ref) => needNetwork(state, ref).uuid)) }),
     ...(groups && { groups: groups.length === 0 ? null : unique(groups) }),
     ...(given.backup_limits && { backup_limits: { ...backupLimitsOf(present), ...given.backup_limits } }),
+    ...((given.pools || given.revoke_pools) && { pools: changedPools(given, present) }),
     ...(given.backup_targets && { backup_targets: unique(given.backup_targets) }),
   };
 }

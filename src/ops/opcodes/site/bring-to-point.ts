@@ -10,7 +10,7 @@ import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest } from '../../../config/model.ts';
 import { isDamaged } from '../../../config/sites/comparison.ts';
 import { remembersRemovals } from '../../../config/sites/removals.ts';
-import type { SiteReplica } from '../../../config/sites/replica.ts';
+import { max_warnings, type SiteReplica } from '../../../config/sites/replica.ts';
 import { lastName, replicaName, spareName } from '../../../config/sites/standby-name.ts';
 import { infoOf } from '../../../errors/error-info.ts';
 import { lockedInstances } from '../../engine/guest-effects.ts';
@@ -32,6 +32,7 @@ import { createInstance } from '../instance/create/instance-create.ts';
 import { claimNameAndAddresses, hasOpenClaims } from './standby/claims.ts';
 import { creationOf, standbyTemplate } from './standby/create.ts';
 import { changeDisks, type DiskPlan, keepsLayout, planStandbyDisks } from './standby/disks.ts';
+import { poolWarnings, standbyPools } from './standby/pools.ts';
 import { isHostDown, leaveDeadHost } from './standby/relocate.ts';
 import { settingChanges } from './standby/setting-changes.ts';
 import { type Point, standbySettings } from './standby/settings.ts';
@@ -121,11 +122,9 @@ async function createStandby(ctx: RunContext, uuid: string, point: Point): Promi
       (each) => !findInstance(state, each),
     );
     const name = free.find((each) => each === lastName(replica)) ?? free[0] ?? wanted.name;
-    return creationOf(
-      { ...wanted, name },
-      point.settings,
-      standbyTemplate(state, replica.site, point.settings),
-    );
+    const template = standbyTemplate(state, replica.site, point.settings);
+    const pools = standbyPools(state, replica.site, point.settings, template);
+    return creationOf({ ...wanted, name }, point.settings, template, pools);
   });
   await ctx.log(`creating the standby instance ${settings.name}`);
   await createInstance(ctx, {
@@ -141,14 +140,17 @@ function planUpdate(ctx: RunContext, uuid: string, point: Point, created: boolea
   const { applied, loading, seed, points } = replica;
   const instance = needInstance(state, uuid);
   const wanted = standbySettings(state, replica, point);
-  const disks = planStandbyDisks(ctx, instance, point.settings);
+  const disks = planStandbyDisks(ctx, instance, replica.site, point.settings);
   const from = loading?.to === point.id ? loading.from : applied;
   const ids = points.map(({ id }) => id);
   const is_forward = ids.slice(0, ids.indexOf(point.id)).includes(from ?? '');
   return {
     facts: instanceFacts(state, uuid),
     name: wanted.name,
-    warnings: wanted.warnings,
+    warnings: [...wanted.warnings, ...poolWarnings(state, replica.site, point.settings, instance)].slice(
+      0,
+      max_warnings,
+    ),
     changes: settingChanges(ctx, instance, wanted),
     disks,
     from: is_forward && keepsLayout(instance, disks) ? from : null,

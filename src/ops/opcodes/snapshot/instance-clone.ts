@@ -7,7 +7,7 @@
 import { isIPv6 } from 'node:net';
 import type { StateView } from '../../../config/api.ts';
 import { template_names } from '../../../config/disk-templates.ts';
-import type { Disk, Nic } from '../../../config/model.ts';
+import type { Disk, Nic, Params } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import { findNamedInstance } from '../../engine/full-names.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -25,6 +25,7 @@ import {
   needInstance,
   refOf,
 } from '../common/lookup.ts';
+import { namedPoolOf, type PoolChoice, paramsOfCopy, pool_choice_params } from '../disk/copied-pool.ts';
 import { carriedParams } from '../disk/own-params.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
@@ -48,6 +49,7 @@ const parse = parser({
   new_name: name,
   snapshot_name: nullable(name),
   disk_template: nullable(oneOf(...template_names)),
+  ...pool_choice_params,
   pnode: nullable(name),
   snode: nullable(name),
   start: optional(flag, true),
@@ -56,7 +58,7 @@ const parse = parser({
   ignore_ipolicy: optional(flag, false),
 });
 
-interface CloneParams {
+interface CloneParams extends PoolChoice {
   readonly source: string;
   readonly snapshot: string | null;
   readonly freeze: boolean;
@@ -80,12 +82,12 @@ function nicLike(nic: Nic): NicRequest {
   return { name: nic.name, network: nic.network, nicparams: nic.nicparams, mac: null, ips };
 }
 
-function diskLike(disk: Disk | undefined, size_mib: number, template: string): DiskRequest {
+function diskLike(disk: Disk | undefined, size_mib: number, paramsFor: (disk: Disk) => Params): DiskRequest {
   // The disk may no longer exist. A replicated copy of another cluster's instance loses a disk when its
   // original does, but keeps its snapshots.
   if (disk === undefined) return { size_mib, mode: 'rw', name: null };
   const { mode, role } = disk;
-  return { size_mib, mode, name: disk.name, ...(role && { role }), params: carriedParams(disk, template) };
+  return { size_mib, mode, name: disk.name, ...(role && { role }), params: paramsFor(disk) };
 }
 
 function describeSource(ctx: RunContext, given: CloneParams): Source {
@@ -97,6 +99,10 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
   const sized = snapshot?.volumes ?? facts.disks.map(({ spec }) => ({ disk: spec.uuid, size: spec.size }));
   const { hypervisor, hvparams, beparams, osparams, osparams_private = null, tags, os } = instance;
   const disk_template = given.create.disk_template ?? instance.disk_template;
+  const paramsFor = (disk: Disk): Params => {
+    const original = { ...disk, pool: namedPoolOf(state, disk, instance.owner.node) };
+    return paramsOfCopy(state, original, disk_template, given, carriedParams(disk, disk_template));
+  };
   const create = recordedSettings({
     ...given.create,
     hypervisor,
@@ -111,7 +117,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
     os_type: os === '' ? null : os,
     file_storage_dir: diskHomeOf(state, instance).sub_directory,
     nics: instance.nics.map(nicLike),
-    disks: sized.map(({ disk, size }) => diskLike(state.get('disks', disk), size, disk_template)),
+    disks: sized.map(({ disk, size }) => diskLike(state.get('disks', disk), size, paramsFor)),
   });
   const dropped = instance.nics.flatMap((nic) => (nic.network === null ? addressesOf(nic) : []));
   return { facts, snapshot: snapshot?.uuid ?? null, create: memberCopy(ctx, create), dropped, tags };
@@ -175,6 +181,8 @@ export const instanceClone: Opcode<CloneParams> = {
       'new_name',
       'snapshot_name',
       'disk_template',
+      'pool',
+      'pool_map',
       'pnode',
       'snode',
       'start',
@@ -189,7 +197,8 @@ export const instanceClone: Opcode<CloneParams> = {
     },
   },
   parse(input) {
-    const { instance_name, instance_uuid, new_name, snapshot_name, freeze, ...rest } = parse(input);
+    const { instance_name, instance_uuid, new_name, snapshot_name, freeze, pool, pool_map, ...rest } =
+      parse(input);
     const empty = {
       mode: 'create',
       disks: [],
@@ -202,6 +211,8 @@ export const instanceClone: Opcode<CloneParams> = {
       source: refOf('instance_name', instance_name, instance_uuid),
       snapshot: snapshot_name,
       freeze,
+      pool,
+      pool_map,
       create: parseCreate({ OP_ID: instanceCreate.id, instance_name: new_name, ...empty, ...rest }),
     };
   },

@@ -12,6 +12,9 @@ import { namedImages } from '../../../../config/images/named-images.ts';
 import { levelHas } from '../../../../config/levels.ts';
 import type { Cluster, Project } from '../../../../config/model.ts';
 import { fillBeParams } from '../../../../config/params.ts';
+import { usablePools } from '../../../../config/projects/pool-usage.ts';
+import { kindServes } from '../../../../config/storage/pool-kinds.ts';
+import { configuredPools, type Pool } from '../../../../config/storage/pools.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { whyUnusable } from '../../../../ops/planning/pick-node.ts';
 import { ApiFailure } from '../../../base/api/api-server.ts';
@@ -72,6 +75,16 @@ function namedChoices({ feature_level, image_sources }: Cluster): Pick<InstanceC
   return { named_images };
 }
 
+function poolChoices(cluster: Cluster, pools: readonly Pool[]): Pick<InstanceChoices, 'pools'> {
+  if (!cluster.storage_pools?.length) return {};
+  return {
+    pools: pools.map(({ name, kind }) => ({
+      name,
+      disk_templates: cluster.enabled_disk_templates.filter((template) => kindServes(kind, template)),
+    })),
+  };
+}
+
 function withinProject(state: StateView, project: Project, choices: InstanceChoices): InstanceChoices {
   const groups = project.groups?.map((uuid) => state.get('groups', uuid)?.name);
   const networks = project.networks.map((uuid) => state.get('networks', uuid)?.name);
@@ -82,6 +95,7 @@ function withinProject(state: StateView, project: Project, choices: InstanceChoi
   return {
     ...choices,
     project: project.name,
+    ...poolChoices(clusterOf(state), usablePools(clusterOf(state), project)),
     disk_templates: inGroups(choices.disk_templates),
     networks: inGroups(choices.networks.filter(({ name }) => networks.includes(name))),
   };
@@ -145,6 +159,7 @@ export const choice_methods = {
         },
         images: images as InstanceChoices['images'],
         ...namedChoices(cluster),
+        ...poolChoices(cluster, configuredPools(cluster)),
         may_download,
         memory_mib: fillBeParams(cluster, { beparams: {} }).maxmem,
         os: os ? installableOs(cluster, await rows('os', ['name', 'valid', 'variants'])) : [],

@@ -3,6 +3,7 @@
 import type { StateView } from '../../../../config/api.ts';
 import type { Project } from '../../../../config/model.ts';
 import { backupLimitsOf } from '../../../../config/projects/backup-limits.ts';
+import { poolUsage, usablePools } from '../../../../config/projects/pool-usage.ts';
 import type { Usage } from '../../../../config/projects/project-schemas.ts';
 import {
   isSize,
@@ -10,6 +11,7 @@ import {
   type QuotaResource,
   quota_resources,
 } from '../../../../config/projects/usage.ts';
+import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { type Field, field, itemFields } from '../field.ts';
 import { createResource, type Resource } from '../resource.ts';
 
@@ -63,6 +65,19 @@ const project_fields: readonly Field<ProjectRow>[] = [
   field('quota', 'Quota', 'other', 'Its limits, with sizes in MiB', ({ quota }) => quota),
   field('usage', 'Usage', 'other', 'What it uses, with sizes in MiB', (row) => row.usage()),
   ...quota_resources.flatMap(resourceFields),
+  field(
+    'pools',
+    'Pools',
+    'other',
+    'Granted storage pools, each with its quota in MiB or null',
+    ({ pools = {} }) => pools,
+  ),
+  field('pool_usage', 'PoolUsage', 'other', 'MiB that it uses in each storage pool', ({ state, name }) =>
+    Object.fromEntries(poolUsage(state, name)),
+  ),
+  field('usable_pools', 'UsablePools', 'other', 'Storage pools that it may use', (row) =>
+    usablePools(clusterOf(row.state), row).map(({ name }) => name),
+  ),
   field('networks', 'Networks', 'other', 'Networks that it may use', (row) =>
     namesOf(row.state, 'networks', row.networks),
   ),

@@ -29,6 +29,7 @@ import { description } from '../../common/description.ts';
 import { file_driver } from '../../common/ignored-params.ts';
 import { type NameChecks, name_checks } from '../../common/name-check.ts';
 import { checkBeParams } from '../../common/param-check.ts';
+import { type PoolMap, pool_choice_params } from '../../disk/copied-pool.ts';
 import { refuseUnknownFields } from '../../disk/own-params.ts';
 import { sub_directory } from '../../disk/sub-directory.ts';
 import {
@@ -78,6 +79,8 @@ const parse = parser({
   // Creates the instance without NICs. An import needs this flag, because an empty `nics` list means the NICs
   // of the backup.
   skein_no_nics: optional(flag, false),
+  skein_pool: pool_choice_params.pool,
+  skein_pool_map: pool_choice_params.pool_map,
   skein_description: description,
   skein_burnin: nullable(run_uuid),
   project: nullable(name),
@@ -135,6 +138,9 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   /** Set for a copy that exists only during its job. No instance policy applies to it. */
   readonly is_test_copy?: true;
   readonly skein_description?: string | null;
+  /** The storage pools of an import, in place of those in the export. */
+  readonly skein_pool?: string | null;
+  readonly skein_pool_map?: PoolMap | null;
   readonly skein_burnin?: string | null;
   readonly project?: string | null;
   /**
@@ -204,6 +210,10 @@ export function parseCreate(input: OpInput): CreateParams {
   const src = src_node_uuid ?? src_node;
   if (!imports && (src !== null || src_path !== null))
     throw wrongInput(`${src === null ? 'src_path' : 'src_node'} is only valid for an import`);
+  if ((rest.skein_pool || rest.skein_pool_map) && (!imports || rest.commit))
+    throw wrongInput(
+      'skein_pool and skein_pool_map are only valid for an import without commit; give each disk the parameter pool instead',
+    );
   if (rest.skein_no_nics && nics.length > 0) throw wrongInput('skein_no_nics cannot be combined with nics');
   if (rest.forthcoming && rest.commit) throw wrongInput('forthcoming and commit cannot be combined');
   if (rest.forthcoming && Object.keys(rest.osparams_secret ?? {}).length > 0)

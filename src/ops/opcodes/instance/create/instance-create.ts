@@ -227,6 +227,8 @@ export function withBackupDefaults(
 ): CreateParams {
   if (asked.commit) return intoReserved(ctx.state, asked, backup);
   const { os, disk_template, hypervisor } = backup;
+  const template = asked.disk_template ?? (disk_template || clusterOf(ctx.state).enabled_disk_templates[0]!);
+  const choice = { pool: asked.skein_pool, pool_map: asked.skein_pool_map };
   const usable = withoutNewer(hypervisor, backup.hvparams, clusterOf(ctx.state).feature_level);
   return {
     ...asked,
@@ -241,7 +243,7 @@ export function withBackupDefaults(
     tags: asked.tags.length > 0 ? asked.tags : backup.tags,
     nics: asked.nics.length > 0 || asked.skein_no_nics ? asked.nics : nicsOf(ctx, asked.name, backup),
     disks: withBackupState(
-      withBackupParams(disksOf(asked.disks, backup), backup, asked.disk_template ?? disk_template),
+      withBackupParams(ctx.state, disksOf(asked.disks, backup), backup, template, choice),
       backup,
     ),
   };

@@ -21,6 +21,7 @@ import type { FillTarget } from '../../instance/create/data-source.ts';
 import { createInstance } from '../../instance/create/instance-create.ts';
 import { needStandby, placePoint } from '../bring-to-point.ts';
 import { creationOf, standbyTemplate, usableTemplates } from '../standby/create.ts';
+import { standbyPools } from '../standby/pools.ts';
 import { order_tag, type Point, standbySettings } from '../standby/settings.ts';
 import { canIsolate, isolate, type NewNetwork } from './networks.ts';
 
@@ -68,9 +69,11 @@ function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
   // The standby's node is preferred. It has memory reserved for the standby, and a real takeover would use it
   // too.
   const node = state.get('nodes', standby?.owner.node ?? '');
+  const pnode = node && whyUnusable(node).length === 0 && !isReplicated(template) ? node.uuid : null;
+  const pools = standbyPools(state, site, point.settings, template, pnode ? { nodes: [pnode] } : {});
   const settings: CreateSettings = {
-    ...creationOf({ ...wanted, name: given.new_name }, point.settings, template),
-    pnode: node && whyUnusable(node).length === 0 && !isReplicated(template) ? node.uuid : null,
+    ...creationOf({ ...wanted, name: given.new_name }, point.settings, template, pools),
+    pnode,
     os_type: standby?.os || null,
     hvparams: withoutHostDevices(state, { ...wanted, os: standby?.os ?? '' }),
     nics: isolated.map(({ nic }) => nic),

@@ -48,15 +48,10 @@ export function creationOf(
   wanted: StandbySettings,
   saved: InstanceBackup,
   disk_template: string,
+  pools: readonly (string | undefined)[],
 ): CreateSettings {
   const { description, warnings: _warnings, ...settings } = wanted;
-  const anywhere = {
-    pnode: null,
-    snode: null,
-    disk_template: null,
-    trust_settings: false,
-    default_storage: true,
-  };
+  const anywhere = { pnode: null, snode: null, disk_template: null };
   const blank = copyRequest(wanted.name, anywhere, {
     ignore_ipolicy: true,
     wait_for_sync: false,
@@ -66,7 +61,7 @@ export function creationOf(
     ...blank,
     ...settings,
     disk_template,
-    disks: diskRequests(saved),
+    disks: diskRequests(saved, pools),
     skein_description: description,
   });
 }

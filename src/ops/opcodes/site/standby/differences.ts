@@ -12,6 +12,7 @@ import type { Params } from '../../../../config/model.ts';
  * not change.
  */
 export const notes = {
+  other_pool: 'its disks are in another storage pool, because this site has no suitable pool',
   tags: 'tags for placement and repair are not replicated',
   host: 'it has the values of its own site for these host settings',
   renamed: 'it keeps its own name, although the primary site calls it',

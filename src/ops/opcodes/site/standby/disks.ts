@@ -18,6 +18,7 @@ import type { RunContext } from '../../../engine/op-context.ts';
 import { wrongInput } from '../../../params.ts';
 import type { InstanceBackup } from '../../../verbs/export-verbs.ts';
 import { clusterOf, type InstanceFacts } from '../../common/lookup.ts';
+import { withoutPlace } from '../../disk/copied-pool.ts';
 import { announceRemoval, removeFormer } from '../../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../../disk/new-disks.ts';
 import { carriedParams } from '../../disk/own-params.ts';
@@ -26,6 +27,7 @@ import { diskHomeOf } from '../../disk/sub-directory.ts';
 import { fitGrownDisk, fitNewDisks } from '../../disk/whole-volumes.ts';
 import { type DiskRequest, planDisks, readDisk } from '../../instance/instance-spec.ts';
 import { awaitDown } from '../../instance/need-down.ts';
+import { standbyPools } from './pools.ts';
 
 export interface DiskPlan {
   /** The disks in the order of the recovery point. Existing disks have their current sizes. */
@@ -40,12 +42,16 @@ export interface DiskPlan {
   readonly detach?: readonly Detached[];
 }
 
-export function diskRequests({ disks }: InstanceBackup): readonly DiskRequest[] {
+export function diskRequests(
+  { disks }: InstanceBackup,
+  pools: readonly (string | undefined)[],
+): readonly DiskRequest[] {
   if (disks.length > limits.disks_per_instance || inDiskOrder(disks).some((disk, at) => disk !== disks[at]))
     throw wrongInput('the recovery point has too many disks, or has them in an invalid order');
   return disks.map(({ uuid, size, mode, name, role }, at) => ({
     ...readDisk({ size, mode, name }, at),
     ...(role && { role }),
+    ...(pools[at] && { params: { pool: pools[at] } }),
     serial: diskSerial(uuid),
   }));
 }
@@ -56,12 +62,20 @@ function kept(disk: Disk, { name, mode }: DiskRequest): NewDisk {
 }
 
 /** Plans which disks the standby keeps, gets and loses. Call it inside `ctx.learn`. */
-export function planStandbyDisks(ctx: RunContext, instance: Instance, settings: InstanceBackup): DiskPlan {
+export function planStandbyDisks(
+  ctx: RunContext,
+  instance: Instance,
+  site: string,
+  settings: InstanceBackup,
+): DiskPlan {
   const { state } = ctx;
   const { disk_template, owner } = instance;
   const present = instance.disks.map((uuid) => state.get('disks', uuid)!);
   const unused = new Set(present);
-  const requests = diskRequests(settings);
+  const second = present[0]?.mirror?.nodes.find((node) => node !== owner.node) ?? null;
+  const nodes = second === null ? null : [owner.node, second];
+  const place = { nodes: nodes ?? [owner.node], first: present[0] };
+  const requests = diskRequests(settings, standbyPools(state, site, settings, disk_template, place));
   const may_detach = levelHas(clusterOf(state).feature_level, 'a snapshot of a removed disk');
   const holdsSnapshot = (disk: Disk): boolean =>
     may_detach && dependentSnapshot(state, instance.uuid, disk) !== undefined;
@@ -76,10 +90,13 @@ export function planStandbyDisks(ctx: RunContext, instance: Instance, settings: 
     if (found) unused.delete(found);
     return found;
   });
-  const second = present[0]?.mirror?.nodes.find((node) => node !== owner.node) ?? null;
-  const nodes = second === null ? null : [owner.node, second];
   const params = present[0] ? carriedParams(present[0], disk_template) : {};
-  const missing = requests.filter((_request, at) => !matches[at]).map((request) => ({ ...request, params }));
+  const missing = requests
+    .filter((_request, at) => !matches[at])
+    .map((request) => ({
+      ...request,
+      params: request.params ? { ...withoutPlace(params), ...request.params } : params,
+    }));
   const home = diskHomeOf(state, instance);
   const added = [...planDisks(state, owner.node, disk_template, home, missing, nodes, ctx.draw.uuid)];
   const detach = [...unused].filter(holdsSnapshot).map(({ uuid, mode }) => ({ uuid, name: null, mode }));

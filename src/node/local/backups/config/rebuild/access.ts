@@ -4,7 +4,9 @@
  */
 
 import type { Command } from '../../../../../config/commands.ts';
+import { cluster_key } from '../../../../../config/keys.ts';
 import { parseMember } from '../../../../../config/projects/lookup.ts';
+import { configuredPools } from '../../../../../config/storage/pools.ts';
 import type { Tables } from '../../../../../config/tables.ts';
 import {
   type Context,
@@ -47,7 +49,7 @@ function isRestoredMember(context: Context, member: string): boolean {
 /**
  * Restores a project without its quota reservations (`holds`), which belonged to jobs of the lost cluster.
  */
-function addProject(context: Context, { holds: _ended, ...old }: Tables['projects']): Decision {
+function addProject(context: Context, { holds: _ended, pools = {}, ...old }: Tables['projects']): Decision {
   const { saved, state, time } = context;
   const missing: string[] = [];
   const drop = (what: string): [] => {
@@ -56,8 +58,13 @@ function addProject(context: Context, { holds: _ended, ...old }: Tables['project
   };
   const nameOf = (table: 'groups' | 'networks', uuid: string) =>
     saved[table].find((each) => each.uuid === uuid)?.name;
+  const known = configuredPools(state.get('cluster', cluster_key)!).map(({ name }) => name);
+  const granted = Object.entries(pools).flatMap((grant) =>
+    known.includes(grant[0]) ? [grant] : drop(`storage pool ${grant[0]}`),
+  );
   const project = {
     ...withoutStamps(old),
+    ...(granted.length > 0 && { pools: Object.fromEntries(granted) }),
     networks: old.networks.flatMap(
       (uuid) => state.get('networks', uuid)?.uuid ?? drop(`network ${nameOf('networks', uuid)}`),
     ),
