@@ -16,7 +16,14 @@ interface Answer {
 
 const unknown_field = 1;
 /** Fields that earlier releases do not know. The provider also works without them. */
-const later_fields: readonly string[] = ['project', 'site_role', 'reserved_tags', 'backup_limits'];
+const later_fields: readonly string[] = [
+  'project',
+  'site_role',
+  'reserved_tags',
+  'backup_limits',
+  'pools',
+  'disk.pools',
+];
 
 export async function queryRows<Row>(
   session: Session,

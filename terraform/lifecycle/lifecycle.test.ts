@@ -78,3 +78,23 @@ test('only its own cluster can say that an instance is deleted, and only to a to
   await assert.rejects(read('other', 'instance:read'), /the endpoints belong to other/);
   await assert.rejects(read('home', 'instance:read:v*'), /may be hidden/);
 });
+
+test('a changed pool moves the disk, and one that is left out changes nothing', () => {
+  const inPools = (a, b) => ({
+    disk_template: 'file',
+    disk: [
+      { ...disk('a'), pool: a },
+      { ...disk('b'), pool: b },
+    ],
+  });
+  const present = inPools('fast', 'fast');
+  assert.deepEqual(opsFor(inPools('fast', 'bulk'), true, present), [
+    { OP_ID: 'OP_INSTANCE_MOVE_DISK', instance_name: 'u', pool: 'bulk', disks: [1] },
+  ]);
+  const plan = (state, config) => planChange(instance, { state, memo: {} }, config, () => undefined);
+  // The state of 0.2.0 has no pools until it is refreshed.
+  const released = vm({ disk_template: 'file' });
+  for (const state of [released, refreshValues(attributes, released, released, vm(present))])
+    assert.deepEqual(plan(state, released), { planned: state, replace: [] });
+  assert.equal(plan(vm(present), vm({ disk_template: 'plain' })).planned.disk[0].pool, undefined);
+});

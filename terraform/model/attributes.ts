@@ -25,6 +25,8 @@ export interface Attribute {
   readonly output?: true;
   /** The name of another attribute. When that attribute changes, the cluster chooses this one again. */
   readonly follows?: string;
+  /** Like `follows`, for a field of a block that depends on an attribute outside the block. */
+  readonly follows_outer?: string;
   /**
    * For a field of a block: changing the field does not affect the attributes that `follows` ties to these
    * blocks.

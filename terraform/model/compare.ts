@@ -38,9 +38,19 @@ export function changedKeys(attributes: Attributes, before: Values, after: Value
   return Object.keys(attributes).filter((key) => !isSame(attributes[key]!, before[key], after[key]));
 }
 
-function planBlock(fields: Attributes, prior: unknown, block: Values): Values {
+function planBlock(
+  fields: Attributes,
+  prior: unknown,
+  block: Values,
+  stays: (outer: string) => boolean,
+): Values {
   const before = blockNamed(prior, block['name']) ?? blockNamed(prior, block['previous_name']);
-  return planValues(fields, before ?? null, block);
+  const kept =
+    before &&
+    mapValues(fields, ({ follows_outer }, key) =>
+      follows_outer && !stays(follows_outer) ? undefined : before[key],
+    );
+  return planValues(fields, kept ?? null, block);
 }
 
 function followedPart({ fields }: Attribute, value: unknown): unknown {
@@ -54,16 +64,14 @@ export function planValues(attributes: Attributes, prior: Values | null, config:
     const { fields, follows, chosen, output } = attribute;
     const [before, given] = [prior?.[key], config[key]];
     if (given === undefined) return undefined;
-    if (fields) return blocksIn(given).map((block) => block && planBlock(fields, before, block));
+    if (fields) return blocksIn(given).map((block) => block && planBlock(fields, before, block, stays));
     if (given !== null) return isSame(attribute, before, given) ? before : given;
     if (!chosen && !output) return attribute.default ?? null;
-    if (!follows) return before;
-    const other = attributes[follows]!;
-    const stays = isDeepStrictEqual(
-      followedPart(other, prior?.[follows]),
-      followedPart(other, plan(other, follows)),
-    );
-    return stays ? before : undefined;
+    return !follows || stays(follows) ? before : undefined;
+  }
+  function stays(key: string): boolean {
+    const other = attributes[key]!;
+    return isDeepStrictEqual(followedPart(other, prior?.[key]), followedPart(other, plan(other, key)));
   }
   return mapValues(attributes, plan);
 }

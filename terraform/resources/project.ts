@@ -8,10 +8,14 @@ import { JobFailed } from '../cluster/jobs.ts';
 import { queryRow } from '../cluster/query.ts';
 import type { Session } from '../cluster/session.ts';
 import { type Attributes, integer, map, mapValues, set, text, type Values } from '../model/attributes.ts';
-import { changedEntries, changedKeys, isEmpty } from '../model/compare.ts';
+import { changedEntries, changedKeys, isEmpty, missingFrom } from '../model/compare.ts';
 import { byJobs, type Named, type Resource } from './resource.ts';
 
-type Project = Named & { readonly networks: readonly string[]; readonly grants?: Values };
+type Project = Named & {
+  readonly networks: readonly string[];
+  readonly grants?: Values;
+  readonly pools?: Values | null;
+};
 type Row = Named & { quota: Quota; usage: Quota; grants: readonly { member: string; role: string }[] };
 
 const limits: Readonly<Record<keyof Quota, string>> = {
@@ -34,6 +38,10 @@ const settings: Attributes = {
     default: [],
   }),
   backup_targets: set('The backup targets that its members may use.', { default: [] }),
+  pools: map(
+    'The storage pools that it is granted, each with its quota in MiB or `none`. If it is set, all other grants of pools are revoked.',
+    { chosen: true },
+  ),
   backup_schedules: integer('How many backup schedules it may have.', { chosen: true }),
   backup_runs_per_day: integer('How often one of its schedules may run in a day.', { chosen: true }),
   backup_min_keep: integer("How many of an instance's newest backups it can never prune.", { chosen: true }),
@@ -44,6 +52,23 @@ const settings: Attributes = {
 
 const backupLimits = (project: Values): Values =>
   Object.fromEntries(backup_limit_names.map((key) => [key, project[`backup_${key}`] ?? undefined]));
+
+function poolLimit(text: unknown, pool: string): number | null {
+  if (text === 'none') return null;
+  if (/^\d+$/.test(String(text))) return Number(text);
+  throw new Error(`the quota of pool ${pool} is ${text}: expected a number of MiB, or "none"`);
+}
+
+/** Only what differs is sent, because grants of pools need feature level 6. */
+function poolChanges(present: Values, { pools: wanted }: Project): Values {
+  if (!wanted) return {};
+  const changed = Object.entries(wanted).filter(([pool, limit]) => limit !== present[pool]);
+  const revoke_pools = missingFrom(Object.keys(wanted), Object.keys(present));
+  return {
+    ...(changed.length > 0 && { pools: mapValues(Object.fromEntries(changed), poolLimit) }),
+    ...(revoke_pools.length > 0 && { revoke_pools }),
+  };
+}
 
 function store(OP_ID: string, wanted: Project, present: Values = {}): OpInput {
   const { name, description, networks, node_groups, backup_targets } = wanted;
@@ -58,6 +83,7 @@ function store(OP_ID: string, wanted: Project, present: Values = {}): OpInput {
     networks,
     groups: node_groups,
     backup_targets,
+    ...poolChanges((present['pools'] ?? {}) as Values, wanted),
     ...(!isEmpty(backup_limits) && { backup_limits }),
   };
 }
@@ -88,14 +114,17 @@ const actions = byJobs<Project>({
   remove: ({ name }) => [{ OP_ID: 'OP_PROJECT_REMOVE', project_name: name }],
 });
 
-/** Leaves out the networks and realms that the same apply has yet to create. */
+/** Leaves out the networks, pools and realms that the same apply has yet to create. */
 function checkable({ pending, managed }: Session, wanted: Project): Project {
   const exists = (key: string): boolean => !pending.has(key) || managed.has(key);
   const grants = Object.entries(wanted.grants ?? {}).filter(([member]) =>
     exists(`skein_realm/${member.split(':')[1]}`),
   );
   const networks = wanted.networks.filter((name) => exists(`skein_network/${name}`));
-  return { ...wanted, networks, grants: Object.fromEntries(grants) };
+  const pools =
+    wanted.pools &&
+    Object.fromEntries(Object.entries(wanted.pools).filter(([name]) => exists(`skein_storage_pool/${name}`)));
+  return { ...wanted, networks, ...(pools && { pools }), grants: Object.fromEntries(grants) };
 }
 
 export const project: Resource<Project> = {
@@ -125,6 +154,7 @@ export const project: Resource<Project> = {
       'groups',
       'backup_targets',
       'backup_limits',
+      'pools',
       'grants',
     ];
     const row = await queryRow<Row>(session, 'project', fields, key);
@@ -142,6 +172,7 @@ export const project: Resource<Project> = {
       ),
       id: String(row['uuid']),
       node_groups: row['groups'],
+      pools: mapValues((row['pools'] ?? {}) as Values, (limit) => String(limit ?? 'none')),
       usage: mapValues(row.usage, String),
       grants: Object.fromEntries(row.grants.map(({ member, role }) => [member, role])),
     };

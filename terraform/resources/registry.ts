@@ -10,6 +10,7 @@ import { project } from './project.ts';
 import { realm } from './realm.ts';
 import type { Resource } from './resource.ts';
 import { security_group } from './security-group.ts';
+import { storage_pool } from './storage-pool.ts';
 import { token } from './token.ts';
 
 export const resources: readonly Resource[] = [
@@ -22,6 +23,7 @@ export const resources: readonly Resource[] = [
   token,
   project,
   realm,
+  storage_pool,
 ];
 
 function asOutputs(attributes: Attributes): Attributes {

@@ -1,13 +1,14 @@
 /** `skein setup` on the hosts of a lab that starts without a cluster. The tests build on each other. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, test } from 'node:test';
 import { runCommandLine } from '../../cli/command-line.ts';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { hostArgv } from '../../cli/lab/host.ts';
+import { poolsDir } from '../../cli/lab/layout.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import { processTerminal } from '../../cli/runtime/terminal.ts';
 import { allMembers, cli, cliOk, onClient, statusOf, suiteLab, waitUntil } from './support.ts';
@@ -108,8 +109,21 @@ describe('skein setup', { skip: process.getuid?.() !== 0 && 'needs root' }, () =
   test('a guest gets local disks on a single host, and mirrored ones from the second host on', async () => {
     await run('instance add -o noop -s 16m first');
     await run('instance add -o noop -s 16m -t sharedfile --dry-run shared');
-    await run(join_commands[0]!, 'n2');
-    await run('instance add -o noop -s 16m --no-wait-for-sync second');
+    mkdirSync(join(poolsDir(lab().node('n1').dir), 'extra'));
+    const pools = `setup --pool fast=${at('pools/fast')} --pool extra=${at('pools/extra')}/`;
+    assert.match(await run(pools), /Added storage pool fast.*Added storage pool extra/s);
+    assert.match(await run(pools), /were not changed/);
+    await refused(`--pool fast=${at('pools/bulk')}`, /setup cannot change it/);
+    const joined = await cli(lab(), 'n2', [...join_commands[0]!.split(' '), '--json']);
+    assert.deepEqual([joined.code, JSON.parse(joined.stdout).name], [0, 'n2']);
+    assert.deepEqual(
+      joined.stderr.match(/run: skein storage pool mark .*/g),
+      ['run: skein storage pool mark extra n2'],
+      joined.stderr,
+    );
+    await run('storage pool remove extra');
+    assert.match(await run('__complete pool'), /^fast$/m);
+    await run('instance add -o noop -s 16m --pool fast --no-wait-for-sync second');
     assert.match(await run(join_commands[1]!, 'n3'), /Next: skein ha protect --all/);
     assert.equal(
       await list('instance list --units m -o name,disk_template,be/maxmem'),
@@ -117,6 +131,16 @@ describe('skein setup', { skip: process.getuid?.() !== 0 && 'needs root' }, () =
     );
     assert.equal(await list('backup schedule list -o name,instances'), 'nightly|first,second');
     await allMembers(lab(), 'n1');
+  });
+
+  test('a backup and an export record the pool of a disk', async () => {
+    await run('backup create second');
+    await run('backup restore second -t file --no-nics --as restored');
+    await run('backup export -n n3 restored');
+    await run('backup import --src-dir restored kept');
+    await run('backup import --src-dir restored --pool-map fast=default-dir mapped');
+    assert.equal(await list('instance list -o disk.pools kept mapped restored'), 'fast\ndefault-dir\nfast');
+    for (const name of ['kept', 'mapped', 'restored']) await run(`instance remove -f ${name}`);
   });
 
   test('a repeated setup changes nothing, on any host, and keeps what the administrator has changed', async () => {

@@ -179,6 +179,33 @@ describe('the instance pages', { skip: no_browser }, () => {
     assert.equal(await page.locator('main b, main img').count(), 0);
   });
 
+  test('adds a pool, puts a disk there, moves the disk away and removes the pool', async () => {
+    const location = join(theLab().dir, 'archive');
+    mkdirSync(location);
+    await open('storage');
+    await button('Add pool').click();
+    await field('Name').fill('archive');
+    await field('Type').selectOption('shared-dir');
+    await field('Location').fill(location);
+    await confirm(page, 'Add');
+    await run('instance stop db1');
+    await open('instances/db1/hardware');
+    await button('Add disk').click();
+    await field('Size').fill('0.0625');
+    await field('Pool').selectOption('archive');
+    await confirm(page, 'Add disk');
+    await page.getByRole('cell', { name: 'archive' }).waitFor();
+    await button('Move disk 1').click();
+    await field('Pool').selectOption('default-shared-dir');
+    await confirm(page, 'Move');
+    assert.deepEqual((await instance('db1'))['disk.pools'], ['default-shared-dir', 'default-shared-dir']);
+    await run('instance start db1');
+    await open('storage');
+    await button('Remove pool archive').click();
+    await confirm(page, 'Remove');
+    await button('Remove pool archive').waitFor({ state: 'detached' });
+  });
+
   test('a read-only user can change nothing and open no console', async () => {
     const reader = await visitAs('bob');
     const jobs = (await rows(theLab(), 'n1', 'job')).length;

@@ -1,6 +1,6 @@
 /** OpenTofu manages images, networks, security groups, port forwards, backup schedules and tokens. */
 import assert from 'node:assert/strict';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { addToken, createWorkspace } from '../../terraform/testing/workspace.ts';
@@ -330,4 +330,38 @@ test('an administrator manages a realm and a project, and the token of the proje
   });
 
   assert.match(await admin.tofu('destroy', '-auto-approve'), /6 destroyed/);
+});
+
+test('a pool is created and granted, and a disk moves into it and out again with its data', async (t) => {
+  const lab = await withLab(t, { namespaces: false, nodes: 1 });
+  const workspace = await createWorkspace(lab);
+  await skein(lab, 'cluster modify --require-authentication yes');
+  const location = join(lab.dir, 'pools', 'fast');
+  mkdirSync(location, { recursive: true });
+  const fast = `\${skein_storage_pool.it.name}`;
+  const vm = (pool, disk_template = 'file') => ({
+    name: 'vm',
+    project: `\${skein_project.it.name}`,
+    memory_mib: 64,
+    running: false,
+    disk_template,
+    disk: [{ name: 'root', size_mib: 16, pool }],
+  });
+  const path = async () => (await skein(lab, 'instance list --no-headers -o disk.paths vm')).trim();
+  declare(workspace, { project: { name: 'team' }, instance: vm(null) });
+  await converge(workspace);
+  writeFileSync(await path(), 'precious', { flag: 'r+' });
+
+  const granted = {
+    storage_pool: { name: 'fast', kind: 'dir', location },
+    project: { name: 'team', pools: { [fast]: 16 } },
+  };
+  declare(workspace, { ...granted, instance: vm(fast) });
+  assert.match(await converge(workspace), /1 added, 2 changed, 0 destroyed/);
+  await assertFields(lab, 'project', 'team', { pools: { fast: 16 }, pool_usage: { fast: 16 } });
+
+  declare(workspace, { ...granted, instance: vm('default-shared-dir', 'sharedfile') });
+  assert.match(await converge(workspace), /0 added, 1 changed, 0 destroyed/);
+  assert.equal(readFileSync(await path(), 'latin1').slice(0, 8), 'precious');
+  assert.match(await workspace.tofu('destroy', '-auto-approve'), /3 destroyed/);
 });

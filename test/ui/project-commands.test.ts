@@ -1,4 +1,4 @@
-/** The forms for projects do what the commands that they show do. */
+/** The forms for projects and storage pools do what the commands that they show do. */
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -7,7 +7,9 @@ import type { Op } from '../../ui/actions/action.ts';
 import { addSchedule, pruneBackups } from '../../ui/backups/schedule-actions.ts';
 import { addSecurityGroup } from '../../ui/firewall/actions.ts';
 import { addImage } from '../../ui/images/actions.ts';
+import { addDiskAction, moveDiskAction } from '../../ui/instances/hardware-actions.ts';
 import * as projects from '../../ui/projects/actions.ts';
+import { addPool, removePool } from '../../ui/storage/actions.ts';
 import { assertEquivalent } from './equivalence.ts';
 
 const agent = await startFakeAgent();
@@ -20,6 +22,7 @@ const shop = {
   quota: { vcpus: 32, memory: 1536, disk: 0, addresses: 0 },
   networks: ['dmz', 'lan'],
   groups: ['rack1'],
+  pools: { fast: 2048, bulk: null, 'default-dir': 0 },
   backup_targets: ['vault'],
   backup_limits: { schedules: 0, runs_per_day: 2, min_keep: 3, max_keep: 9 },
 };
@@ -31,6 +34,10 @@ for (const action of [
   projects.addProject(shop),
   projects.editProject(shop, projects.blank_project),
   projects.removeProject('shop'),
+  addPool({ name: 'bulk', kind: 'vg', location: 'hdd', nodes: ['n1', 'n2'] }),
+  removePool('bulk'),
+  addDiskAction('web1', 1024, 'bulk'),
+  moveDiskAction('web1', { index: 0, uuid: 'disk-uuid' }, 'bulk'),
   projects.grantRole('shop', 'group:staff:cn=web shop,dc=test', 'admin'),
   projects.revokeRole('shop', 'user:bob'),
   projects.assignInstance('web1', 'shop'),

@@ -7,9 +7,10 @@ import { may, operates } from '../api/session.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { type RestoreOptions, restoreBackupAction } from '../instances/backup-actions.ts';
 import { type Instance, isStopped, runsElsewhere } from '../instances/instance.ts';
+import { PoolField, usePoolNames } from '../storage/pool-field.tsx';
 import { type Backup, byRole } from './data.ts';
 
-function useOptions() {
+function useOptions(project: string | null) {
   const [template, no_nics, default_storage, trust] = [
     useSignal(''),
     useSignal(false),
@@ -20,7 +21,10 @@ function useOptions() {
   const enabled =
     useResource('restore templates', async () => (may('cluster', 'read') ? load() : [])).data?.[0]
       ?.enabled_disk_templates ?? [];
+  const pool = useSignal('');
+  const pools = usePoolNames(project, template.value);
   const options: RestoreOptions = {
+    ...(pool.value && { pool: pool.value }),
     ...(template.value && { disk_template: template.value }),
     ...(no_nics.value && { no_nics: true }),
     ...(default_storage.value && { default_storage: true }),
@@ -35,6 +39,7 @@ function useOptions() {
           value={template}
           options={[['', 'As in the backup'], ...enabled.filter((each) => each !== 'diskless')]}
         />
+        <PoolField value={pool} names={pools} unset="As in the backup" />
         <CheckField
           label={control_names['--no-nics']}
           value={no_nics}
@@ -68,7 +73,7 @@ export function RestoreDialog({ backup }: { readonly backup: Backup }) {
   const may_copy = operates(backup.project);
   const place = useSignal(may_copy ? 'new' : 'same');
   const name = useSignal(removed && !other_instance ? instance : '');
-  const { options, fields } = useOptions();
+  const { options, fields } = useOptions(backup.project ?? null);
   const new_name = place.value === 'new' ? name.value.trim().toLowerCase() : null;
   const places = [
     ...(may_copy ? [['new', 'A new, stopped instance'] as const] : []),

@@ -22,6 +22,7 @@ export interface NewInstance {
   readonly disk_mib: number;
   /** Empty for the default of the cluster. */
   readonly template: string;
+  readonly pool?: string;
   /** Empty if the cluster should choose. */
   readonly node: string;
   /** The secondary node. Replicated disks need it if `node` is given. */
@@ -100,14 +101,17 @@ function nodePart({ node, secondary }: NewInstance): Part {
 }
 
 export function createAction(form: NewInstance): Action {
-  const { name, project, vcpus, memory_mib, disk_mib, template, description, tags, start } = form;
+  const { name, project, vcpus, memory_mib, disk_mib, template, pool, description, tags, start } = form;
   const nothing: Part = [[], {}];
   const parts: readonly Part[] = [
     project ? [['--project', project], { project }] : nothing,
     sourcePart(form),
     template ? [['-t', template], { disk_template: template }] : nothing,
     !template || hasDisks(template)
-      ? [['-s', sizeArgument(disk_mib)], { disks: [{ size: disk_mib }] }]
+      ? [
+          ['-s', sizeArgument(disk_mib), ...(pool ? ['--pool', pool] : [])],
+          { disks: [{ size: disk_mib, ...(pool && { pool }) }] },
+        ]
       : [[], { disks: [] }],
     [
       ['-B', keyValues({ memory: sizeArgument(memory_mib), vcpus })],

@@ -16,6 +16,7 @@ import {
 } from '../instances/choices.ts';
 import { CountField } from '../instances/number-fields.tsx';
 import { AddressField } from '../instances/settings/nic-dialog.tsx';
+import { PoolField, usePoolNames } from '../storage/pool-field.tsx';
 import { diskProblem, no_network, type SectionProps } from './create-form.ts';
 
 interface ChoiceProps {
@@ -53,6 +54,7 @@ function Placement({ form, choices, project }: SectionProps) {
   );
   const template = templates.find(({ name }) => name === form.template.value);
   const nodes = useUsableNodes().filter(({ group }) => template?.groups.includes(group));
+  const pools = usePoolNames(project, form.template.value);
   const primary = nodes.find(({ name }) => name === form.node.value);
   const secondaries = nodes
     .filter((node) => node !== primary && node.group === primary?.group)
@@ -66,6 +68,7 @@ function Placement({ form, choices, project }: SectionProps) {
     <>
       <div class="field-row">
         <ChoiceField label="Storage" value={form.template} options={templates.map(templateOption)} />
+        <PoolField value={form.pool} names={pools} unset="Default" />
         {(nodes.length > 0 || form.node.value) && (
           <>
             <ChoiceField

@@ -58,6 +58,7 @@ export const verifyBackupAction = ({
 /** The options for restoring a backup as a new instance. The CLI's options have the same names. */
 export interface RestoreOptions {
   readonly disk_template?: string;
+  readonly pool?: string;
   readonly no_nics?: true;
   readonly new_addresses?: true;
   readonly default_storage?: true;

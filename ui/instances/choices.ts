@@ -50,7 +50,7 @@ export const useNodeOptions = (): readonly Choice[] => useUsableNodes().map(node
 export function useChoices(project: string | null, with_os = false): Resource<InstanceChoices> {
   const url = `/skein/v1/instance-choices?os=${Number(with_os)}${project ? path`&project=${project}` : ''}`;
   return useResource(url, () => get<InstanceChoices>(url), {
-    on: (event) => event.kind === 'node' || jobSucceeded(event, /^OP_(IMAGE|NETWORK)_/),
+    on: (event) => event.kind === 'node' || jobSucceeded(event, /^OP_(IMAGE|NETWORK|POOL|PROJECT)_/),
   });
 }
 

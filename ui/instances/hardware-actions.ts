@@ -31,10 +31,24 @@ export const hypervisorParameterAction = (name: string, key: string, value: stri
   ...modify(name, ['-H', keyValues({ [key]: value })], { hvparams: { [key]: value } }),
 });
 
-export const addDiskAction = (name: string, size: number): Action => ({
+export const addDiskAction = (name: string, size: number, pool = ''): Action => ({
   title: `Add a disk to ${name}`,
   verb: 'Add disk',
-  ...changeDevice(name, ['--disk', `add:size=${sizeArgument(size)}`], { disks: [['add', -1, { size }]] }),
+  ...changeDevice(name, ['--disk', `add:size=${sizeArgument(size)}${pool && `,pool=${pool}`}`], {
+    disks: [['add', -1, { size, ...(pool && { pool }) }]],
+  }),
+});
+
+export const moveDiskAction = (
+  instance_name: string,
+  disk: { index: number; uuid: string },
+  pool: string,
+): Action => ({
+  title: `Move disk ${disk.index} of ${instance_name}`,
+  verb: 'Move',
+  text: 'The disk is copied to the other pool. The old volume is deleted only when the copy is complete.',
+  commands: [['disk', 'move', '--pool', pool, instance_name, disk.uuid]],
+  jobs: [[{ OP_ID: 'OP_INSTANCE_MOVE_DISK', instance_name, disks: [disk.uuid], pool }]],
 });
 
 export const growDiskAction = (instance_name: string, disk: number, size_mib: number): Action => ({

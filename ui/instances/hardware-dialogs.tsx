@@ -5,6 +5,7 @@ import { overPolicy } from '../actions/refusal.ts';
 import { isBlankSize, parseSize, sizeText } from '../actions/sizes.ts';
 import { SelectField, SizeField, TextField } from '../components/fields.tsx';
 import { mib } from '../format.ts';
+import { PoolField, usePoolNames } from '../storage/pool-field.tsx';
 import { useChoices } from './choices.ts';
 import { parseCount } from './form-values.ts';
 import {
@@ -12,6 +13,7 @@ import {
   growDiskAction,
   hypervisorParameterAction,
   insertIsoAction,
+  moveDiskAction,
   resizeAction,
 } from './hardware-actions.ts';
 import type { Instance } from './instance.ts';
@@ -56,9 +58,25 @@ export function ResizeDialog({ instance }: Props) {
 export function AddDiskDialog({ instance }: Props) {
   const text = useSignal('10 GiB');
   const size = parseSize(text.value);
+  const pool = useSignal('');
+  const pools = usePoolNames(instance.project, instance.disk_template);
   return (
-    <ActionDialog action={addDiskAction(instance.name, size ?? 0)} incomplete={size === null}>
+    <ActionDialog action={addDiskAction(instance.name, size ?? 0, pool.value)} incomplete={size === null}>
       <SizeField label="Size" param={overPolicy('disk-size')} value={text} />
+      <PoolField value={pool} names={pools} unset="Like the first disk" />
+    </ActionDialog>
+  );
+}
+
+export function MoveDiskDialog({ instance, index }: Props & { readonly index: number }) {
+  const pool = useSignal('');
+  const others = usePoolNames(instance.project, instance.disk_template).filter(
+    (name) => name !== instance['disk.pools']?.[index],
+  );
+  const disk = { index, uuid: instance['disk.uuids'][index]! };
+  return (
+    <ActionDialog action={moveDiskAction(instance.name, disk, pool.value)} incomplete={pool.value === ''}>
+      <PoolField value={pool} names={others} unset="Choose a pool" />
     </ActionDialog>
   );
 }

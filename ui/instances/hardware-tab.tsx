@@ -9,6 +9,7 @@ import { Card, type Fact, Facts, Grid } from '../components/page.tsx';
 import { Empty } from '../components/states.tsx';
 import { Table } from '../components/table.tsx';
 import { mib, unknown_value } from '../format.ts';
+import { usePoolNames } from '../storage/pool-field.tsx';
 import { ConvertDialog } from './convert-dialog.tsx';
 import { ejectAction, removeDiskAction, removeNicAction } from './hardware-actions.ts';
 import {
@@ -16,6 +17,7 @@ import {
   GrowDiskDialog,
   HypervisorParameterDialog,
   InsertIsoDialog,
+  MoveDiskDialog,
   ResizeDialog,
 } from './hardware-dialogs.tsx';
 import type { Instance } from './instance.ts';
@@ -99,6 +101,12 @@ function Machine({ instance, editable }: Props) {
   );
 }
 
+function MoveButton({ instance, index }: { readonly instance: Instance; readonly index: number }) {
+  const pools = usePoolNames(instance.project, instance.disk_template);
+  if (pools.every((name) => name === instance['disk.pools']?.[index])) return null;
+  return opener('Move', <MoveDiskDialog instance={instance} index={index} />, `Move disk ${index}`);
+}
+
 function Disks({ instance, editable }: Props) {
   const disks = instance['disk.uuids'].map((uuid, index) => ({
     uuid,
@@ -108,6 +116,7 @@ function Disks({ instance, editable }: Props) {
   const buttons = (disk: (typeof disks)[number]) => (
     <div class="row-actions">
       {opener('Grow', <GrowDiskDialog instance={instance} index={disk.index} />)}
+      <MoveButton instance={instance} index={disk.index} />
       <Button
         small
         label={`Remove disk ${disk.index}`}
@@ -138,6 +147,11 @@ function Disks({ instance, editable }: Props) {
           { title: 'Disk', cell: ({ index }) => `${index} ${instance['disk.names'][index] ?? ''}` },
           { title: 'Size', cell: ({ size_mib }) => mib(size_mib) },
           { title: 'Storage', wide: true, cell: () => instance.disk_template },
+          {
+            title: 'Pool',
+            wide: true,
+            cell: ({ index }) => instance['disk.pools']?.[index] ?? unknown_value,
+          },
           {
             title: 'Access',
             wide: true,

@@ -74,6 +74,8 @@ export interface Instance extends InstanceRow {
   readonly osparams: Readonly<Record<string, string>>;
   readonly 'disk.uuids': readonly string[];
   readonly 'disk.names': PerDevice;
+  /** Null if the node has an earlier release. */
+  readonly 'disk.pools': PerDevice | null;
   readonly 'disk.modes': PerDevice;
   readonly 'nic.uuids': readonly string[];
   readonly 'nic.macs': readonly string[];
@@ -102,7 +104,15 @@ export const instance_fields = [
     'oper_ram',
     'oper_vcpus',
   ] as const),
-  ...(['be/minmem', 'custom_hvparams', 'osparams', 'disk.uuids', 'disk.names', 'disk.modes'] as const),
+  ...([
+    'be/minmem',
+    'custom_hvparams',
+    'osparams',
+    'disk.uuids',
+    'disk.names',
+    'disk.modes',
+    'disk.pools',
+  ] as const),
   ...(['hvparams', 'custom_nicparams', 'nic.addresses', 'osparams_private'] as const),
   ...(['nic.uuids', 'nic.macs', 'nic.ips', 'nic.links', 'nic.modes', 'nic.networks.names'] as const),
   ...(['nic.firewalls', 'nic.source_checks'] as const),

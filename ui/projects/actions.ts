@@ -5,7 +5,7 @@ import {
   changedBackupLimits,
 } from '../../src/config/projects/backup-limits.ts';
 import type { Quota } from '../../src/config/projects/project-schemas.ts';
-import { type Action, keyValues, positional, sizeArgument } from '../actions/action.ts';
+import { type Action, changesOf, keyValues, positional, sizeArgument } from '../actions/action.ts';
 import { optionsOf } from '../backups/command-options.ts';
 
 export const quota_resources = [
@@ -22,6 +22,8 @@ export interface ProjectSettings extends Readonly<Record<(typeof lists)[number],
   readonly name: string;
   readonly description: string;
   readonly quota: Quota;
+  /** The quota of each granted pool in MiB, or null for no limit. */
+  readonly pools?: Readonly<Record<string, number | null>> | null;
   readonly backup_limits?: BackupLimits | null;
 }
 
@@ -41,12 +43,32 @@ function limitArgument(limit: number | undefined, is_size: boolean): string | nu
 
 /** Only the differences are sent, which keeps the other settings that somebody has changed meanwhile. */
 function differences(before: ProjectSettings, after: ProjectSettings): { options: string[]; params: object } {
-  const { options, params } = generalDifferences(before, after);
+  const [general, pools] = [generalDifferences(before, after), poolDifferences(before, after)];
+  const options = [...general.options, ...pools.options];
+  const params = { ...general.params, ...pools.params };
   const backup_limits = changedBackupLimits(backupLimitsOf(before), backupLimitsOf(after));
   if (Object.keys(backup_limits).length === 0) return { options, params };
   return {
     options: [...options, '--backup-limits', keyValues(backup_limits)],
     params: { ...params, backup_limits },
+  };
+}
+
+function poolDifferences(
+  before: ProjectSettings,
+  after: ProjectSettings,
+): { options: string[]; params: object } {
+  const pools = changesOf(before.pools ?? {}, after.pools ?? {});
+  const words = Object.entries(pools).map(
+    ([name, limit]) => `${name}=${limitArgument(limit ?? undefined, true)}`,
+  );
+  const revoke_pools = Object.keys(before.pools ?? {}).filter(
+    (name) => !Object.hasOwn(after.pools ?? {}, name),
+  );
+  const revoked = revoke_pools.length > 0 && { revoke_pools };
+  return {
+    options: optionsOf({ ...(words.length > 0 && { pools: words }), ...revoked }),
+    params: { ...(words.length > 0 && { pools }), ...revoked },
   };
 }
 

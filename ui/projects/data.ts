@@ -14,6 +14,7 @@ export interface Grant {
 export interface Project extends ProjectSettings {
   readonly uuid: string;
   readonly usage: Usage;
+  readonly pool_usage: Readonly<Record<string, number>> | null;
   readonly grants: readonly Grant[];
 }
 
@@ -23,6 +24,8 @@ const fields = [
   'description',
   'quota',
   'usage',
+  'pools',
+  'pool_usage',
   'networks',
   'groups',
   'backup_targets',

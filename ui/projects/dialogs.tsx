@@ -12,6 +12,7 @@ import { useTargets } from '../backups/data.ts';
 import { CheckField, SelectField, SizeField, TextField } from '../components/fields.tsx';
 import { NamesField } from '../components/names-field.tsx';
 import { Notice } from '../components/states.tsx';
+import { useChoices } from '../instances/choices.ts';
 import type { InstanceRow } from '../instances/instance.ts';
 import { useAllowsAnonymous } from '../settings/anonymous-notice.tsx';
 import { href, navigate } from '../shell/router.ts';
@@ -27,7 +28,12 @@ import {
 import { useProjectNames } from './data.ts';
 import { no_project } from './fields.tsx';
 
-type Limit = (typeof quota_resources)[number] & { readonly text: Signal<string> };
+interface Limit {
+  readonly key: string;
+  readonly label: string;
+  readonly is_size: boolean;
+  readonly text: Signal<string>;
+}
 
 /** Returns undefined for no limit, and null for an invalid one. */
 function readLimit({ is_size, text }: Limit): number | null | undefined {
@@ -56,6 +62,29 @@ function limitField(limit: Limit) {
   );
 }
 
+function usePoolGrants({ pools }: ProjectSettings) {
+  const granted = useSignal<readonly string[]>(Object.keys(pools ?? {}).sort());
+  const texts = useMemo(() => new Map<string, Signal<string>>(), []);
+  const choices = useChoices(null);
+  const limits = granted.value.map((key): Limit => {
+    const limit = pools?.[key];
+    if (!texts.has(key)) texts.set(key, signal(typeof limit === 'number' ? sizeText(limit) : ''));
+    return { key, label: `Quota in ${key}`, is_size: true, text: texts.get(key)! };
+  });
+  const fields = (choices.data?.pools || Object.keys(pools ?? {}).length > 0) && (
+    <>
+      <NamesField
+        label="Storage pools"
+        value={granted}
+        offered={{ ...choices, data: choices.data?.pools }}
+        hint="It can always use the default pools. Choose one of those only to give it a quota."
+      />
+      {limits.map(limitField)}
+    </>
+  );
+  return { limits, fields };
+}
+
 const backup_limits = [
   ['schedules', 'Schedules'],
   ['runs_per_day', 'Runs per day'],
@@ -81,10 +110,12 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
   const [allows_anonymous, agrees] = [useAllowsAnonymous(), useSignal(false)];
   const limits = useMemo(() => newLimits(before.quota), []);
   const counts = useMemo(() => backupCounts(backupLimitsOf(before)), []);
+  const pools = usePoolGrants(before);
   const wanted: ProjectSettings = {
     name: name.value.trim(),
     description: description.value,
     quota: Object.fromEntries(limits.map((limit) => [limit.key, readLimit(limit)])),
+    pools: Object.fromEntries(pools.limits.map((limit) => [limit.key, readLimit(limit) ?? null])),
     networks: networks.value,
     groups: groups.value,
     backup_targets: targets.value,
@@ -92,7 +123,10 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
   };
   const action = project ? editProject(project, wanted) : addProject(wanted);
   const incomplete =
-    !wanted.name || action.jobs.length === 0 || limits.map(readLimit).includes(null) || !areValid(counts);
+    !wanted.name ||
+    action.jobs.length === 0 ||
+    [...limits, ...pools.limits].map(readLimit).includes(null) ||
+    !areValid(counts);
   return (
     <ActionDialog
       action={allows_anonymous ? requiringAuthentication(action) : action}
@@ -113,6 +147,7 @@ export function ProjectDialog({ project }: { readonly project?: ProjectSettings 
       <p class="hint">These fields are the quota. Leave one empty for no limit.</p>
       <div class="field-row">{limits.filter(({ is_size }) => !is_size).map(limitField)}</div>
       <div class="field-row">{limits.filter(({ is_size }) => is_size).map(limitField)}</div>
+      {pools.fields}
       <NamesField
         label="Networks"
         value={networks}

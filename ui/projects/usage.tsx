@@ -1,6 +1,6 @@
 /** What a project uses of its quota. */
 import { Meter } from '../components/meter.tsx';
-import { Facts } from '../components/page.tsx';
+import { type Fact, Facts } from '../components/page.tsx';
 import { mib } from '../format.ts';
 import { quota_resources } from './actions.ts';
 import { type Project, useProjects } from './data.ts';
@@ -9,8 +9,15 @@ export function usageOf(
   { usage, quota }: Project,
   { key, label, is_size }: (typeof quota_resources)[number],
 ) {
-  const format = is_size ? mib : String;
-  const [used, limit] = [usage[key], quota[key]];
+  return usageMeter(label, usage[key], quota[key], is_size ? mib : String);
+}
+
+function usageMeter(
+  label: string,
+  used: number,
+  limit: number | undefined,
+  format: (value: number) => string,
+) {
   if (limit === undefined)
     return (
       <span>
@@ -20,8 +27,19 @@ export function usageOf(
   return <Meter label={label} value={used} max={limit} text={`${format(used)} of ${format(limit)}`} />;
 }
 
+const poolFacts = ({ pools, pool_usage }: Project): readonly Fact[] =>
+  Object.entries(pools ?? {}).map(([name, limit]) => [
+    `Pool ${name}`,
+    usageMeter(`Pool ${name}`, pool_usage?.[name] ?? 0, limit ?? undefined, mib),
+  ]);
+
 export const UsageFacts = ({ project }: { readonly project: Project }) => (
-  <Facts items={quota_resources.map((resource) => [resource.label, usageOf(project, resource)])} />
+  <Facts
+    items={[
+      ...quota_resources.map((resource): Fact => [resource.label, usageOf(project, resource)]),
+      ...poolFacts(project),
+    ]}
+  />
 );
 
 /** Shows a project's usage in the form that creates an instance. */

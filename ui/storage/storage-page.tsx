@@ -3,9 +3,13 @@ import type {
   StoragePoolRow,
   StorageReport,
 } from '../../src/node/services/api/plan-types.ts';
+import { confirmAction } from '../actions/action-dialog.tsx';
 import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
+import { may } from '../api/session.ts';
 import { Badge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
 import { NodeLink } from '../components/links.tsx';
 import { Meter } from '../components/meter.tsx';
 import { Card, Page } from '../components/page.tsx';
@@ -14,6 +18,8 @@ import { Empty, Loaded, Notice } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { ago, mib } from '../format.ts';
 import { href } from '../shell/router.ts';
+import { removePool } from './actions.ts';
+import { AddPoolDialog } from './add-pool-dialog.tsx';
 import { Replicas } from './replicas.tsx';
 
 const pool_types: Readonly<Record<string, string>> = {
@@ -35,23 +41,24 @@ function PoolUse({ pool }: { readonly pool: StoragePoolRow }) {
 }
 
 const pool_columns: readonly Column<StoragePoolRow>[] = [
+  { title: 'Name', cell: ({ name }) => <strong>{name}</strong>, sort: ({ name }) => name },
   {
     title: 'Node',
     cell: ({ node }) => (node === null ? 'Shared' : <NodeLink name={node} />),
     sort: ({ node }) => node,
   },
-  { title: 'Type', cell: ({ type }) => pool_types[type] ?? type, sort: ({ type }) => type },
+  { title: 'Type', cell: ({ type }) => pool_types[type] ?? type, sort: ({ type }) => type, wide: true },
   {
     title: 'Location',
     cell: ({ location }) => <code class="breakable">{location}</code>,
     wide: true,
-    width: '30%',
+    width: '24%',
   },
   {
     title: 'Used',
     cell: (pool) => <PoolUse pool={pool} />,
     sort: (pool) => usedRatio(pool) ?? -1,
-    width: '24%',
+    width: '20%',
   },
   {
     title: 'Free',
@@ -66,6 +73,18 @@ const pool_columns: readonly Column<StoragePoolRow>[] = [
     sort: ({ total_mib }) => total_mib ?? -1,
     numeric: true,
     wide: true,
+  },
+  {
+    title: '',
+    numeric: true,
+    cell: ({ name, origin }) =>
+      name &&
+      origin === 'named' &&
+      may('cluster', 'modify') && (
+        <Button small label={`Remove pool ${name}`} onClick={() => confirmAction(removePool(name))}>
+          Remove
+        </Button>
+      ),
   },
 ];
 
@@ -99,6 +118,11 @@ export function StoragePage() {
     on: ['node', 'job'],
     every_ms: 10_000,
   });
+  const add_pool = may('cluster', 'modify') && (
+    <Button small onClick={() => openDialog(<AddPoolDialog />)}>
+      Add pool
+    </Button>
+  );
   const no_targets = (
     <Empty title="There are no backup targets">
       Add one under <a href={href('backups', 'targets')}>Backups</a>.
@@ -120,7 +144,7 @@ export function StoragePage() {
                 </Notice>
               ))}
             <Replicas />
-            <Card title="Pools" flush>
+            <Card title="Pools" flush actions={add_pool}>
               <Table
                 label="Pools"
                 rows={pools}

@@ -90,10 +90,10 @@ export function disksOf(
 }
 
 /** Applies `--pool` to the disks that name no pool themselves. */
-export const inPool = (
-  disks: readonly object[],
+export const inPool = <D extends object>(
+  disks: readonly D[],
   { pool }: Pick<InstanceAddOptions, 'pool'>,
-): readonly object[] => (pool === undefined ? disks : disks.map((disk) => ({ pool, ...disk })));
+): readonly D[] => (pool === undefined ? disks : disks.map((disk) => ({ pool, ...disk })));
 
 function nicsOf(options: InstanceAddOptions): readonly KeyValues[] {
   const { net = [], nics } = options;

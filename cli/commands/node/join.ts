@@ -7,6 +7,7 @@ import { usageError } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { warnOfHostProblems } from './host.ts';
+import { joinPools } from './join-pools.ts';
 
 interface JoinOptions {
   readonly name?: string;
@@ -52,6 +53,7 @@ export const register: Register = (program, wrap) => {
         };
         // The call is safe to repeat, because the same host may use its token again.
         const joined = await session.callAgain('cluster.join', params, { timeout_ms: timeout_ms + 5_000 });
+        await joinPools(session, joined.name);
         await warnOfHostProblems(session);
         if (session.globals.json) session.printJson(joined);
         else

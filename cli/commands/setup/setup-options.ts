@@ -1,6 +1,7 @@
 /** The options of `skein setup`. Each answer to one of its questions is also an option. */
 import { type Command, Option } from 'commander';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
+import { collect } from '../../options/collect.ts';
 import { addEncodingOptions, type EncodingOptions } from '../backups/target-encoding.ts';
 import { addInitOptions, type InitOptions } from '../cluster/init-settings.ts';
 
@@ -10,6 +11,7 @@ export interface SetupOptions extends InitOptions, EncodingOptions {
   readonly hosts?: string;
   readonly fileStorageDir?: string;
   readonly sharedFileStorageDir?: string;
+  readonly pool?: readonly string[];
   readonly vgName?: string;
   readonly nicParameters?: string;
   readonly bridge?: string;
@@ -55,6 +57,11 @@ export function addSetupOptions(command: Command): Command {
   command
     .option('-y, --yes', 'ask nothing: take the defaults, and leave out what has none')
     .option('--hosts <count>', 'print the join commands for a cluster of this many hosts (default: 3)')
+    .option(
+      '--pool <name=location>',
+      'add a storage pool, such as fast=/srv/nvme or bulk=vg:hdd; can be repeated',
+      collect,
+    )
     .option('--bridge <name>', 'the bridge for guests (default: br0, or the one with this host’s address)')
     .option(
       '--guest-addresses <range>',

@@ -13,6 +13,7 @@ import { alertsPart } from './alerts-part.ts';
 import { backupsPart } from './backups-part.ts';
 import { changeCluster, checkedSettings, createCluster } from './cluster-part.ts';
 import { by_dhcp, networkPart } from './network-part.ts';
+import { poolParts } from './pools-part.ts';
 import {
   ask,
   askAdmin,
@@ -143,6 +144,7 @@ async function optionalParts(
       throw usageError(`${flagOf(given)} needs ${flagOf(needed)}`, 'skein setup --help');
   }
   const parts = {
+    ...(await poolParts(session, options, survey)),
     network: networkPart(session, options, survey, plan.addresses),
     administrator: adminPart(session, options),
     backups: await backupsPart(session, options, survey, plan.node_name),

@@ -35,7 +35,7 @@ export function poolQuota(
   if (Object.hasOwn(pools, name)) return pools[name];
   const named = cluster.storage_pools?.find((pool) => pool.name === name);
   if (named === undefined) return null;
-  // A default pool stays open to all projects when it gets a name.
+  // A named pool is open to all projects if the cluster's defaults point to it.
   const defaults = configuredPools({ ...cluster, storage_pools: [] });
   return defaults.some((pool) => isSamePlace(pool, named)) ? null : undefined;
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Cluster } from '../model.ts';
-import { configuredPools, isSamePlace } from '../storage/pools.ts';
+import { configuredPools } from '../storage/pools.ts';
 import { sameData } from '../store/canonical.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -12,7 +12,7 @@ import { changed, type Transition } from './changes.ts';
 import { poolUsage } from './pool-usage.ts';
 
 /**
- * A grant follows its storage when a default pool gets or loses a name. A project that already has disks in a
+ * A grant ends with its pool. A project that already has disks in a
  * new pool is granted that pool, so that those disks can still grow.
  */
 function updatePoolGrants(draft: Draft, was: Cluster, time: number): void {
@@ -24,11 +24,8 @@ function updatePoolGrants(draft: Draft, was: Cluster, time: number): void {
   for (const { pools: granted = {}, ...project } of [...draft.values('projects')]) {
     const in_use = added.filter(({ name }) => poolUsage(draft, project.name).has(name));
     const pools: Record<string, number | null> = Object.fromEntries(in_use.map(({ name }) => [name, null]));
-    for (const old of former.filter(({ name }) => Object.hasOwn(granted, name))) {
-      const now =
-        present.find(({ name }) => name === old.name) ?? present.find((pool) => isSamePlace(pool, old));
-      if (now !== undefined) pools[now.name] = granted[old.name] ?? null;
-    }
+    for (const [name, limit] of Object.entries(granted))
+      if (present.some((pool) => pool.name === name)) pools[name] = limit;
     if (!sameData(pools, granted))
       draft.put(
         'projects',

@@ -15,7 +15,7 @@ import { owner } from '../ownership.ts';
 import { type Filter, filter_attributes } from './filters.ts';
 
 export type Device = Readonly<{ name: string; previous_name: string | null }>;
-export type Disk = Device & Readonly<{ size_mib: number }>;
+export type Disk = Device & Readonly<{ size_mib: number; pool?: string | null | undefined }>;
 export type Nic = Device &
   Filter &
   Readonly<Record<'network' | 'ip' | 'mac' | 'mode' | 'link' | 'vlan', string | null | undefined>>;
@@ -105,6 +105,10 @@ export const attributes: Attributes = {
   disk: blocks('A disk. A new instance boots from the first one, and later disks are added at the end.', {
     ...device,
     size_mib: integer('Its size, which can only grow.', { required: true }),
+    pool: text('The name of its storage pool. A change moves the disk and keeps its data.', {
+      chosen: true,
+      follows_outer: 'disk_template',
+    }),
   }),
   delete_disks: set(
     'The disks that may be deleted with their data when they have no block. An entry counts only in the apply that adds it.',

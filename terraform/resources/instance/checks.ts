@@ -10,7 +10,7 @@ import { dryRun, type JobFailed } from '../../cluster/jobs.ts';
 import { type Context, inTurn, ownProject, type Session } from '../../cluster/session.ts';
 import { isAboutProject } from '../ownership.ts';
 import { withoutNewGroups } from '../security-group.ts';
-import type { Instance } from './attributes.ts';
+import type { Disk, Instance } from './attributes.ts';
 import { diskChanges } from './devices.ts';
 import { dryCreation } from './dry-creation.ts';
 import { changes, creation, hasCloudInitData } from './opcodes.ts';
@@ -37,7 +37,12 @@ function report(context: Context, failure: JobFailed | null): void {
   reportCapacity(context, failure);
 }
 
-/** Leaves out the images, networks and security groups that the same apply has yet to create or change. */
+const awaitsPool = ({ pending }: Session, { pool }: Disk): boolean =>
+  pending.has(`skein_storage_pool/${pool}`);
+
+/**
+ * Leaves out the images, networks, pools and security groups that the same apply has yet to create or change.
+ */
 function withoutPending(session: Session, wanted: Instance, present?: Instance): Instance {
   const { pending } = session;
   const existing = (name: string | null = null) => (pending.has(`skein_image/${name}`) ? null : name);
@@ -45,6 +50,7 @@ function withoutPending(session: Session, wanted: Instance, present?: Instance):
   return {
     ...wanted,
     image: existing(wanted.image),
+    disk: wanted.disk.map((disk) => (awaitsPool(session, disk) ? { ...disk, pool: undefined } : disk)),
     iso: existing(wanted.iso),
     second_iso: existing(wanted.second_iso),
     nic: awaits_network ? (present?.nic ?? []) : wanted.nic.map((nic) => withoutNewGroups(session, nic)),
@@ -82,6 +88,10 @@ export async function checkCreate(context: Context, wanted: Instance): Promise<v
     return inTurn(session, () => checkSuccessor(context, checked));
   const { failure, warnings } = await dryCreation(context, creation(checked));
   for (const warning of warnings) context.warn(warning);
+  if (lacksCapacity(failure) && wanted.disk.some((disk) => awaitsPool(session, disk)))
+    return context.warn(
+      `the capacity for ${wanted.name} cannot be checked until its storage pool is applied`,
+    );
   if (lacksNics(checked, failure))
     return context.warn(`${wanted.name} could not be checked without NICs: ${failure?.message}`);
   report(context, failure);
@@ -97,6 +107,14 @@ function mayBeResolved(ops: readonly OpInput[], failure: JobFailed): boolean {
   if (ops[op]?.OP_ID === 'OP_TAGS_SET') return follows('OP_TAGS_DEL');
   if (ops[op]?.OP_ID === 'OP_INSTANCE_STARTUP') return follows('OP_INSTANCE_SET_PARAMS');
   if (ops[op]?.OP_ID === 'OP_INSTANCE_SET_PROJECT') return follows('OP_INSTANCE_SET_PARAMS');
+  if (
+    ops[op]?.OP_ID === 'OP_INSTANCE_MOVE_DISK' &&
+    code !== 'unknown_entity' &&
+    ops
+      .slice(0, op)
+      .some((each) => each.OP_ID === 'OP_INSTANCE_SET_PARAMS' && (each['disk_template'] || each['disks']))
+  )
+    return true;
   if (follows('OP_INSTANCE_SET_PROJECT') && isAboutProject(failure)) return true;
   return code === 'wrong_state' && follows('OP_INSTANCE_SHUTDOWN');
 }

@@ -46,7 +46,27 @@ function changesOf<T extends Device>(
   return [...changes, ...fresh.map((each): DeviceChange => ['add', -1, added(each)])];
 }
 
-export const newDisk = ({ name, size_mib }: Disk): Values => ({ name, size: size_mib });
+export const newDisk = ({ name, size_mib, pool }: Disk): Values => ({
+  name,
+  size: size_mib,
+  ...(pool && { pool }),
+});
+
+/**
+ * Returns the parameters of one move for each pool that gets disks. The moves come after the other changes of
+ * disks, and use positions, because a conversion or an earlier move may change the UUIDs.
+ */
+export function diskMoves(present: Instance, wanted: Instance): Values[] {
+  const moved = pairsOf(present.slots.disk, present.disk, wanted.disk)
+    .filter(({ after }) => after !== undefined)
+    .flatMap(({ before, after }, index) =>
+      after?.pool && after.pool !== before.pool ? { pool: after.pool, index } : [],
+    );
+  return [...Map.groupBy(moved, ({ pool }) => pool)].map(([pool, disks]) => ({
+    pool,
+    disks: disks.map(({ index }) => index),
+  }));
+}
 
 /** @throws Error if the change would lose data without the user's explicit consent */
 export function diskChanges(

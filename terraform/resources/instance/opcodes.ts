@@ -16,7 +16,7 @@ import { changedEntries, isEmpty, missingFrom } from '../../model/compare.ts';
 import { projectParam } from '../ownership.ts';
 import { tagChanges } from '../resource.ts';
 import { drain_tag, type Instance, isRuleTag, rule_prefix } from './attributes.ts';
-import { diskChanges, newDisk, newNic, nicChanges } from './devices.ts';
+import { diskChanges, diskMoves, newDisk, newNic, nicChanges } from './devices.ts';
 
 const ruleTags = ({ placement_rules }: Instance): string[] =>
   placement_rules.map((rule) => rule_prefix + rule);
@@ -123,6 +123,7 @@ export function changes(present: Instance, wanted: Instance): OpInput[] {
     ...growth.map((params) => op('GROW_DISK', params)),
     !isEmpty(settings) && op('SET_PARAMS', settings),
     differs('disk_template') && op('SET_PARAMS', { disk_template: wanted.disk_template }),
+    ...diskMoves(present, wanted).map((params) => op('MOVE_DISK', params)),
     Boolean(wanted.project) && move,
     ...tagChanges(
       'instance',

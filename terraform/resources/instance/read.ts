@@ -19,7 +19,15 @@ import { drain_tag, type Instance, isRuleTag, rule_prefix, type Slot } from './a
 import { readFilter } from './filters.ts';
 
 const texts = ['uuid', 'name', 'description', 'os', 'admin_state', 'disk_template', 'hypervisor'] as const;
-const place = ['project', 'pnode', 'pnode.group', 'addresses', 'site_role', 'reserved_tags'] as const;
+const place = [
+  'project',
+  'pnode',
+  'pnode.group',
+  'addresses',
+  'site_role',
+  'reserved_tags',
+  'disk.pools',
+] as const;
 /** The node has to fetch these from the leader. */
 const live = ['status', 'guest_addresses'] as const;
 const numbers = ['be/maxmem', 'be/minmem', 'be/vcpus'] as const;
@@ -47,7 +55,11 @@ function devicesOf(row: Row): Values {
   const slots = { disk: slotsOf(row, 'disk'), nic: slotsOf(row, 'nic') };
   return {
     slots,
-    disk: slots.disk.map(({ name }, at) => ({ name, size_mib: row['disk.sizes'][at] })),
+    disk: slots.disk.map(({ name }, at) => ({
+      name,
+      size_mib: row['disk.sizes'][at],
+      pool: (row['disk.pools'] as unknown[] | null)?.[at],
+    })),
     nic: slots.nic.map(({ name }, at) => ({
       ...mapValues(row.custom_nicparams[at] as Params, (value) => String(value) || null),
       ...readFilter(row.custom_nicparams[at] as Params),

@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { poolUsage } from '../../../config/projects/pool-usage.ts';
 import type { Quota } from '../../../config/projects/project-schemas.ts';
 import { projectUsage } from '../../../config/projects/usage.ts';
 import { clusterSet, connect, networkAdd } from '../../../config/testing/guest-networks.ts';
 import { assign, projectAdd, projectSet, require_login } from '../../../config/testing/projects.ts';
+import { confine } from '../../members/member-ops.ts';
 import { createFakeWorld, type Hooks } from '../../testing/fake-world.ts';
 import { ended, lead, runOp, settle } from '../../testing/harness.ts';
 import { create } from '../../testing/scenario.ts';
 import { NodeCallError, type OpInput } from '../../types.ts';
 import { verbTraits } from '../../verbs/node-verbs.ts';
+import { opcodes } from '../registry.ts';
 
 const op = (id: string, instance_name: string, params: object = {}): OpInput => ({
   OP_ID: `OP_${id}`,
@@ -217,4 +220,69 @@ test('an instance takes its snapshots to another project, and leaves its detache
     await run(modify('a', { disks: [['attach', -1, { uuid }]] })),
     /does not belong to project blog/,
   );
+});
+
+/** The project also has the instance c, with 128 MiB in the pool `fast`. The pool `bulk` is not granted. */
+async function withPools(fast: number) {
+  const started = start({});
+  const { world, must } = started;
+  for (const name of ['fast', 'bulk'])
+    world.apply({
+      type: 'pool-add',
+      time: 1,
+      pool: { uuid: name, name, kind: 'shared-dir', location: `/pools/${name}`, nodes: null },
+    });
+  const set = (params: object) => must({ OP_ID: 'OP_PROJECT_SET_PARAMS', project_name: 'shop', ...params });
+  await set({ pools: { fast } });
+  await must(add('c', { disks: [{ size: 128, pool: 'fast' }], start: false }));
+  return { ...started, set, project: () => world.state.get('projects', 'shop')! };
+}
+
+const move = (name: string, pool: string) => op('INSTANCE_MOVE_DISK', name, { disks: [0], pool });
+
+const pool_takers: typeof takers = {
+  ...takers,
+  creation: () => add('d', { disks: [{ size: 128, pool: 'fast' }] }),
+  move: () => move('a', 'fast'),
+};
+
+for (const [what, taker] of Object.entries(pool_takers))
+  test(`of a ${what} and a move, only one gets the last of the quota of a pool`, async () => {
+    const { world, run, set } = await withPools(255);
+    assert.match(await run(taker('c')), /disk space in pool fast \(128 MiB used, 128 MiB more/);
+    await set({ pools: { fast: 256 } });
+    const ids = world.submit([taker('c')], [move('b', 'fast')]);
+    await settle(world, () => ids.every((id) => ended(world, id)));
+    assert.deepEqual(ids.map((id) => world.job(id).status).sort(), ['error', 'success']);
+    assert.equal(poolUsage(world.state, 'shop').get('fast'), 256);
+  });
+
+test('a project needs a grant for a named pool, and loses it with the pool', async () => {
+  const { world, run, must, set, project } = await withPools(1024);
+  assert.match(await run(move('a', 'bulk')), /may not use storage pool bulk/);
+  await set({ revoke_pools: ['fast'], pools: { bulk: null } });
+  assert.match(await run(grow('c')), /may not use storage pool fast/);
+  await must(move('c', 'default-shared-dir'));
+  world.apply({ type: 'pool-remove', time: 1, name: 'bulk' });
+  assert.equal(project().pools, undefined);
+});
+
+test('the quota of a default pool also limits a conversion', async () => {
+  const { run, set } = await withPools(128);
+  await set({ pools: { 'default-dir': 0 } });
+  assert.match(await run(modify('a', { disk_template: 'file' })), /quota of disk space in pool default-dir/);
+});
+
+test('a member can name only granted pools, and never a pool in Ceph', async () => {
+  const { world, project } = await withPools(128);
+  const submit = (input: OpInput) =>
+    confine(opcodes.get(input.OP_ID)!, { state: world.state, project: project(), op: input });
+  const creation = (pool: string, disk_template = 'sharedfile') =>
+    op('INSTANCE_CREATE', 'd', { disk_template, disks: [{ size: 1, pool }] });
+  const clone = (fast: string) => op('INSTANCE_CLONE', 'c', { new_name: 'd', pool_map: { fast } });
+  for (const request of [creation, clone, (pool: string) => move('a', pool)]) {
+    submit(request('fast'));
+    assert.throws(() => submit(request('bulk')), /your project has no storage pool/);
+  }
+  assert.throws(() => submit(creation('fast', 'rbd')), /choose a disk template/);
 });

@@ -82,6 +82,18 @@ export const cluster_fields: readonly Field<QueryContext>[] = [
     ({ cluster, wall_s }) => pausedUntil(cluster.tags, wall_s),
     { part: true },
   ),
+  field(
+    'storage_pools',
+    'StoragePools',
+    'other',
+    'The named storage pools: uuid, name, kind, location and nodes (null for all) of each',
+    ({ cluster, state }) =>
+      (cluster.storage_pools ?? []).map((pool) => ({
+        ...pool,
+        nodes: pool.nodes?.map((uuid) => state.get('nodes', uuid)?.name) ?? null,
+      })),
+    { part: true },
+  ),
   field('nodes', 'Nodes', 'number', 'Number of nodes', ({ state }) => state.count('nodes')),
   field('instances', 'Instances', 'number', 'Number of instances', ({ state }) => state.count('instances')),
 ];

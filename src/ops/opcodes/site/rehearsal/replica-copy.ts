@@ -70,7 +70,7 @@ function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
   // too.
   const node = state.get('nodes', standby?.owner.node ?? '');
   const pnode = node && whyUnusable(node).length === 0 && !isReplicated(template) ? node.uuid : null;
-  const pools = standbyPools(state, site, point.settings, template, pnode ? { nodes: [pnode] } : {});
+  const pools = standbyPools(state, site, point.settings, template, pnode ? [pnode] : undefined);
   const settings: CreateSettings = {
     ...creationOf({ ...wanted, name: given.new_name }, point.settings, template, pools),
     pnode,

@@ -74,8 +74,8 @@ export function planStandbyDisks(
   const unused = new Set(present);
   const second = present[0]?.mirror?.nodes.find((node) => node !== owner.node) ?? null;
   const nodes = second === null ? null : [owner.node, second];
-  const place = { nodes: nodes ?? [owner.node], first: present[0] };
-  const requests = diskRequests(settings, standbyPools(state, site, settings, disk_template, place));
+  const pools = standbyPools(state, site, settings, disk_template, nodes ?? [owner.node]);
+  const requests = diskRequests(settings, pools);
   const may_detach = levelHas(clusterOf(state).feature_level, 'a snapshot of a removed disk');
   const holdsSnapshot = (disk: Disk): boolean =>
     may_detach && dependentSnapshot(state, instance.uuid, disk) !== undefined;

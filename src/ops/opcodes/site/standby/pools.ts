@@ -4,9 +4,9 @@
  */
 import type { StateView } from '../../../../config/api.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
-import type { Disk, Instance } from '../../../../config/model.ts';
-import { kindServes, pool_kinds } from '../../../../config/storage/pool-kinds.ts';
-import { configuredPools, isOnNode, poolOfDisk } from '../../../../config/storage/pools.ts';
+import type { Instance } from '../../../../config/model.ts';
+import { kindServes } from '../../../../config/storage/pool-kinds.ts';
+import { configuredPools, isOnNode } from '../../../../config/storage/pools.ts';
 import { shorten } from '../../../params.ts';
 import { whyUnusable } from '../../../planning/pick-node.ts';
 import type { InstanceBackup } from '../../../verbs/export-verbs.ts';
@@ -23,29 +23,25 @@ function wantedPools(state: StateView, site: string, saved: InstanceBackup): rea
 
 /**
  * Returns the pool for each disk of a recovery point, or undefined for a disk that has no usable one.
- * @param place The nodes of the standby and its first disk, as far as they are already decided.
+ * @param chosen_nodes The nodes of the standby, if they are already decided.
  */
 export function standbyPools(
   state: StateView,
   site: string,
   saved: InstanceBackup,
   template: string,
-  place: { readonly nodes?: readonly string[]; readonly first?: Disk | undefined } = {},
+  chosen_nodes?: readonly string[],
 ): readonly (string | undefined)[] {
   const cluster = clusterOf(state);
-  const needed = place.nodes?.length ?? (isReplicated(template) ? 2 : 1);
+  const needed = chosen_nodes?.length ?? (isReplicated(template) ? 2 : 1);
   let nodes =
-    place.nodes ?? state.list('nodes').flatMap((node) => (whyUnusable(node).length === 0 ? node.uuid : []));
-  let kind = place.first && poolOfDisk(cluster, place.first)?.kind;
+    chosen_nodes ?? state.list('nodes').flatMap((node) => (whyUnusable(node).length === 0 ? node.uuid : []));
   return wantedPools(state, site, saved).map((name) => {
     const pool = configuredPools(cluster).find((each) => each.name === name);
     if (pool === undefined || !kindServes(pool.kind, template)) return undefined;
-    // All disks need the same nodes, and must be either files or logical volumes.
     const common = nodes.filter((node) => isOnNode(pool, node));
-    if (common.length < needed || pool_kinds[kind ?? pool.kind].serves !== pool_kinds[pool.kind].serves)
-      return undefined;
+    if (common.length < needed) return undefined;
     nodes = common;
-    kind = pool.kind;
     return name;
   });
 }
