@@ -28,9 +28,7 @@ async function markPool(
   // The empty mount point of a missing disk would pass every other check. A lab has no separate disks.
   const needs_mount = pool_kinds[kind].is_directory && labOf(await session.call('host.survey', {})) === null;
   if (needs_mount && (await isOnRootFileSystem(location))) return `no file system is mounted for ${location}`;
-  // With --json, the output must stay one document, so a failed job is reported as text.
-  const as_text = { ...session, globals: { ...session.globals, json: false } };
-  const status = await submitJobs(as_text, [[{ OP_ID: 'OP_POOL_MARK', pool_name: name, node_name }]], {
+  const status = await submitJobs(session, [[{ OP_ID: 'OP_POOL_MARK', pool_name: name, node_name }]], {
     quiet: true,
   });
   return status === exit_status.ok ? null : `${location} failed its check`;

@@ -57,11 +57,15 @@ export function detachDisk(
   checkCopy(draft, instance, copy?.uuid);
   const detached = detachedFrom(instance, disk);
   const { mirror: _ends, ...kept } = { ...disk, name, mode, instance: '', iv_name: '', detached };
+  // The copy is a file, so it leaves a pool of logical volumes.
+  const { pool, ...params } = disk.params ?? {};
+  const leaves_pool = pool !== undefined && params['storage'] === 'lvm';
   if (copy === undefined) draft.put('disks', uuid, touched(kept, time));
   else
     draft.put('disks', copy.uuid, {
       ...kept,
       ...copy,
+      ...(leaves_pool && { params }),
       dev_type: detachedTemplate(disk.dev_type),
       serial_no: 1,
       ctime: time,

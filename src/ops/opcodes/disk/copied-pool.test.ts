@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test';
 import { poolOnNode } from '../../../config/storage/pools.ts';
 import { addVault } from '../../testing/backup-scenarios.ts';
 import { fakeBackupAnswer } from '../../testing/fake-backups.ts';
-import { createFakeWorld } from '../../testing/fake-world.ts';
+import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 import { create } from '../../testing/scenario.ts';
 import { addProd, deliver, receive, replicaOf, sentDisk } from '../../testing/standby-scenarios.ts';
@@ -137,4 +137,55 @@ test('a standby takes the mapped pools, and is still updated when a pool is miss
   assert.equal(await send(2, ['tape', 'bulk', 'tape', 'bulk']), 'fast,bulk,fast,bulk');
   const { warnings = [] } = replicaOf(world);
   assert.match(String(warnings.filter((text) => !isDifference(text))), /tape.*--pool-map/);
+});
+
+test('a standby is rebuilt in its pool, or in the default pool if only its dead host had that', async (t) => {
+  for (const [nodes, expected] of [
+    [null, 'fast'],
+    [[node_uuid(1)], 'default-dir'],
+  ] as const) {
+    const { world, poolsAfter } = start(t);
+    addProd(world);
+    const settings = { disk_template: 'file', disks: [{ ...stored.settings.disks[0]!, pool: 'fast' }] };
+    world.apply({ type: 'pool-set', time: 1, name: 'fast', nodes: [node_uuid(1)] });
+    deliver(world, 1, settings);
+    assert.equal(await poolsAfter('web', receive), 'fast');
+    world.apply({ type: 'pool-set', time: 1, name: 'fast', nodes });
+    deliver(world, 2, settings);
+    world.evidence.set(node_uuid(1), { kind: 'horizon', text: 'no heartbeat' });
+    world.apply({ type: 'node-set', time: 1, uuid: node_uuid(1), changes: { offline: true } });
+    assert.equal(await poolsAfter('web', receive), expected);
+  }
+});
+
+test('a mirrored disk in a volume group can be detached, although its copy is a file', async (t) => {
+  const { world, poolsAfter } = start(t);
+  world.apply({
+    type: 'cluster-set',
+    time: 1,
+    changes: { enabled_disk_templates: ['mirror', 'file', 'plain'], volume_group_name: 'xenvg' },
+  });
+  world.apply({
+    type: 'pool-add',
+    time: 1,
+    pool: { uuid: 'slow', name: 'slow', kind: 'vg', location: 'hdd', nodes: null },
+  });
+  const disk = { size: 128, pool: 'slow' };
+  const mirrored = {
+    ...web,
+    disk_template: 'mirror',
+    pnode: 'n1',
+    snode: 'n2',
+    wait_for_sync: false,
+    disks: [disk, disk],
+  };
+  assert.equal(await poolsAfter('web', mirrored), 'slow,slow');
+  assert.equal(
+    await poolsAfter('web', {
+      OP_ID: 'OP_INSTANCE_SET_PARAMS',
+      instance_name: 'web',
+      disks: [['detach', 1, {}]],
+    }),
+    'slow',
+  );
 });

@@ -44,7 +44,7 @@ export async function holdQuotaFor(
   ]);
 }
 
-/** Reserves the quota of the storage pools in which the volumes `next` will replace `former`. */
+/** Reserves the quota of the storage pools in which `next` will replace the disks with the UUIDs `former`. */
 export async function holdPoolQuota(
   ctx: RunContext,
   instance_uuid: string,

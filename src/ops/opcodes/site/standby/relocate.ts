@@ -7,12 +7,18 @@ import type { StateView } from '../../../../config/api.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
 import { nodesInSync, outlivesItsHost } from '../../../../config/ha/protected.ts';
 import type { Instance, Node } from '../../../../config/model.ts';
+import { diskSerial } from '../../../../config/sites/standby.ts';
+import { kindServes } from '../../../../config/storage/pool-kinds.ts';
+import { isOnNode, poolOnNode } from '../../../../config/storage/pools.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
-import { pickSecond, pickTarget, pickTargetWithDisks } from '../../../planning/pick-node.ts';
+import { pickSecond, pickTarget, pickTargetWithDisks, whyUnusable } from '../../../planning/pick-node.ts';
+import { needLikeSectors } from '../../../planning/sector-sizes.ts';
 import { OpError } from '../../../types.ts';
 import { type InstanceFacts, instanceFacts, isLost, needInstance, needNode } from '../../common/lookup.ts';
+import { withoutPlace } from '../../disk/copied-pool.ts';
 import { announceRemoval, removeFormer } from '../../disk/former-disks.ts';
-import { makeNewDisks, type NewDisk, placed, planNewDisks } from '../../disk/new-disks.ts';
+import { makeNewDisks, type NewDisk, placed, planNewDisks, requestsLike } from '../../disk/new-disks.ts';
+import { planDisks } from '../../instance/instance-spec.ts';
 import { commitOnLoss } from '../../move/instance-failover.ts';
 import { usableTemplates } from './create.ts';
 
@@ -37,15 +43,50 @@ function canFailOver({ state, ports }: RunContext, instance: Instance): boolean 
   return [...holders].some((node) => node !== owner.node && !isHostDown(state, node));
 }
 
-async function newDisksOn(ctx: RunContext, instance: Instance, node: string): Promise<readonly NewDisk[]> {
+/** Whether enough other nodes have all of the standby's named pools, and those can hold the template. */
+function canKeepPools(state: StateView, { disks, owner }: Instance, template: string): boolean {
+  const pools = disks
+    .flatMap((uuid) => poolOnNode(state, state.get('disks', uuid)!, owner.node) ?? [])
+    .filter(({ origin }) => origin === 'named');
+  if (pools.length === 0) return true;
+  const { group } = needNode(state, owner.node);
+  const nodes = state
+    .list('nodes')
+    .filter((node) => node.uuid !== owner.node && node.group === group && whyUnusable(node).length === 0)
+    .filter(({ uuid }) => pools.every((pool) => isOnNode(pool, uuid) && kindServes(pool.kind, template)));
+  return nodes.length >= (isReplicated(template) ? 2 : 1);
+}
+
+/**
+ * If too few nodes are left for the standby's disk template or pools, it gets others, because a slower guest
+ * or one without redundancy is better than no guest.
+ */
+async function planRebuild(
+  ctx: RunContext,
+  instance: Instance,
+): Promise<{ node: Node; disks: readonly NewDisk[] }> {
   const { state } = ctx;
   const own = instance.disk_template;
   const usable = usableTemplates(state);
-  // If too few nodes are left for replicated disks, another template is used, because a guest without
-  // redundancy is better than no guest.
   const template = isReplicated(own) && !usable.includes(own) ? (usable[0] ?? own) : own;
-  const second = isReplicated(template) ? await pickSecond(ctx, instance, [node, instance.owner.node]) : null;
-  return planNewDisks(ctx, instance, template, node, second?.uuid ?? null);
+  const keeps_pools = canKeepPools(state, instance, template);
+  // Without the disks, placement ignores their pools. The nodes still check their space.
+  const sought = keeps_pools ? instance : { ...instance, disks: [] };
+  const { node } = await pickTargetWithDisks(ctx, sought, null);
+  const second = isReplicated(template)
+    ? (await pickSecond(ctx, sought, [node.uuid, instance.owner.node])).uuid
+    : null;
+  if (keeps_pools) return { node, disks: planNewDisks(ctx, instance, template, node.uuid, second) };
+  const requests = requestsLike(state, instance, template, {}).map(({ params = {}, ...request }, at) => ({
+    ...request,
+    params: withoutPlace(params),
+    serial: diskSerial(instance.disks[at]!),
+  }));
+  const home = { uuid: instance.uuid, name: instance.name, sub_directory: null };
+  const nodes = second === null ? null : [node.uuid, second];
+  const disks = planDisks(state, node.uuid, template, home, requests, nodes, ctx.draw.uuid);
+  if (second !== null) needLikeSectors(ctx, { primary: node.uuid, template, disks }, second);
+  return { node, disks };
 }
 
 async function planMove(ctx: RunContext, uuid: string, may_rebuild: boolean): Promise<Move> {
@@ -58,13 +99,13 @@ async function planMove(ctx: RunContext, uuid: string, may_rebuild: boolean): Pr
       `node ${facts.node_name} of the standby is down; its recovery points are kept, and it is rebuilt on another node unless that one returns soon`,
       'wrong_state',
     );
-  const { node } = await (keeps_disks
-    ? pickTarget(ctx, instance, null, false)
-    : pickTargetWithDisks(ctx, instance, null));
+  const { node, disks } = keeps_disks
+    ? { ...(await pickTarget(ctx, instance, null, false)), disks: null }
+    : await planRebuild(ctx, instance);
   return {
     facts,
     target: { uuid: node.uuid, name: node.name, boot: node.boot },
-    disks: keeps_disks ? null : await newDisksOn(ctx, instance, node.uuid),
+    disks,
   };
 }
 
