@@ -153,7 +153,7 @@ export const detached_commands = {
  * Returns a detached disk, or refuses if it has changed or may still be in use.
  * @param taker The UUID of the instance to which the disk is being attached.
  */
-function unusedDisk(draft: Draft, { uuid, if_serial }: Seen, taker?: string): Disk {
+export function unusedDisk(draft: Draft, { uuid, if_serial }: Seen, taker?: string): Disk {
   const disk = draft.get('disks', uuid) ?? refuse('not-found', `there is no disk ${uuid}`);
   if (disk.detached === undefined || disk.serial_no !== if_serial)
     refuse('in-use', `disk ${diskLabel(disk)} has been attached in the meantime; see skein disk list`);

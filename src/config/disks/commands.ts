@@ -13,6 +13,7 @@ import { disk_commands } from './apply-disk.ts';
 import { disks_commands } from './apply-disks.ts';
 import { generation_commands } from './apply-generations.ts';
 import { mirror_commands } from './apply-mirror.ts';
+import { move_commands } from './apply-move.ts';
 import { new_disks_commands } from './apply-new-disks.ts';
 import { overwrite_commands } from './apply-overwrite.ts';
 import { switch_commands } from './apply-switch.ts';
@@ -28,6 +29,7 @@ export const commands = mergeUnique([
   disks_commands,
   generation_commands,
   mirror_commands,
+  move_commands,
   new_disks_commands,
   overwrite_commands,
   removal_commands,

@@ -14,7 +14,7 @@ const titles: Readonly<Record<Feature, string>> = {
   mirror: 'mirrored disks',
   freeze: 'freezing the file systems of an instance',
   capture: 'reading the disks of a running instance',
-  diskMoves: 'converting the disks of a running instance',
+  diskMoves: 'converting or moving the disks of a running instance',
 };
 
 export function unsupportedText(driver: Pick<HypervisorDriver, 'name'>, feature: Feature): string {

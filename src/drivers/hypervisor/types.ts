@@ -608,12 +608,27 @@ export interface DiskMoveProgress {
   readonly ready: boolean;
 }
 
-/** Moves all disks of a running guest to other volumes on the same host. */
+/**
+ * Moves disks of a running guest to other volumes on the same host. If a disk is mirrored, the secondary
+ * replica of its new disk is filled too.
+ */
 export interface DiskMoves {
-  /** Why these disks, by uuid, cannot move while the guest runs; null if they can. */
-  problem(name: string, disks: readonly string[]): Promise<string | null>;
-  /** Starts copying. @param volumes the new disks, by the uuid of the old ones */
-  begin(name: string, volumes: ReadonlyMap<string, GuestDisk>): Promise<void>;
+  /**
+   * Why the disks cannot move while the guest runs; null if they can.
+   * @param disks The UUIDs of all configured disks.
+   * @param moving Those that move. By default all do.
+   */
+  problem(name: string, disks: readonly string[], moving?: readonly string[]): Promise<string | null>;
+  /**
+   * Starts copying.
+   * @param volumes The new disks, by the UUID of the old ones.
+   * @param rates Limits in bytes per second, by the UUID of the new disks. 0 means no limit.
+   */
+  begin(
+    name: string,
+    volumes: ReadonlyMap<string, GuestDisk>,
+    rates?: ReadonlyMap<string, number>,
+  ): Promise<void>;
   /** Rejects if a copy has failed. */
   progress(name: string): Promise<DiskMoveProgress>;
   /**

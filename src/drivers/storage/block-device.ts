@@ -77,7 +77,7 @@ export async function zeroRange(
   });
 }
 
-export interface DeviceCopyOptions extends Pick<DiskCopyOptions, 'signal' | 'progress'> {
+export interface DeviceCopyOptions extends Pick<DiskCopyOptions, 'signal' | 'progress' | 'pace'> {
   /**
    * True if the device is known to read as zeros, as a new thin volume does, so that zeros are not written.
    */
@@ -92,7 +92,7 @@ export async function copyToDevice(
   path: string,
   source: DiskAccess,
   size_bytes: number,
-  { signal, progress, zeroed = false }: DeviceCopyOptions,
+  { signal, progress, pace, zeroed = false }: DeviceCopyOptions,
 ): Promise<void> {
   const node = await deviceNode(path);
   await withSource(source, signal, (from) =>
@@ -106,6 +106,7 @@ export async function copyToDevice(
         const bytes = read.length === 0 ? zeros.subarray(0, length) : read;
         if (!zeroed || !bytes.equals(zeros.subarray(0, bytes.length))) {
           await to.write(bytes, at);
+          await pace?.(bytes.length);
           unsynced += bytes.length;
         }
         at += bytes.length;

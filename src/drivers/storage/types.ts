@@ -136,6 +136,8 @@ export interface DiskCopyOptions {
   readonly keeps_reserve?: boolean;
   readonly signal: AbortSignal;
   readonly progress: (done_bytes: number) => void;
+  /** Awaited after each write, to limit the rate. */
+  readonly pace?: (written_bytes: number) => Promise<void>;
 }
 
 /** Reads and writes an active volume. Offsets and lengths are in bytes. */

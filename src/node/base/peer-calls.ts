@@ -181,6 +181,8 @@ export interface PeerMethods {
    */
   'mirror.advance': { params: { instance: string }; result: null };
   'mirror.follow': { params: FollowAsk; result: MirrorPeer };
+  /** Like `mirror.follow`, for the copy of a disk that is moving to another pool (feature level 6). */
+  'mirror.follow-copy': { params: Pick<FollowAsk, 'disk' | 'fingerprint'>; result: MirrorPeer };
   /** These copy a disk of a stopped instance to its secondary (mirror/stopped-copy.ts). */
   'mirror.sync-begin': { params: SyncAsk; result: null };
   'mirror.sync-holes': { params: SyncAsk & { window: number }; result: Uint8Array };

@@ -8,6 +8,7 @@ import { verifyNode } from '../local/admin/node.ts';
 import { bmcProblem } from '../local/admin/out-of-band.ts';
 import { serveBackupDirectories } from '../local/backups/stores.ts';
 import { serveDiskReads } from '../local/disks/disk-copy.ts';
+import { serveMovingReplicas } from '../local/disks/moving-replicas.ts';
 import { hasMarker, marker_method } from '../local/disks/node-storage.ts';
 import { serveBackupReads } from '../local/exports/backup-read.ts';
 import { serveExports } from '../local/exports/export-server.ts';
@@ -78,6 +79,7 @@ export function serveNodeMethods({
     world.generations.advance(instance).then(() => null),
   );
   serveDiskReads(node);
+  serveMovingReplicas(node);
   serveSnapshotReads(node);
   serveBackupReads(node);
   serveBackupDirectories(node);

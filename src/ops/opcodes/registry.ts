@@ -43,10 +43,12 @@ import { testDelay } from './debug/delay.ts';
 import { testDummy } from './debug/dummy.ts';
 import { testJqueue } from './debug/jqueue.ts';
 import { testOsParams } from './debug/os-params.ts';
+import { diskMove } from './disk/disk-move.ts';
 import { diskRemove } from './disk/disk-remove.ts';
 import { instanceAwaitSync } from './disk/instance-await-sync.ts';
 import { instanceActivateDisks, instanceDeactivateDisks } from './disk/instance-disks-use.ts';
 import { instanceGrowDisk } from './disk/instance-grow-disk.ts';
+import { instanceMoveDisk } from './disk/instance-move-disk.ts';
 import { instanceRecreateDisks } from './disk/instance-recreate-disks.ts';
 import { instanceReplaceDisks } from './disk/instance-replace-disks.ts';
 import { instanceVerifyDisks } from './disk/instance-verify-disks.ts';
@@ -170,6 +172,7 @@ const all: readonly Opcode<unknown>[] = [
   clusterVerifyDisks,
   clusterVerifyGroup,
   clusterUpgrade,
+  diskMove,
   diskRemove,
   instanceTakeOver,
   instanceRelease,
@@ -232,6 +235,7 @@ const all: readonly Opcode<unknown>[] = [
   instanceCreate,
   instanceFailover,
   instanceGrowDisk,
+  instanceMoveDisk,
   instanceMigrate,
   instanceReboot,
   instanceRemake,

@@ -18,9 +18,9 @@ export const disk_verbs = {
   'disk.remove': verb<{ template: string; disk: DiskSpec }>({ lease: false, deletes: true }),
   /**
    * Creates a disk that belongs to no instance yet. It is empty, or a copy of the disk `from`. That disk must
-   * be on this node, and its guest must not be running.
+   * be on this node, and its guest must not be running. `instance` is '' if `from` is detached.
    */
-  'disk.make': verb<{ instance: string; disk: PlacedDisk; from: PlacedDisk | null }>({
+  'disk.make': verb<{ instance: string; disk: PlacedDisk; from: PlacedDisk | null; rate_mib_s?: number }>({
     lease: true,
     abortable: true,
   }),
@@ -29,24 +29,32 @@ export const disk_verbs = {
    * a result of null means that the node was lost.
    */
   'disk.discard': verb<{ disks: readonly PlacedDisk[] }, true>({ lease: false }),
-  /** Why the instance's disks cannot be converted while its guest runs; null if they can. */
-  'disk.may-mirror': verb<{ instance: string }, { problem: string | null }>({
+  /** Why the instance's disks, or only `disks`, cannot be replaced while its guest runs; null if they can. */
+  'disk.may-mirror': verb<{ instance: string; disks?: readonly string[] }, { problem: string | null }>({
     lease: false,
     read_only: true,
   }),
   /**
    * Copies a running guest's disks to these new ones. Afterwards the guest writes to both, until
-   * `disk.settle`.
+   * `disk.settle`. Each replaces the disk with its index. The replicas on the node `second` are filled too.
    */
-  'disk.mirror': verb<{ instance: string; epoch: number; disks: readonly PlacedDisk[] }>({
+  'disk.mirror': verb<{
+    instance: string;
+    epoch: number;
+    disks: readonly PlacedDisk[];
+    second?: string;
+    rate_mib_s?: number;
+  }>({
     lease: true,
     abortable: true,
   }),
   /**
    * Leaves the guest on the new disks (`volumes`, by uuid) if the configuration has them, and otherwise on
-   * its old ones.
+   * its old ones. If those are mirrored, `replaced` has their UUIDs.
    */
-  'disk.settle': verb<{ instance: string; volumes: readonly string[] }, true>({ lease: false }),
+  'disk.settle': verb<{ instance: string; volumes: readonly string[]; replaced?: readonly string[] }, true>({
+    lease: false,
+  }),
   /** Returns the size of an existing volume. Fails unless an instance could adopt that volume as its disk. */
   'disk.inspect': verb<{ template: string; volume: LogicalId }, { size_mib: number }>({
     lease: false,

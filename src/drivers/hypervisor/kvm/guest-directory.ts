@@ -76,6 +76,11 @@ export interface GuestRecord {
   /** The volumes that its disks are moving to, by the uuid of each old disk. */
   readonly moves?: Readonly<Record<string, GuestDisk>>;
   /**
+   * Present while the mirror jobs of moved disks are replaced. The guest must not run, because its writes
+   * would miss a replica that counts as in sync. It lists the new disks whose replicas are identical.
+   */
+  readonly unmirrored?: { readonly even: readonly string[] };
+  /**
    * Present if QEMU may hold parts of a capture, which is a point-in-time view of the guest's disks, as used
    * for a backup. It lists the capture's scratch files.
    */
@@ -215,4 +220,10 @@ export async function needGuestRecord(files: GuestFiles): Promise<GuestRecord> {
   if (record === null)
     throw new DriverError('not-found', `the guest's runtime record is missing from ${files.directory}`);
   return record;
+}
+
+/** Call it before a guest is resumed. See {@link GuestRecord.unmirrored}. */
+export function needMirrors(record: GuestRecord | null): void {
+  if (record?.unmirrored)
+    throw new DriverError('failed', `cannot resume ${record.guest.name} before its moved disks are mirrored`);
 }

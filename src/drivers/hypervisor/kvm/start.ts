@@ -28,6 +28,7 @@ import {
   boundConsoleLog,
   type GuestFiles,
   type GuestRecord,
+  needMirrors,
   readGuestRecord,
   removeSockets,
   writeGuestRecord,
@@ -249,7 +250,9 @@ export class GuestStarter {
   async #run(client: QmpClient, files: GuestFiles, guest: GuestSpec, paused: boolean): Promise<void> {
     const state = (): Promise<string> => queryStatus(client, command_timeout_ms);
     // The record has the replicas that the process was started with.
-    const disks = (await readGuestRecord(files))?.guest.disks ?? guest.disks;
+    const record = await readGuestRecord(files);
+    needMirrors(record);
+    const disks = record?.guest.disks ?? guest.disks;
     if ((await state()) === 'prelaunch') {
       await this.#deps.changes.booting(guest.name, client);
       if (disks.some(({ mirror }) => mirror)) {

@@ -11,7 +11,7 @@ import { pausingDisks } from './disks/error-pause.ts';
 import { fullDisks, io_error } from './disks/full-disks.ts';
 import { failedDisks } from './disks/replica-disks.ts';
 import { exportTpmDisk, hasTpm } from './firmware/tpm.ts';
-import { boundConsoleLog, type GuestFiles, type GuestRecord } from './guest-directory.ts';
+import { boundConsoleLog, type GuestFiles, type GuestRecord, needMirrors } from './guest-directory.ts';
 import { command_timeout_ms, queryStatus, stopForFencing, withMonitor } from './guest-monitor.ts';
 import { type GuestProcesses, guestIdentity, guestName } from './guest-processes.ts';
 import { hasWatchdog } from './hardware/crash-devices.ts';
@@ -331,7 +331,7 @@ export class GuestStatus {
    * The caller must hold the guest's lock.
    */
   async endOwnPause(name: string, client: QmpClient): Promise<void> {
-    if (this.#observed.get(name)?.own_pause !== true) return;
+    if (this.#observed.get(name)?.own_pause !== true || (await this.#isUnmirrored(name))) return;
     if (
       (await queryStatus(client, command_timeout_ms)) === 'paused' &&
       !(await this.#hasFailed(name, client))
@@ -343,6 +343,7 @@ export class GuestStatus {
   /** @param onRunning Called once the guest is running, while the guest's lock is still held. */
   resume(name: string, onRunning: (client: QmpClient, files: GuestFiles) => Promise<void>): Promise<void> {
     return this.#guests.monitor(name, async (client, files) => {
+      needMirrors(await this.#guests.record(name));
       if (await this.#hasFailed(name, client)) return this.noteRunning(name);
       // Do not resume a crashed guest. QEMU would let it continue, and the crash would be forgotten.
       if (!this.#meaningOf(name, await queryStatus(client, command_timeout_ms)).crash)
@@ -375,6 +376,7 @@ export class GuestStatus {
     const { halt = '' } = this.#meaningOf(name, await queryStatus(client, command_timeout_ms));
     const command = ending_commands[halt];
     if (command === undefined || (await this.#hasFailed(name, client))) return false;
+    if (await this.#isUnmirrored(name)) return false;
     // Do not resume during a snapshot, which relies on the pause even if the guest was already paused when
     // the snapshot began.
     if (this.#observed.get(name)?.brief_pause || !isAllowed()) return false;
@@ -393,8 +395,13 @@ export class GuestStatus {
     return (await pausingDisks(client, disks)).length > 0;
   }
 
+  async #isUnmirrored(name: string): Promise<boolean> {
+    return (await this.#guests.record(name))?.unmirrored !== undefined;
+  }
+
   retryFailed(name: string): Promise<void> {
     return this.#guests.monitor(name, async (client, files) => {
+      if (await this.#isUnmirrored(name)) return;
       const { may_run, brief_pause } = this.#observed.get(name) ?? {};
       if (may_run !== true || brief_pause || !(await this.#hasFailed(name, client))) return;
       await client.execute('cont', undefined, command_timeout_ms);
@@ -409,7 +416,7 @@ export class GuestStatus {
     return this.#guests.monitor(name, async (client) => {
       // Do not resume a guest that {@link pause} has paused in the meantime, because its caller relies on the
       // pause.
-      if (this.#observed.get(name)?.may_run !== true) return;
+      if (this.#observed.get(name)?.may_run !== true || (await this.#isUnmirrored(name))) return;
       if (
         (await queryStatus(client, command_timeout_ms)) === io_error &&
         !(await this.#hasFailed(name, client))

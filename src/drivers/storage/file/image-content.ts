@@ -55,7 +55,7 @@ export async function copyBytes(
   path: string,
   source: DiskAccess,
   size_bytes: number,
-  { signal, progress, keeps_reserve }: DiskCopyOptions,
+  { signal, progress, pace, keeps_reserve }: DiskCopyOptions,
 ): Promise<void> {
   await withSource(source, signal, (from) =>
     filesFor(path).withFile(path, new_file, async (to) => {
@@ -69,6 +69,7 @@ export async function copyBytes(
         if (!bytes.equals(zeros.subarray(0, bytes.length))) {
           if (keeps_reserve) await needReserve(path, bytes.length);
           await to.write(bytes, at);
+          await pace?.(bytes.length);
           unsynced += bytes.length;
         }
         at += bytes.length;

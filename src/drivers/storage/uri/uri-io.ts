@@ -115,7 +115,12 @@ export async function copyToUri(
   uri: string,
   source: DiskAccess,
   size_bytes: number,
-  { signal, progress, zeroed = false }: Pick<DiskCopyOptions, 'signal' | 'progress'> & { zeroed?: boolean },
+  {
+    signal,
+    progress,
+    pace,
+    zeroed = false,
+  }: Pick<DiskCopyOptions, 'signal' | 'progress' | 'pace'> & { zeroed?: boolean },
 ): Promise<void> {
   await withSource(source, signal, async (from) => {
     // The writer gets no abort signal, because Ceph would keep the image locked for 30 s if its client were
@@ -129,7 +134,10 @@ export async function copyToUri(
         const length = Math.min(chunk_bytes, size_bytes - at);
         const read = await from.read(length, at);
         const bytes = read.length === 0 ? zeros.subarray(0, length) : read;
-        if (!zeroed || !bytes.equals(zeros.subarray(0, bytes.length))) await to.write(bytes, at);
+        if (!zeroed || !bytes.equals(zeros.subarray(0, bytes.length))) {
+          await to.write(bytes, at);
+          await pace?.(bytes.length);
+        }
         at += bytes.length;
         progress(at);
       }

@@ -207,6 +207,15 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       ? await limited(mirrorJobs(driver, guest.name), list_timeout_ms, 'querying the disk mirrors')
       : null;
     const stays_paused = await limited(isPausedByAdministrator(one), list_timeout_ms, 'querying the guest');
+    // The guest's disks have just moved to another pool. It is resumed once it mirrors the new ones.
+    if (
+      instance &&
+      jobs?.some(({ disk }) => !state.get('disks', disk)) &&
+      !writesAllCopies(state, instance, jobs)
+    ) {
+      unresumed = true;
+      return;
+    }
     // The keeper is told first, because it must never take a running guest for one that is proven to be
     // paused.
     await limited(deps.setPaused(guest.name, false), driver_timeout_ms, 'notifying the keeper');

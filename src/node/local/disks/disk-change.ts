@@ -7,6 +7,8 @@
 import { isShared, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
+import { sleep } from '../../../runtime/sleep.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { deactivateDisks } from '../guests/disk-activation.ts';
@@ -15,33 +17,50 @@ import { needCurrentReplicas } from '../mirror/generations/check.ts';
 import { evictClients, hasClients } from './disk-clients.ts';
 import { isKnownDisk } from './leftovers.ts';
 
-export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, disk, from }, ctx) => {
+export const makeDisk: Actions['disk.make'] = async (world, args, ctx) => {
+  const { disk, from, rate_mib_s } = args;
   const storage = storageOf(world.drivers, disk.template);
   if (from === null) {
     await storage.create(disk.spec);
     return null;
   }
-  const instance = instanceOf(world, uuid);
-  if (instance.owner.node !== world.node_uuid)
-    throw new Error(`this node is not the primary node of ${instance.name}`);
-  await endWriters(world, instance, from);
-  await needCurrentReplicas(world, instance);
+  const instance = args.instance === '' ? null : instanceOf(world, args.instance);
+  if (instance !== null) {
+    const in_sync = world.state.get('disks', from.spec.uuid)?.mirror?.in_sync ?? [];
+    if (![instance.owner.node, ...in_sync].includes(world.node_uuid))
+      throw new Error(`this node is not the primary node of ${instance.name}`);
+    await endWriters(world, instance, from);
+    await needCurrentReplicas(world, instance);
+  }
+  const label = instance === null ? from.spec.uuid : `${from.spec.index} of ${instance.name}`;
   const source = await storageOf(world.drivers, from.template).info(from.spec);
-  if (!source.exists)
-    throw new Error(`disk ${from.spec.index} of ${instance.name} is missing: ${source.path}`);
+  if (!source.exists) throw new Error(`disk ${label} is missing: ${source.path}`);
   const total = disk.spec.size * (1 << 20);
   const access = await storageOf(world.drivers, from.template).activate(from.spec, 'exclusive');
   try {
     await storage.copy(disk.spec, access, {
       may_share: !isShared(disk.template) && !isShared(from.template),
       signal: ctx.signal,
+      ...(rate_mib_s !== undefined && { pace: pacer(world, rate_mib_s) }),
       progress: (done) => ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null }),
     });
   } finally {
-    await deactivateDisks(world, [from, disk]);
+    // A detached disk may have been given to a guest during the copy.
+    const is_taken = instance === null && world.state.get('disks', from.spec.uuid)?.instance;
+    await deactivateDisks(world, is_taken ? [disk] : [from, disk]);
   }
   return null;
 };
+
+/** Returns a function that waits as long as the written bytes may take. A stall earns no burst afterwards. */
+function pacer({ env }: ActionWorld, rate_mib_s: number): (written_bytes: number) => Promise<void> {
+  let due_ms = env.now_ms();
+  return (written_bytes) => {
+    const now_ms = env.now_ms();
+    due_ms = Math.max(now_ms, due_ms + (1000 * written_bytes) / (rate_mib_s * bytes_per_mib));
+    return sleep(env, due_ms - now_ms);
+  };
+}
 
 /**
  * Ensures that no guest writes to the disk from now on, either on this node or on a previous primary node.

@@ -42,7 +42,7 @@ export interface LeftoversDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'fatal' | 'wall_s'>;
   readonly journal: Pick<Journal, 'jobs' | 'undos' | 'forget'>;
   readonly state: Pick<StateView, 'get' | 'find' | 'list'>;
-  readonly drivers: Pick<Drivers, 'storage' | 'hypervisors' | 'backup'>;
+  readonly drivers: Pick<Drivers, 'storage' | 'hypervisors' | 'backup' | 'mirror'>;
   readonly volumes: Pick<VolumeGuard, 'delete'>;
   readonly node_uuid: string;
   /**
@@ -90,7 +90,11 @@ const several = z.object({ disks: z.array(z.object({ template: z.string(), spec:
 const migrated = z.object({ instance: z.string().optional() });
 const helper = z.object({ name: z.string(), hypervisor: z.string(), id: z.string() });
 const exported = z.object({ name: z.string() });
-const moved = z.object({ instance: z.string(), volumes: z.array(z.string()) });
+const moved = z.object({
+  instance: z.string(),
+  volumes: z.array(z.string()),
+  replaced: z.exactOptional(z.array(z.string())),
+});
 const migration_verbs: ReadonlySet<string> = new Set(['instance.stay', 'instance.unreceive']);
 
 class NotYet extends Error {}

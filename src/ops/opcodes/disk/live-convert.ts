@@ -10,14 +10,18 @@ import { tooFewHosts } from '../../../config/ha/protected.ts';
 import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
+import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
+import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from './new-disks.ts';
 
-const mustStop = ({ name }: InstanceFacts, why: string): OpError =>
+export type SettleArgs = NodeVerbs['disk.settle']['args'];
+
+export const mustStop = ({ name }: InstanceFacts, why: string, change = 'converted'): OpError =>
   new OpError(
     'OpPrereqError',
-    `instance ${name} is running and must be stopped before its disks are converted: ${why}`,
+    `instance ${name} is running and must be stopped before its disks are ${change}: ${why}`,
     'wrong_state',
     because('instance-running', { instance: name }),
   );
@@ -69,17 +73,27 @@ export async function convertLive(
     await ctx.log(
       `instance ${name} is protected once its replica is in sync and it has migrated or restarted`,
     );
-  const problem_after = await ctx
-    .step('settle', node, settle.verb, settle.args, { tolerate_lost: true })
-    .then(
-      (done) => (done ? null : 'the node is down'),
-      (error: unknown) => {
-        if (error instanceof OpError) return error.message;
-        throw error;
-      },
-    );
+  await settleAndRemove(ctx, facts, settle.args, former, []);
+}
+
+/** Leaves the guest on the new disks, which the Raft log names by now, and removes the old ones. */
+export async function settleAndRemove(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  args: SettleArgs,
+  former: readonly PlacedDisk[],
+  others: readonly string[],
+): Promise<void> {
+  const { node } = facts.owner;
+  const problem_after = await ctx.step('settle', node, 'disk.settle', args, { tolerate_lost: true }).then(
+    (done) => (done ? null : 'the node is down'),
+    (error: unknown) => {
+      if (error instanceof OpError) return error.message;
+      throw error;
+    },
+  );
   // If the `settle` step failed, the guest may still be writing to the old disks too, so no other node may
   // remove them.
-  if (problem_after === null) await removeFormer(ctx, former, node, []);
+  if (problem_after === null) await removeFormer(ctx, former, node, others);
   else await ctx.log(`node ${facts.node_name} will remove the old disks later: ${problem_after}`, 'warning');
 }

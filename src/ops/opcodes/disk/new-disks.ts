@@ -89,6 +89,7 @@ export function placed(instance_name: string, disks: readonly NewDisk[]): readon
  * first: if `node` then sees them too, the two nodes share their storage, which the storage check refuses.
  * @param former For each new disk, the disk whose data is copied to it. A null element leaves that disk
  * empty, and null instead of the list leaves all disks empty.
+ * @param options With `copies_second`, the secondary node copies its own replicas of the former disks.
  */
 export async function makeNewDisks(
   ctx: RunContext,
@@ -97,24 +98,26 @@ export async function makeNewDisks(
   node: string,
   second: string | null,
   former: readonly (PlacedDisk | null)[] | null,
+  { copies_second, ...limit }: { readonly copies_second?: boolean; readonly rate_mib_s?: number } = {},
 ): Promise<void> {
   const make = async (name: string, on: string, disk: PlacedDisk, from: PlacedDisk | null): Promise<void> => {
     const undo = {
       verb: 'disk.discard',
       args: { disks: from === null ? [disk] : [disk, from] },
     } as const;
-    await ctx.step(name, on, 'disk.make', { instance: facts.uuid, disk, from }, { undo });
+    await ctx.step(name, on, 'disk.make', { instance: facts.uuid, disk, from, ...limit }, { undo });
   };
   if (second !== null) {
     await checkStorage(ctx, 'check-second', facts, second, disks);
-    for (const disk of disks) await make(`make-second-${disk.spec.index}`, second, disk, null);
+    for (const [at, disk] of disks.entries())
+      await make(`make-second-${disk.spec.index}`, second, disk, (copies_second && former?.[at]) || null);
   }
   await checkStorage(ctx, 'check-storage', facts, node, disks);
   for (const [at, disk] of disks.entries())
     await make(`make-${disk.spec.index}`, node, disk, former?.[at] ?? null);
 }
 
-async function checkStorage(
+export async function checkStorage(
   ctx: RunContext,
   name: string,
   { name: instance, hypervisor }: InstanceFacts,
@@ -123,7 +126,9 @@ async function checkStorage(
 ): Promise<void> {
   const what = { hypervisor, disk_template: new_disks[0]!.template, os: '', memory_mib: 0 };
   const args = { ...what, hvparams: {}, nics: [], new_disks };
-  const answer = await ctx.step(name, node, 'node.check', args, { tolerate_lost: name === 'check-second' });
+  const answer = await ctx.step(name, node, 'node.check', args, {
+    tolerate_lost: name.startsWith('check-second'),
+  });
   const problems = answer?.problems ?? [
     'it is down; wait for it, or use another secondary node (skein instance replace-disks)',
   ];

@@ -149,7 +149,7 @@ export function restoredParams(disk: Pick<Disk, 'dev_type' | 'params'>, template
   );
 }
 
-function needLevel(what: string, { feature_level }: Pick<Cluster, 'feature_level'>, needed = 3): void {
+export function needLevel(what: string, { feature_level }: Pick<Cluster, 'feature_level'>, needed = 3): void {
   if (feature_level >= needed) return;
   throw new OpError(
     'OpPrereqError',

@@ -30,6 +30,9 @@ export interface BlockNode {
 export const jobName = (disks: readonly GuestDisk[], index: number): string =>
   diskName(disks, index).replace('disk', 'replica');
 
+/** Begins the names of the filter nodes of the jobs that move a disk. */
+export const move_filter_prefix = 'via-';
+
 export class MirrorGraph {
   readonly job: string;
   readonly #disk: GuestDisk;

@@ -11,9 +11,11 @@
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
+import type { GuestRecord } from '../guest-directory.ts';
 import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import { diskName, diskNode, diskParts, fileName } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
+import { move_filter_prefix } from './mirror-graph.ts';
 
 /** The timeout for QEMU commands that wait for storage. */
 export const io_timeout_ms = 60_000;
@@ -41,10 +43,22 @@ interface NodeStats {
   readonly parent?: NodeStats;
 }
 
-function namesOf({ guest, index, target }: MovingDisk) {
+export function movingDisks({ guest, moves = {} }: GuestRecord): readonly MovingDisk[] {
+  return guest.disks.flatMap(({ uuid }, index) => {
+    const target = moves[uuid];
+    return target === undefined ? [] : [{ guest, index, target }];
+  });
+}
+
+export const isMirrored = ({ guest, index }: MovingDisk): boolean => guest.disks[index]!.mirror !== undefined;
+
+export function namesOf(moving: MovingDisk) {
+  const { guest, index, target } = moving;
   const disk = diskName(guest.disks, index);
   return {
     disk,
+    /** The node whose child changes. A mirrored disk has its own for that (moving-mirror.ts). */
+    holder: isMirrored(moving) ? `copied-${disk}` : disk,
     files: { old: fileName(guest.disks[index]!, index), new: fileName(target, index) },
     links: { old: `old-${disk}`, new: `new-${disk}` },
     both: `both-${disk}`,
@@ -58,15 +72,20 @@ export const withTarget = ({ guest, index, target }: MovingDisk): GuestSpec => (
   disks: guest.disks.with(index, target),
 });
 
+export const holderNode = (moving: MovingDisk, guest: GuestSpec): Options => ({
+  ...diskNode(guest, moving.index),
+  'node-name': namesOf(moving).holder,
+});
+
 /** For each block node, the name of the node below it. */
-async function graphOf(client: QmpClient): Promise<ReadonlyMap<unknown, string | undefined>> {
+export async function graphOf(client: QmpClient): Promise<ReadonlyMap<unknown, string | undefined>> {
   const all = await client.execute('query-blockstats', { 'query-nodes': true }, command_timeout_ms);
   return new Map((all as NodeStats[]).map((node) => [node['node-name'], node.parent?.['node-name']]));
 }
 
-export async function jobOf(client: QmpClient, moving: MovingDisk): Promise<CopyJob | undefined> {
+export async function jobOf(client: QmpClient, name: string): Promise<CopyJob | undefined> {
   const jobs = (await client.execute('query-jobs', undefined, command_timeout_ms)) as CopyJob[];
-  return jobs.find(({ id }) => id === namesOf(moving).job);
+  return jobs.find(({ id }) => id === name);
 }
 
 export const isReady = (job: CopyJob | undefined): boolean =>
@@ -76,25 +95,35 @@ export const copyFailure = ({ index }: MovingDisk, job: CopyJob | undefined): Dr
   new DriverError('failed', `cannot copy disk ${index}: ${job?.error ?? 'its copy job has ended too early'}`);
 
 export async function writesBoth(client: QmpClient, moving: MovingDisk): Promise<boolean> {
-  const { disk, both } = namesOf(moving);
-  return (await graphOf(client)).get(disk) === both;
+  const { holder, both } = namesOf(moving);
+  return (await graphOf(client)).get(holder) === both;
 }
 
-async function deleteNodes(client: QmpClient, ...names: readonly string[]): Promise<void> {
+export async function deleteNodes(client: QmpClient, ...names: readonly string[]): Promise<void> {
   const graph = await graphOf(client);
   for (const name of names)
     if (graph.has(name)) await client.execute('blockdev-del', { 'node-name': name }, io_timeout_ms);
 }
 
 /**
- * Ends the copy job, and resolves with its final state.
+ * Ends a job, and resolves with its final state, which QEMU keeps.
  * @param force If true, the job is cancelled without copying the remaining data.
  */
-async function endJob(client: QmpClient, moving: MovingDisk, force: boolean): Promise<CopyJob | undefined> {
+export async function concludeJob(
+  client: QmpClient,
+  moving: MovingDisk,
+  force: boolean,
+  name: string,
+): Promise<CopyJob | undefined> {
   const deadline_ms = steadyMs() + io_timeout_ms;
-  let job = await jobOf(client, moving);
+  let job = await jobOf(client, name);
   if (job !== undefined && job.status !== 'concluded')
-    await client.execute('block-job-cancel', { device: job.id, force }, io_timeout_ms);
+    await client
+      .execute('block-job-cancel', { device: name, force }, io_timeout_ms)
+      .catch(async (error: unknown) => {
+        // QEMU refuses to cancel a job that has just failed.
+        if (!['aborting', 'concluded'].includes((await jobOf(client, name))?.status ?? '')) throw error;
+      });
   while (job !== undefined && job.status !== 'concluded') {
     if (steadyMs() > deadline_ms)
       throw new DriverError(
@@ -102,8 +131,19 @@ async function endJob(client: QmpClient, moving: MovingDisk, force: boolean): Pr
         `the copy of disk ${moving.index} did not end within ${io_timeout_ms / 1000} s`,
       );
     await pause(poll_ms);
-    job = await jobOf(client, moving);
+    job = await jobOf(client, name);
   }
+  return job;
+}
+
+/** Like {@link concludeJob}, but QEMU forgets the job. */
+export async function endJob(
+  client: QmpClient,
+  moving: MovingDisk,
+  force: boolean,
+  name = namesOf(moving).job,
+): Promise<CopyJob | undefined> {
+  const job = await concludeJob(client, moving, force, name);
   if (job !== undefined) await client.execute('job-dismiss', { id: job.id }, command_timeout_ms);
   return job;
 }
@@ -112,7 +152,7 @@ async function endJob(client: QmpClient, moving: MovingDisk, force: boolean): Pr
  * Reopens the nodes atomically: all of them change, or none. QEMU first flushes each node, and reports an
  * error if a flush fails.
  */
-async function reopen(client: QmpClient, ...options: readonly Options[]): Promise<void> {
+export async function reopen(client: QmpClient, ...options: readonly Options[]): Promise<void> {
   await client.execute('blockdev-reopen', { options }, io_timeout_ms);
 }
 
@@ -141,19 +181,30 @@ async function deleteQuorum(client: QmpClient, moving: MovingDisk): Promise<void
  * Starts copying the disk to its new volume, unless that is under way or done. If an earlier copy ended
  * without the quorum in place, the guest may have written since, so the copy starts from the beginning.
  */
-export async function startCopy(client: QmpClient, moving: MovingDisk): Promise<void> {
-  const { disk, files, job } = namesOf(moving);
-  const earlier = await jobOf(client, moving);
+export async function startCopy(client: QmpClient, moving: MovingDisk, bytes_per_s: number): Promise<void> {
+  const { holder, files, job } = namesOf(moving);
+  const earlier = await jobOf(client, job);
   if ((await writesBoth(client, moving)) || (earlier !== undefined && earlier.status !== 'concluded')) return;
   await endJob(client, moving, true);
   await deleteQuorum(client, moving);
   if (!(await graphOf(client)).has(files.new))
     await client.execute('blockdev-add', newFile(moving), io_timeout_ms);
+  await startJob(client, job, holder, files.new, bytes_per_s);
+}
+
+/** @param speed The limit in bytes per second, or 0. It does not apply to the guest's writes. */
+export async function startJob(
+  client: QmpClient,
+  job: string,
+  device: string,
+  target: string,
+  speed: number,
+): Promise<void> {
   // Use write-blocking mode, because a background copy might never catch up with a busy guest.
   const how = { sync: 'full', 'copy-mode': 'write-blocking', 'auto-dismiss': false };
   await client.execute(
     'blockdev-mirror',
-    { 'job-id': job, device: disk, target: files.new, ...how },
+    { 'job-id': job, device, target, speed, 'filter-node-name': move_filter_prefix + job, ...how },
     io_timeout_ms,
   );
 }
@@ -170,8 +221,8 @@ async function sizeOf(client: QmpClient, name: string): Promise<number | undefin
 /** Replaces the copy job with a quorum. The guest must be paused throughout. */
 export async function joinVolumes(client: QmpClient, moving: MovingDisk): Promise<void> {
   if (await writesBoth(client, moving)) return;
-  const { disk, files, links, both, empty } = namesOf(moving);
-  const before = await jobOf(client, moving);
+  const { disk, files, links, both, empty, job } = namesOf(moving);
+  const before = await jobOf(client, job);
   if (!isReady(before)) throw copyFailure(moving, before);
   const ended = await endJob(client, moving, false);
   if (ended === undefined || ended.error !== undefined) throw copyFailure(moving, ended);
@@ -193,7 +244,7 @@ export async function joinVolumes(client: QmpClient, moving: MovingDisk): Promis
   for (const node of nodes) await client.execute('blockdev-add', node, command_timeout_ms);
   await reopen(
     client,
-    { ...diskNode(moving.guest, moving.index), file: both },
+    { ...holderNode(moving, moving.guest), file: both },
     link(moving, links.old, files.old),
   );
 }
@@ -204,11 +255,11 @@ export async function keepOneVolume(
   moving: MovingDisk,
   keep: 'old' | 'new',
 ): Promise<void> {
-  const { disk, files, links, both, empty } = namesOf(moving);
+  const { holder, files, links, both, empty } = namesOf(moving);
   await endJob(client, moving, true);
-  const child = (await graphOf(client)).get(disk);
+  const child = (await graphOf(client)).get(holder) ?? files[keep];
   const guest = keep === 'new' ? withTarget(moving) : moving.guest;
-  if (child === both) await reopen(client, diskNode(guest, moving.index), link(moving, links[keep], empty));
+  if (child === both) await reopen(client, holderNode(moving, guest), link(moving, links[keep], empty));
   else if (child !== files[keep])
     throw new DriverError(
       'failed',

@@ -19,7 +19,7 @@ import type { QmpClient } from '../qmp.ts';
 import { pausingDisks } from './error-pause.ts';
 import { flushFilterName, removeFlushFilter } from './flush-filter.ts';
 import { io_error } from './full-disks.ts';
-import { type BlockNode, jobName, MirrorGraph } from './mirror-graph.ts';
+import { type BlockNode, jobName, MirrorGraph, move_filter_prefix } from './mirror-graph.ts';
 import type { MirrorSupport } from './mirror-probe.ts';
 
 const end_timeout_ms = 5_000;
@@ -205,7 +205,9 @@ function dirtyBytes(nodes: readonly BlockNode[], disk_node: string): number | un
   const named = (name: string): BlockNode | undefined => nodes.find((node) => node['node-name'] === name);
   const disk = named(flushFilterName(disk_node)) ?? named(disk_node);
   if (disk === undefined) return undefined;
-  const filters = nodes.filter(({ drv, file }) => drv === 'mirror_top' && file === disk.file);
+  const filters = nodes
+    .filter(({ drv, file }) => drv === 'mirror_top' && file === disk.file)
+    .filter((node) => !node['node-name'].startsWith(move_filter_prefix));
   const counts = [disk, ...filters]
     .flatMap((node) => node['dirty-bitmaps'] ?? [])
     .flatMap(({ name, count }) => (name ? [] : [count]));

@@ -13,6 +13,8 @@ import { diskNames, fileName } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
 import { flushFilterName } from './flush-filter.ts';
 import { jobName } from './mirror-graph.ts';
+import { movingDisks } from './moving-disk.ts';
+import { abandonChain } from './moving-mirror.ts';
 import { jobsOf } from './replica-disks.ts';
 
 const complete_timeout_ms = 5_000;
@@ -35,6 +37,7 @@ export async function switchReplicas(client: QmpClient, files: GuestFiles, node:
     client,
     diskNames(disks).flatMap((name) => [flushFilterName(name), name]),
   );
+  for (const moving of movingDisks(record)) await abandonChain(client, moving);
   // A running backup reads the failed replica, and must fail.
   await removeCapture(client, files);
   // A migration flushes every node that is open, and would fail on these.

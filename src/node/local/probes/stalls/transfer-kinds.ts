@@ -18,7 +18,7 @@ export const transfer_names: Readonly<Partial<Record<string, string>>> = {
   'instance.send': 'a migration',
   'instance.clone': 'a clone',
   'disk.copy': 'a copy of a disk',
-  'disk.mirror': 'a conversion of disks',
+  'disk.mirror': 'a conversion or move of disks',
   'snapshot.copy': 'a copy of a snapshot',
   'snapshot.restore': 'a rollback',
   'replica.send': 'a transfer to another site',

@@ -178,6 +178,13 @@ const growDisk = submits('POST', `${base}/{name}/disk/{#disk}/grow`, {
   fixed: ({ path }) => ({ instance_name: path['name'], disk: Number(path['disk']) }),
 });
 
+const moveDisks = submits('POST', `${base}/{name}/move-disks`, {
+  opcode: 'OP_INSTANCE_MOVE_DISK',
+  about: 'Moves `disks` to the storage pool `pool`',
+  body: true,
+  fixed: ({ path }) => ({ instance_name: path['name'] }),
+});
+
 const integer = { type: 'integer' };
 
 /** Returns how to connect to the serial or graphical console of a running instance. */
@@ -265,6 +272,7 @@ export const instance_resources: readonly Resource[] = [
     body: true,
   }),
   growDisk,
+  moveDisks,
   act('PUT', '/prepare-export', 'OP_BACKUP_PREPARE', 'Creates keys for an export to another cluster', {
     query: ['mode'],
     fixed: ({ query }) => ({ mode: query.text('mode') }),
