@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { killHost } from '../../cli/lab/host.ts';
+import { poolsDir } from '../../cli/lab/layout.ts';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
 import { imageNames } from '../cluster/image-names.ts';
@@ -213,3 +214,102 @@ test('a running guest is converted, migrates and fails over with all its records
   await hasLimit(last, 500);
   assert.ok(said(last, 'F').at(-1)! >= acknowledged, `it acknowledged record ${acknowledged}`);
 });
+
+for (const template of ['file', 'mirror'])
+  test(`${template} disks move between pools under a guest that loses no record`, async (t) => {
+    const lab = await withLab(t, { hypervisor: 'kvm', lease: 'default' });
+    const leader = await leaderOf(lab);
+    const [home = '', other = ''] = othersThan(lab, leader);
+    const holders = template === 'mirror' ? [home, other] : [home];
+    const { said, ask, isMoving, hasLimit, writesOn } = observe(lab);
+    const skein = (line: string) => cliOk(lab, leader, line.split(' '));
+    const run = (line: string) => skein(`instance ${line} ${name}`);
+    const isProtected = async () =>
+      template === 'file' || (await run('list --no-headers -o mirror')).trim() === 'in sync';
+    const imagesIn = (pool: string, node: string) => filesIn(join(poolsDir(lab.node(node).dir), pool, name));
+    const diskIn = (pool: string, node: string, index: number) =>
+      imagesIn(pool, node).find((path) => (statSync(path).size === record_disk_mib << 20) === (index === 0))!;
+    const serials = async () => (await run('list --no-headers -o disk.uuids')).match(/\w{8}(-\w{4}){3}/g);
+    for (const pool of ['fast', 'bulk'])
+      await skein(`storage pool add ${pool} --dir ${lab.dir}/pools/${pool}`);
+    const disks = `--disk 0:size=${record_disk_mib}m,pool=fast,total-iops=600 --disk 1:size=${disk_mib}m,pool=fast,name=data`;
+    await run(
+      `add -t ${template} ${disks} --no-install -B memory=64m -H disk_discard=unmap -n ${holders.join(':')}`,
+    );
+    const data = randomBytes(16 << 20);
+    for (const node of holders) {
+      writeFileSync(diskIn('fast', node, 0), recordGuest(), { flag: 'r+' });
+      writeFileSync(diskIn('fast', node, 1), data, { flag: 'r+' });
+    }
+    await run('startup');
+    await writesOn(home);
+    await waitUntil(isProtected, 'the first sync');
+    const first_serials = await serials();
+
+    async function isIn(...pools: readonly [string, string]): Promise<void> {
+      assert.ok(await isProtected());
+      await writesOn(home);
+      await hasLimit(home, 600);
+      const acknowledged = said(home, 'A').at(-1)!;
+      for (const node of holders) {
+        assert.equal(imagesIn('fast', node).length + imagesIn('bulk', node).length, 2);
+        assert.deepEqual(missingRecords(readFileSync(diskIn(pools[0], node, 0)), acknowledged), []);
+        const path = diskIn(pools[1], node, 1);
+        assert.ok(readFileSync(path).subarray(0, data.length).equals(data));
+        assert.ok(statSync(path).blocks * 512 < 1.5 * data.length, `${path} is sparse`);
+      }
+      assert.deepEqual([said(home, 'F'), said(home, 'E')], [[0], []], 'it booted once, and no write failed');
+      assert.deepEqual(await serials(), first_serials);
+    }
+    async function move(pool: string, rate_limit: number, strike: (job: number) => Promise<unknown>) {
+      const op = { OP_ID: 'OP_INSTANCE_MOVE_DISK', instance_name: name, disks: [0, 1], pool, rate_limit };
+      const [job = 0] = await submit(lab, leader, [{ ops: [op] }]);
+      await waitUntil(
+        async () => isMoving(home) && (await ask(home, 'query-jobs')).includes('move-'),
+        'the copy',
+      );
+      await strike(job);
+      const { status, ops } = await waitForJob(lab, leader, job);
+      return `${status} ${JSON.stringify(ops[0])}`;
+    }
+
+    await skein(`disk move ${name} 0,data --pool bulk --dry-run`);
+    assert.doesNotMatch(
+      await move('bulk', 1, (job) => lab.node(leader).call('job.cancel', { job })),
+      /^success/,
+    );
+    await isIn('fast', 'fast');
+    assert.match(await move('bulk', 8, () => killAgent(lab, home)), /^success/);
+    await isIn('bulk', 'bulk');
+    await skein(`disk move ${name} 0 --pool fast`);
+    await isIn('fast', 'bulk');
+    await skein(`instance grow-disk ${name} 1 4m`);
+    await run(`migrate -f -n ${other}`);
+    await writesOn(other);
+    await waitUntil(isProtected, 'the replicas after the migration');
+    await skein(`disk move ${name} 0 --pool bulk`);
+    await writesOn(other);
+    assert.deepEqual([said(other, 'F'), said(other, 'E')], [[], []], 'it did not boot, and no write failed');
+    await run('shutdown --timeout 0');
+    await waitUntil(isProtected, 'the replicas of the stopped instance');
+    const written = said(other, 'A').at(-1)!;
+    await skein(`disk move ${name} 0,1 --pool fast --rate-limit 64m`);
+    for (const node of template === 'file' ? [other] : holders)
+      assert.deepEqual(missingRecords(readFileSync(diskIn('fast', node, 0)), written), []);
+    await skein('cluster verify');
+    if (template === 'file') return;
+
+    // The secondary node dies during a copy, which must not keep the guest waiting.
+    await run('failover -f');
+    await run('startup');
+    await writesOn(home);
+    await waitUntil(isProtected, 'the replicas after the start');
+    const ended = await move('bulk', 1, async () => {
+      await killHost(lab.node(other));
+      await writesOn(home);
+      await labPowerOff(lab, other);
+    });
+    assert.match(ended, /^error .*to the secondary node/);
+    await writesOn(home);
+    assert.deepEqual([imagesIn('bulk', home), said(home, 'E')], [[], []]);
+  });
