@@ -39,6 +39,7 @@ interface ModifyOptions extends ImageOptions, SubmitOptions, OsParameterOptions,
   readonly online?: boolean;
   readonly offline?: boolean;
   readonly diskTemplate?: string;
+  readonly pool?: string;
   readonly diskParameters?: string;
   readonly node?: string;
   readonly newPrimary?: string;
@@ -82,6 +83,9 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.diskTemplate !== undefined) op.disk_template = options.diskTemplate;
   if (options.diskParameters !== undefined)
     op.ext_params = parseKeyValues(options.diskParameters, '--disk-parameters');
+  if (options.pool !== undefined && options.diskTemplate === undefined)
+    throw usageError('--pool needs -t', `skein disk move ${name} 0 --pool ${options.pool}`);
+  if (options.pool !== undefined) op.ext_params = { ...(op.ext_params as object), pool: options.pool };
   if (options.node !== undefined) op.remote_node = options.node;
   if (options.newPrimary !== undefined) op.pnode = options.newPrimary;
   if (options.fileStorageDir !== undefined) op.file_storage_dir = options.fileStorageDir;
@@ -247,6 +251,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('-o, --os-type <os>', 'change the OS definition without reinstalling')
     .option('--force-variant', 'accept an OS variant that the OS definition does not list')
     .option('-t, --disk-template <template>', `convert its disks to ${listTemplates(hasDisks)}`)
+    .option('--pool <name>', 'with -t: the storage pool of the new disks')
     .option('--disk-parameters <params>', 'with -t: parameters of the new disks, as KEY=VALUE,…')
     .option(
       '-n, --node <node>',

@@ -25,7 +25,41 @@ const withDetached = (world: FakeWorld, its = { template: 'file', up: true }) =>
   world.apply({ type: 'instance-remove', time: 1, uuid, if_epoch: 1 });
 };
 
+function addPool(world: FakeWorld): void {
+  const pool = { uuid: 'pool-fast', name: 'fast', kind: 'dir', location: '/fast', nodes: null } as const;
+  world.apply({ type: 'pool-add', time: 1, pool });
+}
+
+const moveOf = (template: string, up: boolean): Scenario => ({
+  name: `move a ${template} disk of a ${up ? 'running' : 'stopped'} instance`,
+  op: { OP_ID: 'OP_INSTANCE_MOVE_DISK', instance_name: 'web', disks: [0], pool: 'fast' },
+  prepare(w) {
+    w.addInstance('web', { template, up });
+    addPool(w);
+  },
+  check(w) {
+    const { uuid, params, mirror } = w.state.get('disks', web(w)!.disks[0]!)!;
+    assert.deepEqual([params?.['pool'], mirror?.in_sync], ['fast', mirror?.nodes]);
+    for (const node of mirror?.nodes ?? [node_uuid(1)])
+      assert.deepEqual([...w.nodes.get(node)!.disks], [uuid]);
+  },
+});
+
 export const disk_scenarios: readonly Scenario[] = [
+  moveOf('mirror', true),
+  moveOf('file', false),
+  {
+    name: 'a detached disk is moved',
+    op: { OP_ID: 'OP_DISK_MOVE', disk: 'disk-old', pool: 'fast' },
+    prepare(w) {
+      withDetached(w);
+      addPool(w);
+    },
+    check(w) {
+      const { uuid, params } = w.state.list('disks').find(({ detached }) => detached)!;
+      assert.deepEqual([params?.['pool'], ...w.nodes.get(node_uuid(1))!.disks], ['fast', 'disk-web', uuid]);
+    },
+  },
   {
     name: 'activate disks',
     op: { OP_ID: 'OP_INSTANCE_ACTIVATE_DISKS', instance_name: 'web' },

@@ -22,6 +22,7 @@ import {
   warningOf,
 } from '../../planning/pick-node.ts';
 import { newViolations, obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
+import { claimNamedPoolSpace } from '../../planning/pool-claims.ts';
 import type { SizedDisk } from '../../planning/pool-space.ts';
 import { OpError } from '../../types.ts';
 import { checkDevices } from '../common/device-check.ts';
@@ -37,6 +38,7 @@ import {
 } from '../common/lookup.ts';
 import { checkHvConflicts } from '../common/param-check.ts';
 import { unusedDiscard } from '../instance/unused-discard.ts';
+import { holdPoolQuota } from '../project/project-limits.ts';
 import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { checkLiveConversion, convertLive } from './live-convert.ts';
@@ -68,6 +70,7 @@ interface Plan {
   readonly second: string | null;
   /** The nodes that have secondary replicas of the old disks. */
   readonly others: readonly string[];
+  readonly space?: ReturnType<typeof claimNamedPoolSpace>;
   readonly warnings: readonly string[];
 }
 
@@ -86,6 +89,12 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   const { facts, second, others } = plan;
   for (const warning of plan.warnings) await ctx.log(warning, 'warning');
   await needRecordedSizes(ctx, facts);
+  await holdPoolQuota(
+    ctx,
+    facts.uuid,
+    facts.disks.map(({ spec }) => spec.uuid),
+    plan.disks,
+  );
   if (facts.admin_state === 'up') return await convertLive(ctx, facts, given.disk_template, plan.disks);
   const former = facts.disks.map(({ template, spec }) => ({ template, spec }));
   const { node } = facts.owner;
@@ -161,6 +170,9 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     disks,
     second: second?.uuid ?? null,
     others: [...new Set(facts.disks.flatMap(({ others = [] }) => others))],
+    ...(!facts.forthcoming && {
+      space: claimNamedPoolSpace(ctx, disks[0]!.mirror?.nodes ?? [facts.owner.node], disks),
+    }),
     warnings: [
       ignored ?? '',
       warning,

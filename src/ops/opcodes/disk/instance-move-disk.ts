@@ -13,6 +13,7 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 import { diskLocks, instance_ref, refOf } from '../common/lookup.ts';
+import { holdPoolQuota } from '../project/project-limits.ts';
 import { nodeName } from '../snapshot/snapshot-lookup.ts';
 import { checkPrimaryReplicas } from './check-primary.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
@@ -93,6 +94,12 @@ async function checkNodes(ctx: RunContext, plan: MovePlan, given: MoveRequest): 
     template: copy.dev_type,
     spec: volumeSpec(copy, facts.name, moves[at]!.index),
   }));
+  await holdPoolQuota(
+    ctx,
+    facts.uuid,
+    old.map(({ spec }) => spec.uuid),
+    copies,
+  );
   await checkStorage(ctx, 'check-pool', facts, node, made);
   if (second !== null) await checkStorage(ctx, 'check-second-pool', facts, second, made);
   return {

@@ -17,13 +17,15 @@ import { OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
 import { type DiskRequest, planDisks } from '../instance/instance-spec.ts';
+import { namedPoolOf, namesPlace, paramsOfCopy, withoutPlace } from './copied-pool.ts';
 import { carriedParams } from './own-params.ts';
 import { diskHomeOf } from './sub-directory.ts';
 
 export type NewDisk = Extract<Command, { type: 'instance-disks' }>['disks'][number];
 
 /**
- * Returns requests for disks like those of the instance.
+ * Returns requests for disks like those of the instance. Each stays in its named pool if that can hold the
+ * template.
  * @param params Parameters for each new disk, in addition to those that it takes over from the old disk.
  */
 export function requestsLike(
@@ -33,12 +35,18 @@ export function requestsLike(
   params: Params,
 ): readonly DiskRequest[] {
   const disks = instance.disks.flatMap((uuid): Disk | readonly Disk[] => state.get('disks', uuid) ?? []);
+  function carriedFrom(disk: Disk): Params {
+    const carried = carriedParams(disk, template);
+    const pool = namedPoolOf(state, disk, instance.owner.node);
+    if ('pool' in params || (pool !== undefined && namesPlace(params))) return withoutPlace(carried);
+    return paramsOfCopy(state, { ...disk, pool }, template, {}, carried);
+  }
   return disks.map((disk) => ({
     size_mib: disk.size,
     mode: disk.mode,
     name: disk.name,
     ...(disk.role && { role: disk.role }),
-    params: { ...carriedParams(disk, template), ...params },
+    params: { ...carriedFrom(disk), ...params },
   }));
 }
 
