@@ -4,7 +4,6 @@
 
 import { pool_kinds } from '../../../src/config/storage/pool-kinds.ts';
 import type { Pool } from '../../../src/config/storage/pools.ts';
-import { isOnRootFileSystem } from '../../../src/drivers/storage/root-file-system.ts';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
 import { CliError, exit_status } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -26,8 +25,11 @@ async function markPool(
   node_name: string,
 ): Promise<string | null> {
   // The empty mount point of a missing disk would pass every other check. A lab has no separate disks.
-  const needs_mount = pool_kinds[kind].is_directory && labOf(await session.call('host.survey', {})) === null;
-  if (needs_mount && (await isOnRootFileSystem(location))) return `no file system is mounted for ${location}`;
+  const survey = pool_kinds[kind].is_directory
+    ? await session.call('host.survey', { directory: location })
+    : null;
+  if (survey?.is_on_root_file_system && labOf(survey) === null)
+    return `no file system is mounted for ${location}`;
   const status = await submitJobs(session, [[{ OP_ID: 'OP_POOL_MARK', pool_name: name, node_name }]], {
     quiet: true,
   });

@@ -16,6 +16,7 @@ import { readMachineId } from '../../drivers/host/machine-id.ts';
 import { lookUpName } from '../../drivers/network/name-lookup.ts';
 import { readJson, removeDurable, writeDurableJson } from '../../drivers/process/durable-file.ts';
 import { requireProgram } from '../../drivers/process/program-path.ts';
+import { isOnRootFileSystem } from '../../drivers/storage/root-file-system.ts';
 import { filesFor, filesIn } from '../../drivers/storage/storage-files.ts';
 import { createMesh } from '../../mesh/libp2p-mesh.ts';
 import { meshGeneration } from '../../mesh/mesh-generation.ts';
@@ -45,6 +46,7 @@ export function createRealHost(options: AgentOptions, identity: Identity, env: E
     addresses: hostAddresses,
     network: readHostNetwork,
     isOnShare,
+    isOnRootFileSystem,
     check: checkHost,
     readLog: (cursor, count) => readLog(agentLogPath(options), cursor, count),
     membership: recordsIn(options.data_dir),

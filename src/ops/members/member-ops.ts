@@ -156,6 +156,8 @@ const table: Readonly<Record<string, MemberOp>> = {
   OP_INSTANCE_REMOVE: onInstance({ shutdown_timeout: timeout }),
   OP_INSTANCE_EJECT: onInstance(),
   OP_INSTANCE_GROW_DISK: onInstance(all(['disk', 'amount', 'absolute', 'wait_for_sync'])),
+  // A rate limit is not allowed, because a slow move would hold the lock of its node for days.
+  OP_INSTANCE_MOVE_DISK: onInstance({ ...all(['disks']), pool: settings.usablePool }),
   OP_DISK_REMOVE: { role: 'operator', params: { disk: objects.ownDisk } },
   OP_TAGS_SET: tagging,
   OP_TAGS_DEL: tagging,

@@ -97,9 +97,10 @@ export interface Host {
   /** Undefined if this host cannot encrypt or decrypt secrets. */
   readonly sealer?: Sealer;
   readonly measures: Measures;
-  /** These five methods are undefined in simulations. */
+  /** These six methods are undefined in simulations. */
   network?(): Promise<HostNetwork>;
   isOnShare?(directory: string): Promise<boolean>;
+  isOnRootFileSystem?(path: string): Promise<boolean>;
   addresses?(): readonly HostAddress[];
   check?(settings: HostCheckSettings, context: HostCheckContext): Promise<readonly Finding[]>;
   readLog?(cursor: LogCursor | null, count: number): Promise<LogPage>;

@@ -163,6 +163,7 @@ interface HostSurvey extends HostNetwork {
   readonly data_dir: string;
   /** Whether the directory of the request is on shared storage. */
   readonly is_on_share: boolean;
+  readonly is_on_root_file_system: boolean;
 }
 
 async function surveyHost(
@@ -174,6 +175,7 @@ async function surveyHost(
     ...((await host.network?.()) ?? { links: [], name_servers: [], search_domains: [] }),
     addresses: fixed.length > 0 ? fixed : likelyAddresses(host.addresses?.() ?? [], []).map(({ ip }) => ip),
     data_dir: options.data_dir,
+    is_on_root_file_system: directory !== undefined && (await host.isOnRootFileSystem?.(directory)) === true,
     is_on_share: directory !== undefined && (await host.isOnShare?.(directory)) === true,
   };
 }

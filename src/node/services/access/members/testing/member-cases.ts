@@ -23,7 +23,8 @@ const os = {
 const settings = { ...os, beparams: { vcpus: 2 }, skein_description: 'text', wait_for_sync: true };
 const nic = { network: 'own-net', firewall: 'own-group', ip: 'pool' };
 const backup = { target: 'vault', former_name: null, other_instance: false };
-const copy = { ...backup, id, disk_template: 'file', default_storage: true };
+const pools = { pool: 'default-dir', pool_map: { fast: 'default-dir' } };
+const copy = { ...backup, ...pools, id, disk_template: 'file', default_storage: true };
 const rules = ['in tcp 22 from group:own-group'];
 const no_snapshot = onOwn('SNAPSHOT_REMOVE', { snapshot_name: 'own-snap' });
 const retention = {
@@ -94,6 +95,7 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   [
     onOwn('INSTANCE_CLONE', {
       new_name: 'new',
+      ...pools,
       snapshot_name: 'own-snap',
       disk_template: 'file',
       start: false,
@@ -110,6 +112,7 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   [onOwn('INSTANCE_REMOVE', { shutdown_timeout: 5 })],
   [onOwn('INSTANCE_EJECT'), onOwn('INSTANCE_SET_PARAMS', { hvparams: { cdrom_image_path: '/srv/cd.iso' } })],
   [onOwn('INSTANCE_GROW_DISK', { disk: 0, amount: 256, absolute: true, wait_for_sync: true }), no_snapshot],
+  [onOwn('INSTANCE_MOVE_DISK', { disks: ['own-root'], pool: 'default-dir' })],
   [{ OP_ID: 'OP_DISK_REMOVE', disk: 'own-spare' }],
   [{ OP_ID: 'OP_TAGS_SET', kind: 'instance', name: 'own-vm', tags: ['web'] }],
   [{ OP_ID: 'OP_TAGS_DEL', kind: 'instance', name: 'own-vm', tags: ['old'] }],
@@ -179,7 +182,7 @@ export const closed_opcodes: readonly string[] = `
   CLUSTER_CONFIG_QUERY CLUSTER_DEACTIVATE_MASTER_IP CLUSTER_DESTROY CLUSTER_IMPORT CLUSTER_POST_INIT
   CLUSTER_QUERY CLUSTER_REDIST_CONF CLUSTER_RENAME CLUSTER_RENEW_CRYPTO CLUSTER_REPAIR_DISK_SIZES
   CLUSTER_SET_PARAMS CLUSTER_UPGRADE CLUSTER_VERIFY CLUSTER_VERIFY_CONFIG CLUSTER_VERIFY_DISKS
-  CLUSTER_VERIFY_GROUP EXT_STORAGE_DIAGNOSE GROUP_ADD GROUP_ASSIGN_NODES GROUP_EVACUATE GROUP_REMOVE
+  CLUSTER_VERIFY_GROUP DISK_MOVE EXT_STORAGE_DIAGNOSE GROUP_ADD GROUP_ASSIGN_NODES GROUP_EVACUATE GROUP_REMOVE
   GROUP_RENAME GROUP_SET_PARAMS GROUP_VERIFY_DISKS HOOKS_RUN INSTANCE_ACTIVATE_DISKS INSTANCE_AWAIT_SYNC
   INSTANCE_CHANGE_GROUP INSTANCE_CONSOLE INSTANCE_DEACTIVATE_DISKS INSTANCE_FAILOVER INSTANCE_MIGRATE
   INSTANCE_MOVE INSTANCE_QUERY_DATA INSTANCE_RECREATE_DISKS INSTANCE_RELEASE INSTANCE_REMAKE
