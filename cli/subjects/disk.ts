@@ -8,6 +8,7 @@ export const disk = {
   outcomes: {
     OP_POOL_ADD: (op) => `added storage pool ${op.pool_name}`,
     OP_POOL_SET_PARAMS: (op) => `modified storage pool ${op.pool_name}`,
+    OP_POOL_DRAIN: (op) => `drained storage pool ${op.pool_name}`,
     OP_POOL_MARK: (op) => `marked storage pool ${op.pool_name} on ${op.node_name}`,
     OP_POOL_REMOVE: (op) => `removed storage pool ${op.pool_name}`,
     OP_DISK_MOVE: (op) => `moved disk ${op.disk} to pool ${op.pool}`,

@@ -111,6 +111,7 @@ export const op_titles: Readonly<Record<string, string>> = {
   REPAIR_NODE_STORAGE: 'Repair storage',
   RESTRICTED_COMMAND: 'Run restricted command',
   POOL_ADD: 'Add storage pool',
+  POOL_DRAIN: 'Drain storage pool',
   POOL_MARK: 'Mark storage pool',
   POOL_REMOVE: 'Remove storage pool',
   POOL_SET_PARAMS: 'Modify storage pool',

@@ -2,6 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import { type PoolKind, pool_kind_names } from '../../../src/config/storage/pool-kinds.ts';
+import { parseSize } from '../../options/sizes.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, usageError } from '../../runtime/exit-status.ts';
@@ -68,6 +69,16 @@ async function mark(
   return submitJobs(session, [[{ OP_ID: 'OP_POOL_MARK', pool_name, node_name }]], options);
 }
 
+function drain(
+  session: Session,
+  pool_name: string,
+  options: SubmitOptions & { readonly to?: string; readonly rateLimit?: string },
+): Promise<ExitStatus> {
+  const { to: target_pool = null, rateLimit } = options;
+  const rate_limit = rateLimit === undefined ? null : parseSize(rateLimit, '--rate-limit');
+  return submitJobs(session, [[{ OP_ID: 'OP_POOL_DRAIN', pool_name, target_pool, rate_limit }]], options);
+}
+
 export function addPoolCommands(parent: Command, wrap: Wrap): void {
   const adding = addExamples(
     parent.command('add').alias('create'),
@@ -93,6 +104,12 @@ export function addPoolCommands(parent: Command, wrap: Wrap): void {
     .argument('<node>')
     .option('-f, --force', 'do not ask for confirmation')
     .action(wrap(mark));
+  addSubmitOptions(addExamples(parent.command('drain'), 'skein storage pool drain bulk --to fast'))
+    .description('move all disks out of a storage pool, one instance at a time')
+    .argument('<pool>')
+    .option('--to <pool>', 'the storage pool to move to (default: the default pool of the same kind)')
+    .option('--rate-limit <size>', 'copy at most this much per second, such as 50m')
+    .action(wrap(drain));
   addSubmitOptions(addExamples(parent.command('remove').alias('delete'), 'skein storage pool remove bulk'))
     .description('remove an empty storage pool from the cluster; no data is deleted')
     .argument('<pool>')

@@ -129,6 +129,7 @@ import { snapshotCreate } from './snapshot/snapshot-create.ts';
 import { snapshotRemove } from './snapshot/snapshot-remove.ts';
 import { snapshotRollback } from './snapshot/snapshot-rollback.ts';
 import { poolAdd } from './storage/pool-add.ts';
+import { poolDrain } from './storage/pool-drain.ts';
 import { poolMark } from './storage/pool-mark.ts';
 import { poolRemove } from './storage/pool-remove.ts';
 import { poolSetParams } from './storage/pool-set-params.ts';
@@ -201,6 +202,7 @@ const all: readonly Opcode<unknown>[] = [
   imageRemove,
   poolAdd,
   poolSetParams,
+  poolDrain,
   poolMark,
   poolRemove,
   instanceConsole,

@@ -112,6 +112,7 @@ const opcodes = {
   OOB_COMMAND: 'run {out-of-band command:#command} on the nodes[ {node_names}]',
   OS_DIAGNOSE: 'check the OS definitions of the cluster',
   POOL_ADD: 'add {storage pool:pool_name}',
+  POOL_DRAIN: 'drain {storage pool:pool_name}',
   POOL_MARK: 'mark {storage pool:pool_name} on {node:node_name}',
   POOL_REMOVE: 'remove {storage pool:pool_name}',
   POOL_SET_PARAMS: 'change {storage pool:pool_name}',

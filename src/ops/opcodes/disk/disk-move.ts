@@ -35,7 +35,7 @@ export const diskMove: Opcode<Given> = {
   summary: (given) => summary('OP_DISK_MOVE', given.disk),
   locks: diskRemove.locks,
   async run(ctx: RunContext, given) {
-    const plan = await ctx.learn('plan', () => makePlan(ctx, given));
+    const plan = await ctx.learn('plan', () => planDetachedMove(ctx, given));
     if (plan === null) {
       await ctx.log(`nothing to move: the disk is already in pool ${given.pool}`);
       return null;
@@ -61,7 +61,7 @@ function switchTo(ctx: RunContext, { uuid, serial_no }: Disk, copy: NewDisk): Co
   return { type: 'disk-move', time: ctx.wall(), uuid, if_serial: serial_no, to: asCopy(copy) };
 }
 
-function makePlan(ctx: RunContext, given: Given) {
+export function planDetachedMove(ctx: RunContext, given: Given) {
   const { state } = ctx;
   if (findDetached(state, given.disk).length === 0 && findInstance(state, given.disk))
     throw wrongInput(
