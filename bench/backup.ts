@@ -62,7 +62,7 @@ export async function changeOnePercent(node: LabNode): Promise<void> {
 /**
  * Drops files from the page cache. Otherwise one program would read from memory, and the other from the disk.
  */
-function uncache(...paths: string[]): void {
+export function uncache(...paths: string[]): void {
   for (const path of paths) execFileSync('dd', [`if=${path}`, 'iflag=nocache', 'count=0', 'status=none']);
 }
 

@@ -13,6 +13,7 @@ import { backup } from './backup.ts';
 import { load1 } from './clock.ts';
 import { collection } from './collection.ts';
 import { consensus } from './consensus.ts';
+import { disk_move } from './disk-move.ts';
 import { drained } from './drain.ts';
 import { drbd } from './drbd.ts';
 import { failoverCut } from './failover-cut.ts';
@@ -72,6 +73,7 @@ const figures: readonly Figure[] = [
   lvmCreate,
   imageImport,
   backup,
+  disk_move,
   sites,
   snapshot,
   nicRate,
@@ -86,7 +88,7 @@ const help = `Usage: npm run bench -- [options]
   --minutes N     of the test that no election happens, and of the idle phase of scale (10)
   --nodes N       agents in the cluster of scale (200)
   --guests N      running instances on each node of that cluster (20)
-  --disk-mib N    size of the disk of backup (2048)
+  --disk-mib N    size of the disk of backup and disk-move (2048)
   --quick         few rounds: shows that it works, figures are not to be quoted
   --json FILE     appends one line of JSON for each measurement
 ${figures.map((figure) => `  ${figure.name.padEnd(15)}  ${figure.summary}`).join('\n')}

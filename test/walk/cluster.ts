@@ -21,6 +21,7 @@ export interface InstanceRow {
   readonly snodes: readonly string[];
   readonly mirror: string | null;
   readonly 'disk.uuids': readonly string[];
+  readonly 'disk.pools': readonly string[];
   readonly 'disk.sizes': readonly number[];
 }
 
@@ -28,7 +29,14 @@ interface Rows {
   readonly instance: InstanceRow;
   readonly node: { name: string; health: string; health_since: number; drained: boolean; master: boolean };
   readonly snapshot: { instance: string; name: string; status: string; nodes: readonly string[] };
-  readonly disk: { uuid: string; detached: boolean; dev_type: string; node: string | null; project: string };
+  readonly disk: {
+    uuid: string;
+    detached: boolean;
+    dev_type: string;
+    node: string | null;
+    project: string;
+    pool: string;
+  };
   readonly project: { name: string; quota: { disk?: number }; grants: readonly object[] };
   readonly image: { name: string };
   readonly firewall: { allow: readonly string[] };
@@ -37,11 +45,11 @@ interface Rows {
 const fields: { readonly [K in keyof Rows]: readonly (keyof Rows[K] & string)[] } = {
   instance: [
     ...(['name', 'status', 'admin_up', 'epoch', 'os', 'disk_template', 'pnode', 'snodes', 'mirror'] as const),
-    ...(['disk.uuids', 'disk.sizes', 'project'] as const),
+    ...(['disk.uuids', 'disk.sizes', 'disk.pools', 'project'] as const),
   ],
   node: ['name', 'health', 'health_since', 'drained', 'master'],
   snapshot: ['instance', 'name', 'status', 'nodes'],
-  disk: ['uuid', 'detached', 'dev_type', 'node', 'project'],
+  disk: ['uuid', 'detached', 'dev_type', 'node', 'project', 'pool'],
   project: ['name', 'quota', 'grants'],
   image: ['name'],
   firewall: ['allow'],

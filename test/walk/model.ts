@@ -11,6 +11,8 @@ export interface Disk {
    * True if the disk was added while the guest ran. The guest starts writing to it only after its next boot.
    */
   is_idle: boolean;
+  /** The storage pool that it must be in. If it is absent, the next check takes it from the cluster. */
+  pool?: string;
 }
 
 export interface Snapshot {

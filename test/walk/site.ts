@@ -2,6 +2,7 @@
  * The interface between the random walk and the lab that it runs on, which is called a site. A site reads
  * storage directly, so that no check depends on the code that it tests.
  */
+import type { PoolKind } from '../../src/config/storage/pool-kinds.ts';
 import type { CleanUp } from '../cluster/support.ts';
 import type { Stall } from './stall.ts';
 
@@ -34,7 +35,17 @@ export interface BreakableStorage {
   fail(node: string): () => void;
 }
 
+export interface SitePool {
+  readonly name: string;
+  readonly kind: PoolKind;
+  readonly location: string;
+  /** The paths of its volumes contain this text. */
+  readonly path_part: string;
+}
+
 export interface Site {
+  /** The named storage pools, which the walk adds. Undefined if the site has only its default pools. */
+  readonly pools?: readonly SitePool[];
   readonly nodes: readonly string[];
   /** A template that is listed twice is chosen twice as often. */
   readonly templates: readonly string[];

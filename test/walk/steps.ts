@@ -10,6 +10,7 @@ import { bootSector } from './guest.ts';
 import { image_names, installsWith, writeMedia } from './media.ts';
 import { operations } from './operations/all.ts';
 import { addImage } from './operations/instances.ts';
+import { addPool } from './operations/pools.ts';
 import { type SiteName, sites } from './sites/all.ts';
 import { type Operation, Walk } from './walk.ts';
 
@@ -37,6 +38,7 @@ function replayCommand({ on, seed, only, faults }: WalkOptions, steps: number): 
 async function prepare(walk: Walk): Promise<void> {
   // A busy machine may have lost a host while the lab started, and a target needs its node.
   await walk.allHealthy();
+  for (const pool of walk.site.pools ?? []) await walk.cluster.must(addPool(pool));
   for (const [at, { name, params }] of walk.site.targets.entries()) {
     await walk.cluster.must({ OP_ID: 'OP_BACKUP_TARGET_ADD', target: name, format: 2 - (at % 2), ...params });
     const schedule = { schedule_name: name, target: name, at: 'monthly', all: true, paused: true };

@@ -59,6 +59,24 @@ async function growDisk({ cluster, guest }: Scene): Promise<void> {
   await guest.run(['resize2fs', '/dev/vda']);
 }
 
+async function moveDisk({ cluster, guest, client }: Scene): Promise<void> {
+  const serial = (): Promise<string> => guest.run(['cat', '/sys/block/vda/serial']);
+  const before = await serial();
+  for (const host of cluster.hosts) await host.run(['mkdir', '/srv/fast']);
+  await cluster.skein('storage', 'pool', 'add', 'fast', '--dir', '/srv/fast');
+  await cluster.skein('disk', 'move', guest.name, '0', '--pool', 'fast');
+  await cluster.shows('instance', guest.name, { 'disk.pools': 'fast' });
+  await cluster.protects(guest.name);
+  await client.commits();
+  // The other events break the default pool, so the disk returns there.
+  await cluster.skein('storage', 'pool', 'drain', 'fast');
+  await cluster.protects(guest.name);
+  await cluster.skein('storage', 'pool', 'remove', 'fast');
+  const { primary, secondary } = await cluster.roles(guest.name);
+  for (const host of [primary, secondary]) await assertSparse(host, guest);
+  assert.equal(await serial(), before, 'the serial number of the disk');
+}
+
 async function rebootPrimary({ cluster, guest, primary }: Scene): Promise<void> {
   await reboot(primary);
   // The guest has migrated away, and returns by itself.
@@ -163,6 +181,7 @@ export const events: readonly Event[] = [
   { name: 'migration', leader: 'third', connection: 'survives', happen: migrate },
   { name: 'backup and restore', leader: 'third', connection: 'survives', happen: backUpAndRestore },
   { name: 'growth of the disk', leader: 'third', connection: 'survives', happen: growDisk },
+  { name: 'move to another pool', leader: 'third', connection: 'survives', happen: moveDisk },
   { name: 'reboot of the primary', leader: 'primary', connection: 'survives', happen: rebootPrimary },
   {
     name: 'reboot of the secondary',

@@ -86,11 +86,29 @@ async function checkRunning(walk: Walk, instance: Instance, replicas: readonly R
   }
 }
 
+/** Checks that each disk has stayed in its pool, and that its volumes really are there. */
+function checkPools(walk: Walk, instance: Instance, replicas: readonly Replica[]): void {
+  const { pools } = walk.site;
+  if (pools === undefined) return;
+  for (const [at, disk] of instance.disks.entries()) {
+    const listed = walk.row(instance)['disk.pools'][at]!;
+    disk.pool ??= listed;
+    assert.equal(listed, disk.pool, `the pool of disk ${at} of ${instance.name}`);
+    for (const { path } of replicas.map(({ volumes }) => volumes[at]!))
+      assert.equal(
+        pools.find(({ path_part }) => path.includes(path_part)),
+        pools.find(({ name }) => name === listed),
+        `${path} is listed in pool ${listed}`,
+      );
+  }
+}
+
 export async function checkInstance(walk: Walk, instance: Instance, all?: readonly Volume[]): Promise<void> {
   const row = walk.row(instance);
   assert.equal(row.admin_up, instance.is_running, `whether ${instance.name} runs`);
   assert.deepEqual(row['disk.sizes'], contentsOf(instance).map(sizeOf), `the disk sizes of ${instance.name}`);
   const replicas = replicasOf(walk, instance, all ?? (await walk.site.volumes()));
+  checkPools(walk, instance, replicas);
   await (instance.is_running ? checkRunning : checkStopped)(walk, instance, replicas);
 }
 

@@ -9,6 +9,7 @@ import { firewall } from './firewall.ts';
 import { instances } from './instances.ts';
 import { moves } from './moves.ts';
 import { nodes } from './nodes.ts';
+import { pools } from './pools.ts';
 import { power } from './power.ts';
 import { projects } from './projects.ts';
 import { replicas } from './replicas.ts';
@@ -33,4 +34,5 @@ export const operations: readonly Operation[] = [
   ...burnin,
   busy_outage,
   ...replicas,
+  ...pools,
 ];

@@ -5,7 +5,7 @@ import { volumeOf } from '../checks/disks.ts';
 import { blank, grown, sizeOf } from '../content.ts';
 import { type Disk, diskWith, type Instance } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
-import { instanceWith, isLocal, otherNode } from './choices.ts';
+import { diskRequest, instanceWith, isLocal, otherNode, poolsFor } from './choices.ts';
 import { whileStopped } from './power.ts';
 import { usuallyRemoveSnapshots } from './snapshots.ts';
 
@@ -33,7 +33,8 @@ const isInSnapshot = ({ snapshots }: Instance, disk: Disk): boolean =>
 
 export async function addDisk(walk: Walk, instance: Instance, params: object): Promise<boolean> {
   const size = walk.dice.pick(walk.site.sizes);
-  const op = modify(instance, { disks: [['add', -1, { size }]], ...params });
+  const request = diskRequest(walk, walk.row(instance).disk_template, size);
+  const op = modify(instance, { disks: [['add', -1, request]], ...params });
   if (!(await walk.job(op, { happened: hasDisks(walk, instance, instance.disks.length + 1) }))) return false;
   const content = instance.is_running ? { ...blank(size), bytes: null } : blank(size);
   instance.disks.push({ content, is_idle: instance.is_running });
@@ -150,6 +151,8 @@ export const disks: readonly Operation[] = [
       const convert = async (if_running: RegExp | false): Promise<void> => {
         const refusal = instance.snapshots.length > 0 ? /snapshot|running|stop/ : if_running;
         await walk.job(op, { refusal, happened: () => walk.row(instance).disk_template === disk_template });
+        const possible = poolsFor(walk.site, walk.row(instance).disk_template);
+        for (const disk of instance.disks) if (!possible.includes(disk.pool ?? '')) delete disk.pool;
       };
       await ([old, disk_template].some(isReplicated) && !(isLocal(old) && disk_template === 'mirror')
         ? whileStopped(walk, instance, convert)

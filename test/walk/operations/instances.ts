@@ -8,7 +8,7 @@ import { blank, type Content, fresh, installed, sizeOf } from '../content.ts';
 import { type ImageName, image_names, os_name } from '../media.ts';
 import type { Instance } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
-import { placement } from './choices.ts';
+import { diskRequest, placement } from './choices.ts';
 import { checkAndStart, start, whileStopped } from './power.ts';
 
 export function addImage(walk: Walk, image_name: ImageName): Promise<boolean> {
@@ -49,16 +49,16 @@ export function plan(
   const sizes = Array.from({ length: Math.min(site.most_disks, dice.pick([1, 2, 2, 2, 3])) }, () =>
     dice.pick(site.sizes),
   );
+  const chosen: Readonly<Record<string, unknown>> = { ...placement(walk), ...params };
   const op = {
     OP_ID: 'OP_INSTANCE_CREATE',
     instance_name: name,
     mode: 'create',
     start: false,
-    disks: sizes.map((size) => ({ size })),
+    disks: sizes.map((size) => diskRequest(walk, String(chosen['disk_template']), size)),
     nics: [],
     beparams: { memory: 16 },
-    ...placement(walk),
-    ...params,
+    ...chosen,
     hvparams: { ...dice.pick(hardware), ...(params['hvparams'] as object | undefined) },
   };
   return { name, op, contents: sizes.map((size, at) => (at === 0 ? fresh(data, size) : blank(size))) };

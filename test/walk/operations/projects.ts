@@ -4,11 +4,14 @@ import type { Operation, Walk } from '../walk.ts';
 export const project_name = 'shop';
 const user = 'bob';
 
+export const poolGrants = ({ site: { pools } }: Walk): object =>
+  pools ? { pools: Object.fromEntries(pools.map(({ name }) => [name, 4_096])) } : {};
+
 export async function addProject(walk: Walk): Promise<void> {
   if (walk.view.project.length > 0) return;
   await walk.cluster.must({ OP_ID: 'OP_CLUSTER_SET_PARAMS', require_authentication: true });
   await walk.job(
-    { OP_ID: 'OP_PROJECT_ADD', project_name },
+    { OP_ID: 'OP_PROJECT_ADD', project_name, ...poolGrants(walk) },
     { repeat: true, happened: () => walk.view.project.length > 0 },
   );
 }

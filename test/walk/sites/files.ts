@@ -4,6 +4,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { labPowerOff, labPowerOn } from '../../../cli/lab/faults.ts';
 import { logFile } from '../../../cli/lab/host.ts';
+import { poolsDir } from '../../../cli/lab/layout.ts';
 import { isGenerationFile } from '../../../src/drivers/storage/file/generation-files.ts';
 import { powerOffInside } from '../../cluster/power-off-inside.ts';
 import { type CleanUp, cliOk, commandLine, type Lab, waitUntil, withLab } from '../../cluster/support.ts';
@@ -51,7 +52,9 @@ function filesIn(dir: string): readonly string[] {
 /** @param dir the directory in which the file was found */
 export function fileVolumes(node: string | null, dir: string, paths: readonly string[]): readonly Volume[] {
   return paths
-    .filter((path) => !/\/(config\.ini|instance\.json)$/.test(path) && !isGenerationFile(path))
+    .filter(
+      (path) => !/\/(config\.ini|instance\.json|\.skein-pool-[\w-]+)$/.test(path) && !isGenerationFile(path),
+    )
     .map((path) => {
       const [, kept] = /\/(export|scratch)$/.exec(dir) ?? [];
       const kind = (kept as Volume['kind'] | undefined) ?? (path.endsWith('.snap') ? 'snapshot' : 'disk');
@@ -93,8 +96,9 @@ export function siteOf(lab: Lab, dir: string): Site {
     socket: (node) => lab.node(node).socket,
     volumes: async () => [
       ...listed(null, join(lab.dir, 'shared')),
-      ...lab.nodes.flatMap(({ name, disk_dir, data_dir }) =>
-        [disk_dir!, join(data_dir, 'export'), join(data_dir, 'scratch')].flatMap((place) =>
+      ...listed(null, join(lab.dir, 'archive')),
+      ...lab.nodes.flatMap(({ name, dir: own, disk_dir, data_dir }) =>
+        [disk_dir!, poolsDir(own), join(data_dir, 'export'), join(data_dir, 'scratch')].flatMap((place) =>
           listed(name, place),
         ),
       ),
@@ -129,10 +133,21 @@ function withClocks(lab: Lab): Pick<Site, 'powerOn' | 'setClock'> {
   };
 }
 
-export const openFiles: OpenSite = async (t, dir) => siteOf(await openLab(t, dir), dir);
+export function siteWithPools(lab: Lab, dir: string): Site {
+  fs.mkdirSync(join(lab.dir, 'archive'));
+  return {
+    ...siteOf(lab, dir),
+    pools: [
+      { name: 'fast', kind: 'dir', location: join(poolsDir(lab.dir), 'fast'), path_part: '/pools/fast/' },
+      { name: 'archive', kind: 'shared-dir', location: join(lab.dir, 'archive'), path_part: '/archive/' },
+    ],
+  };
+}
+
+export const openFiles: OpenSite = async (t, dir) => siteWithPools(await openLab(t, dir), dir);
 
 export const openFilesWithStall: OpenSite = async (t, dir) => {
   const stall = await installStall(dir);
   const lab = await openLab(t, dir);
-  return { ...siteOf(lab, dir), ...withClocks(lab), stall };
+  return { ...siteWithPools(lab, dir), ...withClocks(lab), stall };
 };

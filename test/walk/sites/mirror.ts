@@ -8,7 +8,7 @@ import { type CleanUp, cliOk, type Lab } from '../../cluster/support.ts';
 import { debianMirror, programDirectory, qemu10Programs } from '../../hosts/qemu10.ts';
 import type { OpenSite } from '../site.ts';
 import { breakableStorage } from './breakable-storage.ts';
-import { openLab, siteOf } from './files.ts';
+import { openLab, siteOf, siteWithPools } from './files.ts';
 
 export function whyNoMixedQemu(): string | false {
   const has_7_2 = /version 7\.2\./.test(String(execFileSync('qemu-system-x86_64', ['--version'])));
@@ -33,7 +33,7 @@ esac
 }
 
 export const openMixed: OpenSite = async (t, dir) => ({
-  ...siteOf(await openMixedLab(t, dir), dir),
+  ...siteWithPools(await openMixedLab(t, dir), dir),
   templates: ['file', 'sharedfile', 'mirror'],
 });
 

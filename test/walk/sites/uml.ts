@@ -29,13 +29,14 @@ function logicalVolume(node: string, path: string): Volume {
 async function volumesOn(host: UmlHost): Promise<readonly Volume[]> {
   const patterns = [
     '/dev/xenvg/*',
+    '/dev/hdd/*',
     ...file_dirs.flatMap((dir) => [`${dir}/*`, `${dir}/*/*`, `${dir}/.[!.]*/*`]),
   ];
   const script = `for path in ${patterns.join(' ')}; do if [ -f $path -o -b $path ]; then echo $path; fi; done`;
   const paths = (await ok(host.sh(script))).split('\n');
   const below = (dir: string): string[] => paths.filter((path) => path.startsWith(`${dir}/`));
   return [
-    ...below('/dev/xenvg').map((path) => logicalVolume(host.name, path)),
+    ...below('/dev').map((path) => logicalVolume(host.name, path)),
     ...file_dirs.flatMap((dir) => fileVolumes(host.name, dir, below(dir))),
   ];
 }
@@ -55,7 +56,8 @@ async function open(t: CleanUp, dir: string, count: number, templates: readonly 
   for (const host of hosts) {
     await ok(
       host.sh(
-        `vgcreate -s 1m xenvg ${host.disks[0]}; mkdir -p /srv/ganeti; cp -r ${dir}/os /srv/ganeti; sync`,
+        `vgcreate -s 1m xenvg ${host.disks[0]}; vgcreate -s 1m hdd ${host.disks[1]}
+        mkdir -p /srv/ganeti; cp -r ${dir}/os /srv/ganeti; sync`,
       ),
     );
     await mount(host);
@@ -92,6 +94,7 @@ async function open(t: CleanUp, dir: string, count: number, templates: readonly 
   return {
     nodes: hosts.map(({ name }) => name),
     templates,
+    pools: [{ name: 'bulk', kind: 'vg', location: 'hdd', path_part: '/dev/hdd/' }],
     sizes: [1, 1, 2],
     most_instances: 2,
     most_disks: 2,
@@ -112,7 +115,7 @@ async function open(t: CleanUp, dir: string, count: number, templates: readonly 
       await hostOf(node).powerOn();
       await mount(hostOf(node));
       // On a real host, udev does this.
-      await ok(hostOf(node).sh('vgchange -ay xenvg'));
+      await ok(hostOf(node).sh('vgchange -ay xenvg hdd'));
     },
     kill: async (node, pid) => void (await ok(hostOf(node).sh(`kill -9 ${pid}`))),
     log: (node) => hostOf(node).consoleLog(),

@@ -1,0 +1,73 @@
+/**
+ * Benchmarks the move of a disk to another storage pool, beside `qemu-img convert` between the same
+ * directories.
+ */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import process from 'node:process';
+import { packageRoot } from '../cli/lab/host.ts';
+import type { Lab } from '../cli/lab/lab.ts';
+import { changingGuest, uncache } from './backup.ts';
+import type { BenchContext, Figure } from './figure.ts';
+import { timed } from './list.ts';
+import { emitRatio, measureSeries } from './measure.ts';
+import { settled, withLab } from './skein-lab.ts';
+
+const command_limit_ms = 300_000;
+
+async function measure(context: BenchContext, lab: Lab): Promise<void> {
+  const { leader } = await settled(lab);
+  const size_mib = context.disk_mib ?? (context.quick ? 256 : 2_048);
+  const env = { PATH: process.env.PATH, SKEIN_SOCKET: leader.socket };
+  const time = async (...argv: string[]): Promise<number> => (await timed(argv, env, command_limit_ms))[0];
+  const skein = (line: string): Promise<number> =>
+    time(join(packageRoot(), 'bin', 'skein'), ...line.split(' '));
+  async function diskPath(): Promise<string> {
+    const { rows } = await leader.call('query', { resource: 'instance', fields: ['disk.paths'] });
+    return String(rows[0]!['disk.paths']);
+  }
+
+  const pools = ['one', 'two'];
+  for (const name of pools) {
+    mkdirSync(join(lab.dir, name));
+    await skein(`storage pool add ${name} --dir ${join(lab.dir, name)}`);
+  }
+  await skein(
+    `instance add -t file --disk 0:size=${size_mib},pool=one --no-nics --no-install --no-start -B memory=32m -H kvm:hardware_profile=tuned-1 web`,
+  );
+  const fill = ['if=/dev/urandom', 'bs=1M', `count=${size_mib}`, 'conv=notrunc,fsync', 'status=none'];
+  execFileSync('dd', [...fill, `of=${await diskPath()}`]);
+  writeFileSync(await diskPath(), changingGuest(size_mib), { flag: 'r+' });
+
+  for (const state of ['stopped', 'running']) {
+    if (state === 'running') await skein('instance startup web');
+    const peer = measureSeries(context, `disk-move/${state}: qemu-img convert`, 'ms');
+    const move = measureSeries(context, `disk-move/${state}: disk move`, 'ms');
+    for (let round = 0; round < context.trials; round++) {
+      context.signal.throwIfAborted();
+      const target = pools.reverse()[0]!;
+      const [source, copy] = [await diskPath(), join(lab.dir, target, 'copy')];
+      uncache(source);
+      // With this cache mode the copy is durable when the command ends, as Skein's is.
+      peer.add(await time('qemu-img', 'convert', '-U', '-t', 'writeback', '-f', 'raw', source, copy));
+      rmSync(copy);
+      uncache(source);
+      move.add(await skein(`disk move web 0 --pool ${target}`));
+    }
+    const ratio = peer.emit() / move.emit('the whole command, which also deletes the source');
+    emitRatio(context, `disk-move/${state}: speed ÷ qemu-img`, ratio, { kind: 'at-least', value: 0.8 });
+  }
+}
+
+export const disk_move: Figure = {
+  name: 'disk-move',
+  summary: 'the move of a disk with 2 GiB of data to another storage pool, beside qemu-img convert',
+  root: false,
+  needs: [
+    ['qemu-img', 'qemu-utils'],
+    ['qemu-system-x86_64', 'qemu-system-x86'],
+  ],
+  usual_trials: 3,
+  run: (context) => withLab((lab) => measure(context, lab), 'kvm', undefined, 1),
+};
