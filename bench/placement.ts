@@ -18,6 +18,7 @@ import { allocationTimes, questionTimes } from './placement/allocation.ts';
 import { allocatorMessage } from './placement/allocator-message.ts';
 import { generateCluster } from './placement/generate.ts';
 import { type MeasuredRun, measuredRun } from './placement/measured-run.ts';
+import { withPools } from './placement/with-pools.ts';
 
 const rss_goal: Goal = { kind: 'below', value: 150 };
 const peer_hail = '/usr/lib/ganeti/iallocators/hail';
@@ -168,6 +169,15 @@ function measureHail(context: BenchContext, folder: string): void {
   });
   for (const time_ms of questionTimes(live, 5, 50, Math.max(20, context.trials))) question.add(time_ms);
   question.emit('CPU, warm, every fifth instance has a hard rule');
+  const trials = Math.max(20, context.trials);
+  for (const [name, times] of [
+    ['allocation in the engine, 200x4000 with pools', allocationTimes(withPools(cluster), 50, trials)],
+    ['a question to a live 200x4000 with rules and pools', questionTimes(withPools(live), 5, 50, trials)],
+  ] as const) {
+    const series = measureSeries(context, `placement/${name}`, 'ms', { kind: 'below', value: 10 });
+    for (const time_ms of times) series.add(time_ms);
+    series.emit('CPU, warm, every third instance uses two pools');
+  }
   if (pair.peer_s === null || nothing.peer_s === null) return;
   const ratio = ((pair.peer_s - nothing.peer_s) * 1000) / engine_ms;
   emitRatio(context, 'placement/allocation in the engine, ratio', ratio, { kind: 'at-least', value: 10 });

@@ -95,6 +95,12 @@ export function poolOfDisk(cluster: Cluster, disk: PooledDisk, group?: Group): P
   return pools.find((pool) => isSamePlace(pool, place)) ?? { ...place, name, origin: 'implied', nodes: null };
 }
 
+/** Whether the node has the pools of all these disks. */
+export function hasPoolsOf(cluster: Cluster, node_uuid: string, disks: readonly PooledDisk[]): boolean {
+  if (!cluster.storage_pools?.some((pool) => !isOnNode(pool, node_uuid))) return true;
+  return disks.every((disk) => isOnNode(poolOfDisk(cluster, disk) ?? { nodes: null }, node_uuid));
+}
+
 /** Like {@link poolOfDisk}, for a disk or a volume of a snapshot on this node. */
 export function poolOnNode(
   state: Pick<TableReader, 'get'>,

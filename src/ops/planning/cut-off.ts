@@ -8,6 +8,7 @@ import type { GuestNetworkFaults } from '../host-problems.ts';
 import type { LiveNode } from '../types.ts';
 import { blocksGuest } from './guest-problems.ts';
 import { obstacleFinder, unmetRequirements } from './obstacles.ts';
+import { whyNoNamedPool } from './pool-claims.ts';
 
 type Reports = (node_uuid: string) => LiveNode | undefined;
 
@@ -111,6 +112,9 @@ export function noRefugeFinder(
     const link =
       unreached && linksOn(state, instance, node).find(({ bridge }) => unreached.includes(bridge ?? ''));
     if (link) return `bridge "${link.link}" has never reached the other nodes`;
+    const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+    const no_pool = whyNoNamedPool(state, live, node.uuid, disks);
+    if (no_pool) return `it ${no_pool}`;
     return findObstacles(instance)?.[node.uuid]?.reason ?? cutOffOn(state, instance, node, report)?.reason;
   }
   return (instance) =>

@@ -102,3 +102,8 @@ export function knownPoolsOn(
   const group = state.get('groups', state.get('nodes', node_uuid)?.group ?? '');
   return knownPools(clusterOf(state), group, node_uuid, live);
 }
+
+/** Returns the names of the pools that a node reports as working. */
+export function workingPools(live: LiveNode | undefined): readonly string[] {
+  return Object.entries(live?.pools ?? {}).flatMap(([name, { disk_problem }]) => (disk_problem ? [] : name));
+}

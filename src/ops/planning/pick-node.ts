@@ -505,7 +505,8 @@ export async function admitOnReplica(
   const { uuid } = node;
   await needHeard(ctx, node);
   const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
-  needNamedPools(ctx, uuid, disks);
+  // A guest that is down anyway is not refused because of a report, which may be outdated. The node is asked.
+  if (!isLost(needNode(state, instance.owner.node))) needNamedPools(ctx, uuid, disks);
   const row = runningRow(ctx, instance, disks);
   const answer = await ports.placement.choose(
     { type: 'admit', instance: row, node: uuid, ...warningOnly(ctx, instance) },

@@ -7,7 +7,7 @@ import { usesNodeSpace } from '../../config/disk-templates.ts';
 import type { Disk, Instance } from '../../config/model.ts';
 import type { PoolNeed } from '../../placement/model/cluster.ts';
 import type { RunContext } from '../engine/op-context.ts';
-import { needNode } from '../opcodes/common/lookup.ts';
+import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
 import type { Choice, NewChoice, PoolClaim, SizedDisk } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
 import { noCapacity } from './no-capacity.ts';
@@ -146,8 +146,8 @@ export function claimPoolSpace(
 }
 
 /**
- * Like {@link claimPoolSpace}, but only a named pool refuses. Released commands leave other storage to the
- * node, which accepts a sparse file that is larger than the free space.
+ * Like {@link claimPoolSpace}, but only a named pool refuses. Other storage is left to the node, which checks
+ * it when it creates the disks, so that nothing is refused that releases up to 0.2.0 accepted.
  */
 export function claimNamedPoolSpace(
   ctx: RunContext,
@@ -164,6 +164,7 @@ export function whyNoNamedPool(
   node: string,
   disks: readonly TypedDisk[],
 ): string | null {
+  if (!clusterOf(state).storage_pools?.length) return null;
   const needs = disks.flatMap((disk) => poolNeedsOn(state, disk.dev_type, [{ ...disk, size: 0 }], node));
   return whyNoSpace({ state, live, claims: [], isChecked: ({ is_named }) => is_named }, node, needs);
 }

@@ -1,9 +1,9 @@
 /** Adds up what disks need in each storage pool. */
 import type { StateView } from '../../config/api.ts';
 import { poolOf } from '../../config/disk-templates.ts';
-import type { Cluster, Disk, NodeGroup } from '../../config/model.ts';
+import type { Cluster, NodeGroup } from '../../config/model.ts';
 import { fillDiskParams } from '../../config/params.ts';
-import { type PooledDisk, paramsInPool, poolOfDisk } from '../../config/storage/pools.ts';
+import { type PooledDisk, poolOfDisk } from '../../config/storage/pools.ts';
 import type { PoolNeed } from '../../placement/model/cluster.ts';
 import { clusterOf } from '../opcodes/common/lookup.ts';
 import type { SizedDisk } from '../placement-types.ts';
@@ -18,24 +18,6 @@ export function poolNameOf(cluster: Cluster, disk: PooledDisk, group: Group): st
   return `${disk.dev_type}.${{ ...fillDiskParams(cluster, group, disk.dev_type), ...disk.params }[parameter]}`;
 }
 
-/** A requested disk that chooses neither files nor logical volumes is stored like the first one that does. */
-export function pooledDisks(
-  cluster: Cluster,
-  dev_type: string,
-  disks: readonly SizedDisk[],
-): readonly (PooledDisk & Pick<Disk, 'size'>)[] {
-  const [storage] = disks.flatMap(({ logical_id, params = {} }) => {
-    if (logical_id !== undefined) return [];
-    const pool = params['pool'] === undefined ? undefined : poolOfDisk(cluster, { dev_type, params });
-    return (pool ? paramsInPool(pool, dev_type) : params)['storage'] ?? [];
-  });
-  return disks.map((disk) => ({
-    ...disk,
-    dev_type,
-    ...(storage && { params: { storage, ...disk.params } }),
-  }));
-}
-
 /** @param groups The groups in which the disks may be. Their disk parameters can select different pools. */
 export function poolNeeds(
   cluster: Cluster,
@@ -44,7 +26,10 @@ export function poolNeeds(
   groups: readonly Group[],
 ): readonly PoolNeed[] {
   const needs = new Map<string, PoolNeed>();
-  for (const disk of pooledDisks(cluster, template, disks)) {
+  // A requested disk that chooses neither files nor logical volumes is stored like one that does.
+  const storage = disks.find(({ params }) => params?.['storage'] && !params['pool'])?.params?.['storage'];
+  for (const given of disks) {
+    const disk = { ...given, dev_type: template, ...(storage && { params: { storage, ...given.params } }) };
     const names = groups.flatMap((group) => poolNameOf(cluster, disk, group) ?? []);
     if (names.length === 0) continue;
     const differs = names.some((name) => name !== names[0]);

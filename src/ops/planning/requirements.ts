@@ -15,6 +15,7 @@ import { type Kept, keep } from '../../config/memoize.ts';
 import type { Instance, NodeGroup, Params } from '../../config/model.ts';
 import { ratesIn } from '../../config/networks/nic-rates.ts';
 import { fillHvParams } from '../../config/params.ts';
+import { poolOfDisk } from '../../config/storage/pools.ts';
 import { communication_link } from '../../drivers/network/types.ts';
 import { argsHash } from '../engine/args-hash.ts';
 
@@ -37,7 +38,8 @@ export type Requirement = {
    */
   | { readonly type: 'probed' }
   | { readonly type: 'storage'; readonly template: string }
-  | { readonly type: 'disk'; readonly template: string; readonly disk: string }
+  /** `storage` is the key of the requirement for the storage that holds the disk. */
+  | { readonly type: 'disk'; readonly template: string; readonly disk: string; readonly storage: string }
 );
 
 export const run_directory_key = 'run-directory';
@@ -45,7 +47,20 @@ export const hypervisorKey = (name: string): string => `hypervisor/${name}`;
 export const forwardingKey = (family: 4 | 6): string => `forwarding/${family}`;
 export const networkKey = (uuid: string): string => `network/${uuid}`;
 export const uplinkKey = (bridge: string): string => `uplink/${bridge}`;
-export const storageKey = (template: string): string => `storage/${template}`;
+
+/**
+ * Returns the key of each disk's storage. A named pool has its own, so its failure affects no other guests.
+ */
+export function storageKeys(state: StateView, { disk_template, disks }: Instance): readonly string[] {
+  const key = `storage/${disk_template}`;
+  if (disks.length === 0) return hasDisks(disk_template) ? [key] : [];
+  const cluster = state.get('cluster', cluster_key)!;
+  return disks.map((uuid) => {
+    const disk = cluster.storage_pools && state.get('disks', uuid);
+    const pool = disk && poolOfDisk(cluster, disk);
+    return pool?.origin === 'named' ? `${key}/${pool.name}` : key;
+  });
+}
 
 const program = (name: string): Requirement => ({ type: 'program', key: `program/${name}`, program: name });
 
@@ -81,6 +96,7 @@ function list(state: StateView, instance: Instance, group: NodeGroup | null): re
   const hvparams = fillHvParams(state.get('cluster', cluster_key)!, instance);
   // Defaults may differ between releases, so the key is derived only from the instance's own settings.
   const hash = argsHash(hypervisor, instance.os, instance.hvparams).slice(0, 16);
+  const storages = storageKeys(state, instance);
   return [
     { type: 'probed', key: run_directory_key },
     { type: 'hypervisor', key: hypervisorKey(hypervisor), hypervisor },
@@ -90,8 +106,16 @@ function list(state: StateView, instance: Instance, group: NodeGroup | null): re
     ...nics.flatMap(({ network }): Requirement[] =>
       network === null ? [] : [{ type: 'probed', key: networkKey(network), is_for_traffic: true }],
     ),
-    ...(hasDisks(template) ? [{ type: 'storage', key: storageKey(template), template } as const] : []),
-    ...disks.map((disk): Requirement => ({ type: 'disk', key: `disk/${disk}`, template, disk })),
+    ...[...new Set(storages)].map((key): Requirement => ({ type: 'storage', key, template })),
+    ...disks.map(
+      (disk, at): Requirement => ({
+        type: 'disk',
+        key: `disk/${disk}`,
+        template,
+        disk,
+        storage: storages[at]!,
+      }),
+    ),
   ];
 }
 

@@ -28,6 +28,7 @@ import {
   type PoolNeed,
   type Spec,
 } from '../model/cluster.ts';
+import { nodePool } from '../model/pool-spaces.ts';
 import { demandOf, mark, type Table, undoTo } from '../model/table.ts';
 import { isRedundant, openRedundancy } from '../redundancy/redundancy.ts';
 import { moveOutNewest, residentOf } from '../redundancy/residents.ts';
@@ -97,6 +98,9 @@ export function shrink(size: InstanceSize, failure: PlacementFailure): InstanceS
   return less < step[key] ? null : { ...size, [key]: less };
 }
 
+/** Trying all pairs for thousands of instances takes too long, so only hspace's results require it. */
+const most_secondaries = 16;
+
 /**
  * Returns all online nodes of the usable groups as candidates. If the template needs a secondary, it pairs
  * nodes of the same group.
@@ -106,16 +110,21 @@ export function capacityCandidates(
   template: DiskTemplate,
   mayUse: (group: number) => boolean,
   has_secondary = hasSecondaryInHtools(template),
+  pool?: CapacityPool,
 ): Candidates {
   const { nodes } = table.cluster;
   const online = nodes.flatMap(({ group }, node) =>
-    table.offline[node] === 0 && mayUse(group) ? [node] : [],
+    table.offline[node] === 0 && mayUse(group) && !(pool && nodePool(table.cluster, node, pool)?.unusable)
+      ? [node]
+      : [],
   );
   if (!has_secondary) return { primaries: online, secondariesOf: null };
   const secondaries = new Map(
     online.map((node) => {
       const mates = online.filter((other) => nodes[other]!.group === nodes[node]!.group);
-      return [node, othersOf(mates)(node)];
+      if (hasSecondaryInHtools(template)) return [node, othersOf(mates)(node)];
+      const at = mates.indexOf(node);
+      return [node, [...mates.slice(at + 1), ...mates.slice(0, at)].slice(0, most_secondaries)];
     }),
   );
   const secondariesOf = (node: number): readonly number[] => secondaries.get(node) ?? [];
@@ -284,9 +293,27 @@ export function fillTiered(
   for (const size of sizes) {
     if (options.limit !== null && options.limit <= placed.length) break;
     const limit = options.limit === null ? null : options.limit - placed.length;
-    failures = fillFrom(placing, size, options, limit, placed);
+    failures = fillFrom(placing, firstSize(placing.table, size, options), options, limit, placed);
   }
   return { placed, failures };
+}
+
+/**
+ * Skips the sizes that no node could hold, of which a generous policy has millions. hspace tries them all.
+ */
+function firstSize(table: Table, size: InstanceSize, { pool, candidates }: CapacityOptions): InstanceSize {
+  if (pool === undefined) return size;
+  const atMost = (key: keyof InstanceSize, limitOn: (node: number) => number): number => {
+    const excess = size[key] - Math.max(step[key], ...candidates.primaries.map(limitOn));
+    return size[key] - Math.max(0, Math.ceil(excess / step[key])) * step[key];
+  };
+  const freeOn = (node: number) => nodePool(table.cluster, node, pool)?.free_mib ?? pool.shared_free_mib;
+  return {
+    ...size,
+    memory_mib: atMost('memory_mib', (node) => table.usable_memory[node]!),
+    disk_mib: atMost('disk_mib', (node) => freeOn(node) ?? size.disk_mib),
+    vcpus: atMost('vcpus', (node) => table.vcpu_ratio[node]! * table.total_cpus[node]!),
+  };
 }
 
 function fillFrom(
@@ -309,6 +336,8 @@ function fillFrom(
       levels = [];
       tried = new Map();
     }
+    if (levels.length === 0 && isHopeless(placing, options, size, Object.values(shrunk_for), tried))
+      return failures;
     const full = limit !== null && limit <= placed.length;
     const by_frequency = mostFrequentFirst(failures);
     limit = limit === null ? null : limit - placed.length;
@@ -346,6 +375,8 @@ function largeStep(
   tried: Map<string, Allocation>,
 ): InstanceSize | null {
   for (const failure of by_frequency) {
+    const key = shrunk_for[failure];
+    if (key && isHopeless(placing, options, size, [key], tried)) continue;
     for (let less: InstanceSize | null = size; less !== null; less = shrink(less, failure)) {
       const allocation = tryOnce(placing, less, options, tried);
       if (allocation.solution !== null) return less;
@@ -353,6 +384,29 @@ function largeStep(
     }
   }
   return null;
+}
+
+/**
+ * Returns whether nothing fits even with these resources reduced as far as the policy allows. This saves
+ * millions of trials when a pool is full. It does not apply to hspace, which has no pool and reports the
+ * failures of those trials.
+ */
+function isHopeless(
+  placing: Placing,
+  options: CapacityOptions,
+  size: InstanceSize,
+  resources: readonly (keyof InstanceSize)[],
+  tried: Map<string, Allocation>,
+): boolean {
+  if (options.pool === undefined) return false;
+  return placing.table.cluster.policy.minmax.every(({ min }) => {
+    const least = { ...size };
+    for (const key of resources) {
+      const spare = Math.max(0, size[key] - Math.max(step[key], sizeOf(min)[key]));
+      least[key] -= spare - (spare % step[key]);
+    }
+    return tryOnce(placing, least, options, tried).solution === null;
+  });
 }
 
 function tryOnce(

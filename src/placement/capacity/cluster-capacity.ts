@@ -99,7 +99,7 @@ export function measureCapacity(table: Table, request: CapacityRequest): Cluster
     template,
     spindle_use: request.spindle_use ?? policy.std.spindle_use,
     pool: request.pool,
-    candidates: capacityCandidates(table, template, mayUse, request.has_secondary),
+    candidates: capacityCandidates(table, template, mayUse, request.has_secondary, request.pool),
     limit: request.limit ?? null,
     force: false,
     capacity_checks: request.capacity_checks !== false,
@@ -108,7 +108,10 @@ export function measureCapacity(table: Table, request: CapacityRequest): Cluster
   const any_left = cluster.groups.some((_, group) => mayUse(group));
   const stopped = !accepted && !(independent && any_left) && bad_nodes.length > 0;
   if (!stopped && options.candidates.primaries.length === 0) {
-    const problem = hasSecondaryInHtools(template) ? 'Not enough online nodes' : 'No online nodes';
+    const problem =
+      (request.has_secondary ?? hasSecondaryInHtools(template))
+        ? 'Not enough online nodes'
+        : 'No online nodes';
     return `failure during allocation: ${problem}`;
   }
   const measure = (size: InstanceSize, fill: (placing: ReturnType<typeof openPlacing>) => CapacityRun) => {

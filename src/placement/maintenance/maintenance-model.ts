@@ -6,6 +6,7 @@
 
 import { failureName } from '../model/cluster.ts';
 import { whyNoStart } from '../model/obstacles.ts';
+import { whyNoPool } from '../model/pool-shortage.ts';
 import { clusterScore, currentScore, enter, leave, openScore, type RunningScore } from '../model/score.ts';
 import {
   addPrimary,
@@ -134,7 +135,7 @@ export function swapRefusal(model: MaintenanceModel, instance: number, live: boo
   takeOut(table, instance);
   const failure = primaryFailure(table, secondary, demand, true);
   undoTo(table, before);
-  if (failure !== FITS) return refused(table, secondary, failure);
+  if (failure !== FITS) return startRefusal(table, instance, secondary) ?? refused(table, secondary, failure);
   return startRefusal(table, instance, secondary) ?? ruleRefusal(model, instance, secondary, primary);
 }
 
@@ -146,12 +147,13 @@ export function moveRefusal(model: MaintenanceModel, instance: number, node: num
   const { table } = model;
   if (live && !mayMigrate(table, table.primary[instance]!, node)) return refused(table, node, NO_MIGRATION);
   const failure = primaryFailure(table, node, table.demands[instance]!, true);
-  if (failure !== FITS) return refused(table, node, failure);
+  if (failure !== FITS) return startRefusal(table, instance, node) ?? refused(table, node, failure);
   return startRefusal(table, instance, node) ?? ruleRefusal(model, instance, node, -1);
 }
 
 function startRefusal(table: Table, instance: number, node: number): Refusal {
-  const reason = whyNoStart(table.cluster, instance, node);
+  const reason =
+    whyNoPool(table, node, table.demands[instance]!) ?? whyNoStart(table.cluster, instance, node);
   return reason && `${nameOf(table, node)} ${reason}`;
 }
 

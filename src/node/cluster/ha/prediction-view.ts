@@ -1,6 +1,7 @@
 /** Collects what this node currently knows into the input for predicting the effects of node failures. */
 import type { StateView } from '../../../config/api.ts';
 import { cutsAgents } from '../../../ops/host-problems.ts';
+import { workingPools } from '../../../ops/planning/node-pools.ts';
 import { unmetRequirements } from '../../../ops/planning/obstacles.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { PredictionView } from './outlook.ts';
@@ -12,6 +13,7 @@ export function reportedObstacles(state: StateView, live: PredictionView['live']
     ...[...live].flatMap(([node, { probes }]) =>
       (probes?.problems ?? []).filter(cutsAgents).map(({ id }) => `${node} ${id}`),
     ),
+    ...[...live].flatMap(([node, report]) => workingPools(report).map((name) => `${node} ${name}`)),
   ].join();
 }
 

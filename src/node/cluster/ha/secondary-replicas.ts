@@ -14,6 +14,7 @@ import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { autorepairPolicy, permitsFixStorage } from '../../../config/ha/protected.ts';
 import { instancePriority } from '../../../config/ha/start-order.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../../config/model.ts';
+import { hasPoolsOf } from '../../../config/storage/pools.ts';
 import { lastingProblem } from '../../../ops/opcodes/disk/disk-problems.ts';
 import { evidenceFor, isHealthy, silentMs } from './evidence.ts';
 import { isReportedDown, retryDelayMs } from './repair/attempts.ts';
@@ -150,12 +151,14 @@ function mayBegin(
       [...mirror.nodes, ...(mirror.stale ?? [])].filter((node) => !isReusable({ dev_type, mirror }, node)),
     ),
   );
+  const disks = instance.disks.flatMap((uuid) => diskOf(uuid) ?? []);
   return world.nodes.some(
     (node) =>
       node.group === owner.group &&
       !taken.has(node.uuid) &&
       !node.drained &&
       node.health === 'member' &&
-      isHealthy(world, node),
+      isHealthy(world, node) &&
+      hasPoolsOf(world.cluster, node.uuid, disks),
   );
 }

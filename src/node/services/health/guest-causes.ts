@@ -3,7 +3,7 @@ import { usesNodeSpace } from '../../../config/disk-templates.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
 import { blocksGuest } from '../../../ops/planning/guest-problems.ts';
-import { storageKey } from '../../../ops/planning/requirements.ts';
+import { storageKeys } from '../../../ops/planning/requirements.ts';
 import { type Facts, reportOf } from './facts.ts';
 import { absenceId, pastFailureId } from './node-problems.ts';
 import { fullPoolId, poolsOf } from './pools.ts';
@@ -78,7 +78,7 @@ export function replicaCauses(facts: Facts, behind: Node, instance: Instance): r
   return [
     absenceId(behind),
     `storage-failing/${behind.name}`,
-    ...idsOn(behind, ({ unmet }) => unmet?.key === storageKey(instance.disk_template)),
+    ...idsOn(behind, ({ unmet }) => storageKeys(facts.state, instance).includes(unmet?.key ?? '')),
     ...idsOn(owner, ({ id, peer }) => peer === behind.uuid && /^(mirror|drbd-range)-port\//.test(id)),
     'path-failing/secondary-network',
   ];

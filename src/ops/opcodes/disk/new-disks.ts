@@ -15,9 +15,10 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { needLikeSectors } from '../../planning/sector-sizes.ts';
 import { OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
-import { type InstanceFacts, needNode } from '../common/lookup.ts';
+import { clusterOf, type InstanceFacts, needNode } from '../common/lookup.ts';
 import { type DiskRequest, planDisks } from '../instance/instance-spec.ts';
 import { namedPoolOf, namesPlace, paramsOfCopy, withoutPlace } from './copied-pool.ts';
+import { keptPoolParam } from './disk-storage.ts';
 import { carriedParams } from './own-params.ts';
 import { diskHomeOf } from './sub-directory.ts';
 
@@ -46,7 +47,11 @@ export function requestsLike(
     mode: disk.mode,
     name: disk.name,
     ...(disk.role && { role: disk.role }),
-    params: { ...carriedFrom(disk), ...params },
+    params: {
+      ...carriedFrom(disk),
+      ...keptPoolParam(clusterOf(state), disk, disks[0]!, template),
+      ...params,
+    },
   }));
 }
 

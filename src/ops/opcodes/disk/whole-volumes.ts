@@ -28,7 +28,7 @@ export async function fitNewDisks<D extends Planned>(
   instance: string,
   disks: readonly D[],
 ): Promise<readonly D[]> {
-  if (disks[0] === undefined || !hasWholeExtents(disks[0].dev_type, disks[0])) return disks;
+  if (!disks.some((disk) => hasWholeExtents(disk.dev_type, disk))) return disks;
   const placed = disks.map((disk, index) => ({
     template: disk.dev_type,
     spec: volumeSpec(disk, instance, index),

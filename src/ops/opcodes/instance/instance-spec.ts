@@ -258,16 +258,17 @@ export function planDisks(
   const pools = given.map((params) => requestedPool(state, template, params));
   for (const pool of pools) if (pool) needPoolOnNodes(state, pool, nodes ?? [primary_node]);
   const own = given.map((params, at) => (pools[at] ? paramsInPool(pools[at], template, params) : params));
-  const volumes = chooseVolumes(cluster, template, inherited, own, instance.first);
-  const location = poolLocation(cluster, volumes);
-  const field = poolOf(volumes)?.setting;
-  if (field !== undefined && location === '' && pools.includes(undefined)) {
-    throw wrongInput(
-      `the cluster has no ${field}; set it: skein cluster modify --${field.replaceAll('_', '-')} DIR`,
-    );
-  }
-  const home = { location, sub_directory: instance.sub_directory, instance_name: instance.name };
+  const chosen = chooseVolumes(cluster, template, inherited, own, pools, instance.first);
   return requests.map((request, index) => {
+    const volumes = chosen[index]!;
+    const location = poolLocation(cluster, volumes);
+    const field = poolOf(volumes)?.setting;
+    if (field !== undefined && location === '' && pools[index] === undefined) {
+      throw wrongInput(
+        `the cluster has no ${field}; set it: skein cluster modify --${field.replaceAll('_', '-')} DIR`,
+      );
+    }
+    const home = { location, sub_directory: instance.sub_directory, instance_name: instance.name };
     const { adopt, serial = '' } = request;
     const id = serial + uuid().slice(serial.length);
     if (adopt === undefined && templateOf(template).adoption === 'only')

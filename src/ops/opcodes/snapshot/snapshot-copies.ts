@@ -8,8 +8,10 @@ import type { Command } from '../../../config/commands.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { CopyStatus } from '../../../config/snapshots/snapshot-schemas.ts';
 import { nodesWith, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
+import { poolOnNode } from '../../../config/storage/pools.ts';
 import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { knownPoolsOn } from '../../planning/node-pools.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts } from '../common/lookup.ts';
 import { neverCopied } from '../disk/secondary-replica.ts';
@@ -38,7 +40,16 @@ export function secondaryFault(ctx: RunContext, uuid: string, node: string): str
   });
   if (owner === undefined || behind.length === 0 || neverCopied(ctx, uuid)) return null;
   const reports = ports.live(owner.node)?.mirrors?.filter(({ disk }) => behind.includes(disk)) ?? [];
-  return reports.find(({ problem }) => problem)?.problem ?? ports.live(node)?.storage_problems?.[0] ?? null;
+  return reports.find(({ problem }) => problem)?.problem ?? storageFault(ctx, node, disks);
+}
+
+/** A node with several pools may have a problem with one that these disks do not use. */
+function storageFault({ state, ports }: RunContext, node: string, disks: readonly string[]): string | null {
+  const live = ports.live(node);
+  if (live?.pools === undefined) return live?.storage_problems?.[0] ?? null;
+  const known = knownPoolsOn(state, node, live);
+  const pools = disks.flatMap((uuid) => poolOnNode(state, state.get('disks', uuid)!, node) ?? []);
+  return pools.map(({ name }) => known.get(name)?.report?.disk_problem).find(Boolean) ?? null;
 }
 
 /**

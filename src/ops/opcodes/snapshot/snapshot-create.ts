@@ -9,6 +9,7 @@ import { checkSnapshotName, planSnapshotVolume, snapshotsOf } from '../../../con
 import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
+import { needNamedPools } from '../../planning/pool-claims.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -74,6 +75,7 @@ function planSnapshot(ctx: RunContext, facts: InstanceFacts, request: SnapshotRe
   needReadableDisks(ctx, facts);
   const disks = facts.disks.map(({ spec }) => state.get('disks', spec.uuid)!);
   const taken = snapshotsOf(state, facts.uuid).map((each) => each.name);
+  needNamedPools(ctx, facts.owner.node, disks);
   return {
     uuid: ctx.draw.uuid(),
     name: request.name ?? defaultSnapshotName(ctx.wall(), taken),

@@ -7,6 +7,7 @@ import { byUuid } from '../../../../config/by-uuid.ts';
 import { faultOn } from '../../../../config/disks/generations.ts';
 import type { Disk, Instance, Job } from '../../../../config/model.ts';
 import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
+import { workingPools } from '../../../../ops/planning/node-pools.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { backoffDelay } from '../../../../runtime/backoff.ts';
 import { evidenceFor, isHealthy } from '../evidence.ts';
@@ -187,7 +188,7 @@ export const nodeStatesKey = ({ nodes, live }: Pick<HaView, 'nodes' | 'live'>): 
   nodes
     .map(({ uuid, boot, health, offline, drained, returns }) => {
       const unmet = live.get(uuid)?.probes?.problems.flatMap(({ unmet }) => unmet?.key ?? []) ?? [];
-      return [boot, health, offline, drained, returns, ...unmet].join();
+      return [boot, health, offline, drained, returns, ...unmet, ...workingPools(live.get(uuid))].join();
     })
     .join(' ');
 

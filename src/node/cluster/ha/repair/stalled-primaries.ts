@@ -3,7 +3,6 @@
  * (docs/internals/hung-primary.md).
  */
 import { byUuid } from '../../../../config/by-uuid.ts';
-import { volumeTemplate } from '../../../../config/disk-templates.ts';
 import { waitsForHost } from '../../../../config/ha/planned-shutdown.ts';
 import {
   autorepairPolicy,
@@ -13,8 +12,10 @@ import {
 } from '../../../../config/ha/protected.ts';
 import type { Disk, Instance, Node } from '../../../../config/model.ts';
 import { fillBeParams } from '../../../../config/params.ts';
+import { poolOfDisk } from '../../../../config/storage/pools.ts';
 import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
 import { canMigrate } from '../../../../ops/planning/can-migrate.ts';
+import { knownPools } from '../../../../ops/planning/node-pools.ts';
 import { isHealthy } from '../evidence.ts';
 import type { HaAction } from '../ha-types.ts';
 import type { HaWorld } from '../world.ts';
@@ -45,7 +46,8 @@ export function leaveStalledPrimary(
   // A restart would lose the writes that the paused guest holds.
   const is_live =
     canMigrate(world.cluster, instance) && !fillBeParams(world.cluster, instance).always_failover;
-  if (!is_live || !permitsMigration(policy) || !hasFreeSpace(world, disks, owner, target)) return null;
+  if (!is_live || !permitsMigration(policy) || !hasFreeSpace(world, instance, disks, owner, target))
+    return null;
   return {
     ...action,
     live: true,
@@ -53,13 +55,35 @@ export function leaveStalledPrimary(
   };
 }
 
-function hasFreeSpace({ live }: HaWorld, disks: readonly Disk[], owner: Node, target: Node): boolean {
-  // A logical volume runs out of space only in a thin pool.
-  const is_thin = disks.some(({ dev_type, logical_id }) => volumeTemplate(dev_type, logical_id) !== dev_type);
-  const freeOn = ({ uuid }: Node): number =>
-    (is_thin ? live.get(uuid)?.volume_group?.thin_pool : live.get(uuid))?.free_disk_mib ?? 0;
+function hasFreeSpace(
+  world: HaWorld,
+  instance: Instance,
+  disks: readonly Disk[],
+  owner: Node,
+  target: Node,
+): boolean {
+  const full =
+    world.live.get(owner.uuid)?.guests.find(({ uuid }) => uuid === instance.uuid)?.full_disks ?? [];
   const size_mib = disks.reduce((sum, { size }) => sum + size, 0);
-  // Storage can refuse writes although it reports free space. Requiring more space on the target keeps the
-  // guest from moving back and forth in that case.
-  return freeOn(target) >= Math.min(size_mib, min_free_mib) && freeOn(target) > freeOn(owner);
+  return disks.every((disk, index) => {
+    const free_mib = freeFor(world, disk, target);
+    if (!full.includes(index)) return free_mib === undefined || free_mib > 0;
+    // Storage can refuse writes although it reports free space. Requiring more space on the target keeps the
+    // guest from moving back and forth in that case.
+    return (
+      free_mib !== undefined &&
+      free_mib >= Math.min(size_mib, min_free_mib) &&
+      free_mib > (freeFor(world, disk, owner) ?? 0)
+    );
+  });
+}
+
+/** Returns the space that writes to the disk can still take on the node, if they take any and it is known. */
+function freeFor({ cluster, groups, live }: HaWorld, disk: Disk, node: Node): number | undefined {
+  const [group, report] = [byUuid(groups, node.group), live.get(node.uuid)];
+  const pool = poolOfDisk(cluster, disk, group);
+  // A logical volume runs out of space only in a thin pool, which one in the cluster's group may inherit.
+  if (pool?.kind === 'vg')
+    return pool.origin === 'named' ? undefined : report?.volume_group?.thin_pool?.free_disk_mib;
+  return pool && knownPools(cluster, group, node.uuid, report).get(pool.name)?.report?.free_disk_mib;
 }

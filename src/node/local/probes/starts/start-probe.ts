@@ -6,7 +6,7 @@
 import { isShared, runsOnAnyNode, templateOf, volumeTemplate } from '../../../../config/disk-templates.ts';
 import { DriverError } from '../../../../drivers/types.ts';
 import { type HostProblem, start_checks } from '../../../../ops/host-problems.ts';
-import { hypervisorKey, type Requirement, storageKey } from '../../../../ops/planning/requirements.ts';
+import { hypervisorKey, type Requirement } from '../../../../ops/planning/requirements.ts';
 import { named } from '../../../../text/names.ts';
 import type { ProbeFactory, ProbeWorld } from '../probe.ts';
 import { type BridgeSurvey, createBridgeSurvey, scriptProblems } from './bridges.ts';
@@ -33,7 +33,7 @@ const files_per_run = 25;
 const disks_for_verdict = 3;
 
 /**
- * Returns the disks of one template to check in this run: some that were missing, and those whose last check
+ * Returns the disks of one storage to check in this run: some that were missing, and those whose last check
  * is oldest.
  */
 function dueDisks(
@@ -143,8 +143,8 @@ export const startProbe: ProbeFactory = (world) => {
     const isDue = (one: Wanted, at: number): boolean =>
       is_requested || at < (turns[one.requirement.type] ?? Infinity) || isNew(one) || errorOf(one) !== null;
     for (const group of Object.values(others)) await check(group.filter(isDue));
-    const storageFor = ({ instances }: Wanted): Wanted =>
-      wanted.get(storageKey(instances[0]!.disk_template))!;
+    const storageFor = (one: Wanted): Wanted =>
+      one.requirement.type === 'disk' ? wanted.get(one.requirement.storage)! : one;
     for (const [storage, its_disks] of Map.groupBy(disks, storageFor)) await checkDisks(storage, its_disks);
     const hasWiderCause = (one: Wanted): boolean =>
       one.requirement.type === 'parameters'

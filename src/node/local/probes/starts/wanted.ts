@@ -5,8 +5,10 @@
 
 import type { StateView } from '../../../../config/api.ts';
 import { runsOnAnyNode } from '../../../../config/disk-templates.ts';
+import { cluster_key } from '../../../../config/keys.ts';
 import { type Kept, keep } from '../../../../config/memoize.ts';
 import type { Instance, Node } from '../../../../config/model.ts';
+import { hasPoolsOf } from '../../../../config/storage/pools.ts';
 import { type Requirement, requirementsOf } from '../../../../ops/planning/requirements.ts';
 
 export interface Wanted {
@@ -18,7 +20,11 @@ function mayStartOn(state: StateView, instance: Instance, node: Node): boolean {
   const { admin_state, forthcoming, owner, guarded, disk_template, disks } = instance;
   if (admin_state !== 'up' || forthcoming) return false;
   if (owner.node === node.uuid) return true;
-  if (runsOnAnyNode(disk_template)) return guarded && state.get('nodes', owner.node)?.group === node.group;
+  if (runsOnAnyNode(disk_template)) {
+    if (!guarded || state.get('nodes', owner.node)?.group !== node.group) return false;
+    const stored = disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+    return hasPoolsOf(state.get('cluster', cluster_key)!, node.uuid, stored);
+  }
   return disks.every((uuid) => state.get('disks', uuid)?.mirror?.in_sync.includes(node.uuid));
 }
 
