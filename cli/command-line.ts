@@ -148,7 +148,7 @@ export const groups: readonly Group[] = [
   },
   {
     name: 'storage',
-    summary: 'show storage pools and external storage providers',
+    summary: 'manage storage pools, and show external storage providers',
     load: async () => (await import('./commands/storage/storage.ts')).register,
   },
   {

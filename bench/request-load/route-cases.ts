@@ -259,6 +259,12 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'GET /skein/v1/backup-targets/{name}/check': vault(),
   'POST /skein/v1/backup-targets/{name}/take-over': vault(),
   'DELETE /skein/v1/backup-targets/{name}': absent(),
+  'POST /skein/v1/storage-pools': plain({
+    body: { dry_run: true, name: 'fast', kind: 'dir', location: '/srv/fast' },
+  }),
+  'PUT /skein/v1/storage-pools/{name}': absent({ body: { nodes: null } }),
+  'POST /skein/v1/storage-pools/{name}/mark': absent({ body: { node: 'n1' } }),
+  'DELETE /skein/v1/storage-pools/{name}': absent(),
   'POST /skein/v1/backup-schedules': plain({
     body: ({ own }) => ({ name: own, target: 'vault', at: '02:30', all: true }),
   }),

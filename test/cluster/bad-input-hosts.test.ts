@@ -3,6 +3,7 @@
  * script that fails or hangs. The host must report the problem, nothing acknowledged may be lost, nothing may
  * be left behind, and the other hosts keep working.
  */
+
 import assert from 'node:assert/strict';
 import {
   chmodSync,
@@ -39,6 +40,7 @@ import {
   waitForVoters,
   waitUntil,
 } from './support.ts';
+import { storedIn } from './support-pools.ts';
 
 const daemon_path = installed('skeind');
 
@@ -219,7 +221,7 @@ test('no QEMU on the hosts: a creation is refused before anything is changed, an
   const [job] = await rows(lab, 'n1', 'job');
   assert.match(JSON.stringify(job?.oplog), /^\[\[\]\]$/);
   assert.deepEqual(await observe(lab, 'n1'), looks);
-  assert.deepEqual(readdirSync(join(lab.dir, 'shared')), []);
+  assert.deepEqual(storedIn(join(lab.dir, 'shared')), []);
 });
 
 /**

@@ -3,6 +3,7 @@
  * `move-instance`. The guest's counter must continue in the new cluster. After any failure, the guest keeps
  * running in the old cluster, and nothing of it remains in the new one.
  */
+
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,6 +14,7 @@ import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { type ApiCall, askAt } from '../conformance/ganeti/peer.ts';
 import { cli, cliOk, killAgent, type Lab, patience_ms, rows, suiteLab, waitUntil } from './support.ts';
 import { addGuest, countOnConsole, runsOnce } from './support-guest.ts';
+import { storedIn } from './support-pools.ts';
 
 interface JobRow {
   readonly status: string;
@@ -111,7 +113,7 @@ describe('between two clusters', { timeout: 900_000 }, () => {
 
   async function assertNothingThere(): Promise<void> {
     assert.deepEqual(await rows(to, 'n1', 'instance'), []);
-    assert.deepEqual(readdirSync(fileDir(to.dir)), []);
+    assert.deepEqual(storedIn(fileDir(to.dir)), []);
   }
 
   before(async () => {
@@ -184,7 +186,7 @@ describe('between two clusters', { timeout: 900_000 }, () => {
     const [first = 0] = await countOnConsole(to, 'n1', 'web1', 2, 4 * patience_ms);
     assert.ok(first > counted, `it goes on from ${counted}, not at ${first}`);
     assert.deepEqual(await rows(from, 'n1', 'instance'), []);
-    assert.deepEqual(readdirSync(fileDir(from.dir)), []);
+    assert.deepEqual(storedIn(fileDir(from.dir)), []);
     assert.deepEqual(
       readdirSync(join(from.nodes[0]!.data_dir, 'transfer')).length,
       3,

@@ -2,6 +2,7 @@
  * Converts a real guest's disk from one template to the next and back. The disk's contents must stay the
  * same, and the guest's counter must continue.
  */
+
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -10,6 +11,7 @@ import { before, describe, test } from 'node:test';
 import { cli, cliOk, type Lab, leaderOf, othersThan, patience_ms, rowOf, suiteLab } from './support.ts';
 import { addGuest, countOnConsole } from './support-guest.ts';
 import { imagesOf, inSync, instance } from './support-mirror.ts';
+import { storedIn } from './support-pools.ts';
 
 const sha256 = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex');
 
@@ -62,12 +64,12 @@ describe('conversion of disks', { timeout: 900_000 }, () => {
 
     await convert('-t', 'file');
     assert.deepEqual(hashesOn(home), [mirrored.hash]);
-    assert.deepEqual(readdirSync(lab.node(second).disk_dir!), [], 'the second copy is gone');
+    assert.deepEqual(storedIn(lab.node(second).disk_dir!), [], 'the second copy is gone');
     await run('instance', 'startup', instance);
     const again = await countAndStop(mirrored.count);
 
     await convert('-t', 'sharedfile');
-    assert.deepEqual(readdirSync(lab.node(home).disk_dir!), [], 'the former disk is gone');
+    assert.deepEqual(storedIn(lab.node(home).disk_dir!), [], 'the former disk is gone');
     const dir = join(lab.dir, 'shared', instance);
     assert.deepEqual(
       readdirSync(dir).map((name) => sha256(readFileSync(join(dir, name)))),

@@ -3,6 +3,7 @@
  * of docs/guide/migrating-from-ganeti.md, and compares its disks byte by byte. Then the instance is moved
  * back. Finally the whole configuration makes the same round trip.
  */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -10,6 +11,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Lab } from '../../cli/lab/lab.ts';
+import { isMarkerFile } from '../../src/drivers/storage/file/marker-files.ts';
 import { NoGanetiError, type RealGaneti, startGaneti } from '../conformance/ganeti/real-ganeti.ts';
 import { roundTrip } from '../conformance/ganeti/round-trip.ts';
 import { cliOk, rows, withLab } from './support.ts';
@@ -55,7 +57,7 @@ test('a real Ganeti gives an instance to Skein', { timeout: 900_000 }, async (t)
   const { data_dir, disk_dir } = lab.node('n2');
   const hashesHere = () =>
     readdirSync(disk_dir!, { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
+      .filter((entry) => entry.isFile() && !isMarkerFile(entry.name))
       .map(({ parentPath, name }) => createHash('sha256').update(readFileSync(join(parentPath, name))))
       .map((hash) => hash.digest('hex'))
       .sort();

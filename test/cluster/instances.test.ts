@@ -3,8 +3,8 @@
  * removed again, reinstalled, and restored from a backup. The guest keeps a counter on its disk, which must
  * continue until the reinstall.
  */
+
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
 import { before, describe, test } from 'node:test';
 import {
   cli,
@@ -18,6 +18,7 @@ import {
   suiteLab,
 } from './support.ts';
 import { addGuest, countOnConsole, guestProcesses } from './support-guest.ts';
+import { storedIn } from './support-pools.ts';
 
 describe('what instances are made into', { timeout: 600_000 }, () => {
   const started = suiteLab({ hypervisor: 'kvm' });
@@ -35,7 +36,7 @@ describe('what instances are made into', { timeout: 600_000 }, () => {
 
   const run = (...argv: readonly string[]) => cliOk(lab, leader, argv, { timeout_ms: 4 * patience_ms });
   const stop = (name: string) => run('instance', 'shutdown', '--timeout', '20', name);
-  const directoriesOn = (node: string) => readdirSync(lab.node(node).disk_dir!);
+  const directoriesOn = (node: string) => storedIn(lab.node(node).disk_dir!);
   /** Returns the number of disks on the command line of the guest's process. */
   const disksOf = (name: string) =>
     new Set(

@@ -2,6 +2,7 @@
  * Shared helpers for the tests of jobs. They start agents with test hooks, describe a lab from outside, and
  * check that a finished job has left nothing behind.
  */
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { hostProcesses } from '../../cli/lab/host.ts';
@@ -9,6 +10,7 @@ import type { LabOptions } from '../../cli/lab/lab.ts';
 import type { NodeLayout } from '../../cli/lab/layout.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import type { OpInput } from '../../src/config/model.ts';
+import { isMarkerFile } from '../../src/drivers/storage/file/marker-files.ts';
 import {
   type CleanUp,
   commandLine,
@@ -46,7 +48,7 @@ export async function withHookedLab(
 function filesBelow(directory: string): readonly string[] {
   if (!existsSync(directory)) return [];
   return readdirSync(directory, { withFileTypes: true, recursive: true })
-    .filter((entry) => entry.isFile())
+    .filter((entry) => entry.isFile() && !isMarkerFile(entry.name))
     .map((entry) => join(entry.parentPath, entry.name));
 }
 

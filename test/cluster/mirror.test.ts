@@ -2,8 +2,9 @@
  * Tests mirrored disks with real guests and hosts. The guest writes each number to its disk before it prints
  * it. So every printed number was acknowledged, and must be on whichever replica the guest continues from.
  */
+
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { labCut, labHeal, labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
@@ -22,6 +23,7 @@ import {
 } from './support.ts';
 import { countOnConsole, guestProcesses, runsOnce } from './support-guest.ts';
 import { addMirrored, imagesOf, inSync, instance, processOf } from './support-mirror.ts';
+import { storedIn } from './support-pools.ts';
 
 /**
  * The failover timeout with the scaled leases. After it, the guests of an unreachable host are started
@@ -143,7 +145,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
       /automatic repair replaced its secondary replica in job \d+: the node of its secondary replica is lost/,
     );
     await labPowerOn(lab, second);
-    await waitUntil(() => readdirSync(lab.node(second).disk_dir!).length === 0, 'the former copy removed');
+    await waitUntil(() => storedIn(lab.node(second).disk_dir!).length === 0, 'the former copy removed');
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);
     second = leader;
   });
@@ -158,7 +160,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     await cliOk(lab, leader, ['instance', 'replace-disks', '-n', next, instance]);
     await inSync(lab, leader);
     assert.deepEqual((await rowOf(lab, leader, 'instance', instance)).snodes, [next]);
-    await waitUntil(() => readdirSync(lab.node(second).disk_dir!).length === 0, 'the former copy removed');
+    await waitUntil(() => storedIn(lab.node(second).disk_dir!).length === 0, 'the former copy removed');
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);
     second = next;
   });
@@ -189,6 +191,6 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     assert.equal(one.length, 1);
     assert.ok(one[0]!.equals(other[0]!), 'both copies have the same bytes');
     await cliOk(lab, leader, ['instance', 'remove', '-f', instance]);
-    for (const { name, disk_dir } of lab.nodes) assert.deepEqual(readdirSync(disk_dir!), [], name);
+    for (const { name, disk_dir } of lab.nodes) assert.deepEqual(storedIn(disk_dir!), [], name);
   });
 });

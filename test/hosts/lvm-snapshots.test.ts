@@ -1,12 +1,13 @@
 /** Snapshots of logical volumes, as an administrator uses them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { waitUntil } from '../cluster/support.ts';
 import { add, commandsOn } from './support/lvm-host.ts';
 import { whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
 
 test('LVM snapshots of a running guest roll back', { skip: await whyNoUmlHosts() }, async (t) => {
   const host = (await withUmlHosts(t, 1))[0]!;
-  const { sh, skein, fails, output } = commandsOn(host);
+  const { sh, skein, fails, output, shows } = commandsOn(host);
   await sh(
     `vgcreate xenvg ${host.disks[0]}; lvcreate --type thin-pool -L 64m -n pool xenvg; lvchange --errorwhenfull y xenvg/pool`,
   );
@@ -41,4 +42,36 @@ test('LVM snapshots of a running guest roll back', { skip: await whyNoUmlHosts()
       await skein('instance remove -f a');
       assert.equal(await sh('lvs --noheadings -o lv_name xenvg'), 'pool');
     });
+
+  await t.test('in named pools, which are recognized by their tags', async () => {
+    await sh(
+      `vgcreate hdd ${host.disks[1]}; lvcreate --type thin-pool -L 64m -n thin hdd; lvchange --errorwhenfull y hdd/thin`,
+    );
+    await skein(`${add} --disk 0:size=8m,vg=hdd --disk 1:size=8m --no-install old`);
+    await shows('storage pool list', /^vg\.hdd +vg +h1 +hdd +\d/m);
+    await fails('storage pool add lean --thin hdd/typo', /thin pool hdd\/typo does not exist/);
+    await skein('storage pool add bulk --vg hdd');
+    await skein('storage pool add lean --thin hdd/thin');
+    assert.match(await skein('storage pool list'), /^lean +thin +h1 +hdd\/thin +64M +64M/m);
+    await skein(`${add} --disk 0:size=8m,pool=bulk --disk 1:size=8m,pool=lean --no-install a`);
+    await skein('snapshot create a first');
+    const places = await sh(
+      "lvs --noheadings --separator / -o vg_name,pool_lv @originstname+a | tr -d ' ' | sort",
+    );
+    assert.deepEqual(places.split('\n'), ['hdd/', 'hdd/', 'hdd/thin', 'hdd/thin']);
+    assert.doesNotMatch(await output('cluster verify'), /orphan|storage pool/);
+
+    await sh('vgchange --deltag $(vgs --noheadings -o vg_tags hdd) hdd');
+    for (const line of [`${add} --disk 0:size=8m,pool=bulk --no-install b`, 'cluster verify'])
+      await fails(line, /skein storage pool mark bulk h1/);
+    await skein('storage pool mark -f bulk h1');
+    await skein('instance remove -f a');
+    await fails('storage pool remove bulk', /holds disk\/0 of old/);
+    await skein('storage pool remove lean');
+    assert.equal(await sh('lvs --noheadings -o lv_name,lv_tags hdd/thin'), 'thin');
+    await waitUntil(
+      async () => (await sh('vgs -o vg_tags xenvg')).includes('skein_pool+default-vg'),
+      'the marker of the default pool',
+    );
+  });
 });

@@ -216,5 +216,16 @@ else {
   );
   fencingTests(ceph);
   usageTests(ceph);
+  test('the marker of a pool is seen by other nodes, and is no image', async () => {
+    const [own, other] = [driverOf('n1').markers!, driverOf('n2').markers!];
+    assert.deepEqual(await own.read('rbd'), []);
+    const images = await driverOf('n1').list();
+    await own.add('rbd', 'a');
+    assert.deepEqual([await own.read('rbd', true), await other.read('rbd')], [['a'], ['a']]);
+    assert.deepEqual(await driverOf('n1').list(), images);
+    await other.remove('rbd', 'a');
+    assert.deepEqual(await own.read('rbd'), []);
+    await assert.rejects(own.read('absent'), /does not exist/);
+  });
   test('a sandboxed guest writes to its image', () => checkSandboxedWrites(driverOf('n1'), newDisk()));
 }

@@ -2,10 +2,12 @@
  * All recipes, which are generators of random jobs. Every opcode has a recipe or an exemption. table.test.ts
  * checks that.
  */
+
 import { cluster_recipes } from './cluster.ts';
 import { data_recipes } from './data.ts';
 import { firewall_recipes } from './firewall.ts';
 import { instance_recipes } from './instances.ts';
+import { pool_recipes } from './pools.ts';
 import { project_recipes } from './projects.ts';
 import type { Recipe } from './recipe.ts';
 
@@ -15,6 +17,7 @@ export const recipes: readonly Recipe[] = [
   ...cluster_recipes,
   ...firewall_recipes,
   ...project_recipes,
+  ...pool_recipes,
 ];
 
 const site_opcodes = `REPLICATION_ADD REPLICATION_SET_PARAMS REPLICATION_REMOVE REPLICATION_RUN

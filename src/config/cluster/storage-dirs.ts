@@ -85,6 +85,9 @@ export function sharedPoolKey(template: string): string {
   return `disk template ${template}`;
 }
 
+/** Like {@link sharedPoolKey}, for a pool that lacks its marker or cannot be read. */
+export const poolKey = (name: string): string => `storage pool ${name}`;
+
 /** Whether nobody has asked for this directory: it is the default shared one, and no disk is in it. */
 export const isOptionalShare = ({ path, needed }: Pick<StorageDir, 'path' | 'needed'>): boolean =>
   !needed && path === cluster_parameters.shared_file_storage_dir.default;

@@ -2,7 +2,7 @@
  * The kinds of storage pools. A new kind needs a row here and its storage driver. Like the table of disk
  * templates, this file is also loaded by the CLI, placement and the drivers.
  */
-import { type PoolName, templateOf } from '../disk-templates.ts';
+import { type PoolName, storage_pools, templateOf } from '../disk-templates.ts';
 import type { Params } from '../value-types.ts';
 
 export interface PoolKindTraits {
@@ -66,3 +66,7 @@ export function kindServes(kind: PoolKind, template: string): boolean {
 
 export const hasPools = (template: string): boolean =>
   pool_kind_names.some((kind) => kindServes(kind, template));
+
+/** The type of a pool in `storage pools`. */
+export const storageTypeOf = (kind: PoolKind): string =>
+  kind === 'thin' ? 'lvm-thin' : storage_pools[pool_kinds[kind].serves].storage_type;

@@ -10,6 +10,7 @@ import {
   template_names,
   templateOf,
 } from '../../config/disk-templates.ts';
+import { anyAvailable } from './any-pool.ts';
 import { createAdoptedDeviceDriver } from './blockdev/adopted-devices.ts';
 import { createDisklessDriver } from './diskless.ts';
 import { createDrbdDriver } from './drbd/drbd.ts';
@@ -27,7 +28,7 @@ const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string)
   diskless: createDisklessDriver,
   file: (host) => imageFiles('file', host),
   sharedfile: (host) => imageFiles('sharedfile', host),
-  mirror: (host) => filesOrVolumes('mirror', directoryOf('mirror', host), logicalVolumes('mirror', host)),
+  mirror: mirroredVolumes,
   plain: (host) => ({ ...logicalVolumes('plain', host), adoption: createVolumeAdoption() }),
   ext: createExternalStorageDriver,
   blockdev: () => createAdoptedDeviceDriver(),
@@ -64,6 +65,14 @@ function logicalVolumes(template: TemplateName, host: StorageHost): StorageDrive
       thick_snapshots: isLocal(template),
     }),
   );
+}
+
+function mirroredVolumes(host: StorageHost): StorageDriver {
+  const volumes = logicalVolumes('mirror', host);
+  const driver = filesOrVolumes('mirror', directoryOf('mirror', host), volumes);
+  const inUse = (): readonly StorageDriver[] =>
+    namedLocations(host, 'volume-group').length > 0 ? [driver, volumes] : [driver];
+  return { ...driver, capabilities: () => anyAvailable(inUse().map((each) => each.capabilities())) };
 }
 
 /** One driver for each template, by the template's name. */

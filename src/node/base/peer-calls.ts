@@ -144,7 +144,8 @@ export interface PeerMethods {
    */
   'node.verify': { params: { index?: number }; result: NodeVerifyReport };
   'storage.providers': { params: None; result: readonly ProviderReport[] };
-  'storage.has-marker': { params: { name: string }; result: boolean };
+  /** `pool` is a named pool. Without it, the cluster's shared directory is meant. */
+  'storage.has-marker': { params: { name: string; pool?: string }; result: boolean };
   /**
    * These two methods read a range of a disk or a snapshot. They return null if the range matches the
    * caller's hash.

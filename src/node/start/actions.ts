@@ -80,6 +80,7 @@ import { copyImage, fetchChecksum, fetchImage, pruneImages } from '../local/imag
 import { ejectMedium } from '../local/images/media.ts';
 import { writeOsImage } from '../local/images/os-image.ts';
 import { forwardingGuests } from '../local/mirror/forwarding-guests.ts';
+import { removeUnusedMarkers } from '../local/pools/default-markers.ts';
 import { checkOverlap, checkPool, markPool, unmarkPool } from '../local/pools/pool-actions.ts';
 import { acceptPoint } from '../local/sites/points/accept.ts';
 import { compactPoint } from '../local/sites/points/compact.ts';
@@ -201,6 +202,7 @@ export const real_actions: Actions = {
   'node.verify': verifyNode,
   'node.flush': async (world) => {
     await world.flush();
+    await removeUnusedMarkers(world);
     return {
       forwarding: await forwardingGuests(world),
       pausing: await forwardingGuests(world, 'pauses_on_error'),

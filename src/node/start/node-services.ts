@@ -42,6 +42,7 @@ import { PowerOffs } from '../local/mirror/power-offs.ts';
 import { createStoppedLoop } from '../local/mirror/stopped-loop.ts';
 import { recordNetworkEvents } from '../local/networks/network-events.ts';
 import { type NetworkLoop, startNetworkLoop } from '../local/networks/network-loop.ts';
+import { createDefaultMarking } from '../local/pools/default-markers.ts';
 import { type ProbeLoop, startProbeLoop } from '../local/probes/probe-loop.ts';
 import { probe_factories } from '../local/probes/registry.ts';
 import { createSiteClient } from '../local/sites/link/client.ts';
@@ -179,6 +180,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
   const recordReturn = createReturnRecord({ ...node, activity, isCurrent, propose });
   const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
+  const markPools = createDefaultMarking({ ...node, measures: host.measures, isCurrent, propose });
   const remains = createRemainsLoop({ ...node, isCurrent });
   const stale_snapshots = createStaleCopyRemover({ ...node, isCurrent, propose });
   if (drivers.guest_networks) recordNetworkEvents({ ...deps, node_uuid }, drivers.guest_networks.problems);
@@ -280,6 +282,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     secrets.wake();
     recordHooks();
     recordCpus();
+    markPools();
     recordReturn();
     networks?.leaseChanged();
     stale_snapshots.wake();

@@ -61,7 +61,7 @@ export function serveNodeMethods({
     return { nics: await enforcedNics(), problems: drivers.guest_networks?.problems.list() ?? [] };
   });
   mesh.handle('bmc.check', (_from, { node }) => catchUp().then(() => bmcProblem(world, node)));
-  mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
+  mesh.handle(marker_method, async (_from, { name, pool }) => hasMarker(world, String(name), pool));
   mesh.handle('os.list', () => drivers.os.list());
   mesh.handle('storage.providers', async () =>
     (await Promise.all([...drivers.storage.values()].map((driver) => driver.providers?.() ?? []))).flat(),

@@ -20,6 +20,7 @@ import { ended, lead, settle } from '../testing/harness.ts';
 import { instance_scenarios } from '../testing/instance-scenarios.ts';
 import { move_scenarios } from '../testing/move-scenarios.ts';
 import { node_scenarios } from '../testing/node-scenarios.ts';
+import { pool_scenarios } from '../testing/pool-scenarios.ts';
 import { project_scenarios } from '../testing/project-scenarios.ts';
 import { role_scenarios } from '../testing/role-scenarios.ts';
 import { create, loseNode1, runsOn, type Scenario, web } from '../testing/scenario.ts';
@@ -45,6 +46,7 @@ const scenarios: readonly Scenario[] = [
   ...node_scenarios,
   ...cluster_scenarios,
   ...config_scenarios,
+  ...pool_scenarios,
   ...project_scenarios,
   ...burnin_scenarios,
 ];

@@ -109,6 +109,7 @@ const good: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   OP_IMAGE_ADD: { image_name: 'debian-13', source: 'debian/13' },
   OP_BACKUP_TARGET_ADD: { target: 'vault', kind: 'shared', location: '/srv/backups' },
   OP_BACKUP_SCHEDULE_ADD: { schedule_name: 'nightly', target: 'vault', at: '02:30', all: true },
+  OP_POOL_ADD: { pool_name: 'fast', kind: 'dir', location: '/srv/nvme' },
   OP_NODE_EVACUATE: { node_name: 'node1', mode: 'all' },
   OP_OOB_COMMAND: { node_names: ['node1'], command: 'health' },
   OP_TEST_ALLOCATOR: { direction: 'in', mode: 'relocate', name: 'web' },

@@ -59,7 +59,8 @@ const expectations = {
     GET ~/backup-file
     GET ~/sites ~/sites/{name}
     POST ~/sites/{name}/rehearse ~/sites/{name}/switch ~/sites/{name}/promote ~/sites/{name}/release
-    POST ~/backup-targets/{name}/take-over`,
+    PUT,DELETE ~/storage-pools/{name}
+    POST ~/backup-targets/{name}/take-over ~/storage-pools ~/storage-pools/{name}/mark`,
   /** These routes concern only the caller's login, so each is called once, in a separate session. */
   account: `
     POST,DELETE ~/session

@@ -61,6 +61,12 @@ export const readings = `
   os list
   os info
   ~ storage pools
+  ~ storage pool list
+  ~ storage pool info default-dir
+  storage pool add fast --dir $DIR/absent !! does not exist
+  storage pool modify ghost --all-nodes !! no storage pool
+  storage pool mark -f ghost n1 !! storage pool
+  storage pool remove ghost !! no storage pool
   storage list
   storage info
   storage diagnose

@@ -10,7 +10,7 @@ import { hasPools, type PoolKind, pool_kinds } from '../../../config/storage/poo
 import { isOnNode, poolOnNode } from '../../../config/storage/pools.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
-import { because, withInfo } from '../../../errors/error-info.ts';
+import { because, infoOf, withInfo } from '../../../errors/error-info.ts';
 import type { Membership } from './storage-host.ts';
 
 type StorageDrivers = ReadonlyMap<string, StorageDriver>;
@@ -94,5 +94,18 @@ export function guardPools(drivers: StorageDrivers, membership: () => Membership
     };
   return new Map(
     [...drivers].map(([name, driver]) => [name, hasPools(name) ? guarded(driver, checkFor(name)) : driver]),
+  );
+}
+
+/**
+ * Whether this node could open the volume. If not, the volume may still exist on storage that is not mounted.
+ */
+export function seesVolume(driver: StorageDriver, disk: DiskSpec): Promise<boolean> {
+  return driver.info(disk).then(
+    ({ exists }) => exists,
+    (error: unknown) => {
+      if (infoOf(error).reason === 'storage-unavailable') return false;
+      throw error;
+    },
   );
 }

@@ -4,12 +4,13 @@
  */
 
 import { join } from 'node:path';
-import { sharedPoolKey } from '../../../config/cluster/storage-dirs.ts';
+import { poolKey, sharedPoolKey } from '../../../config/cluster/storage-dirs.ts';
 import { poolOf, usesProviders, volumePath } from '../../../config/disk-templates.ts';
 import { diskLabel } from '../../../config/disks/apply-detached.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import { known_levels } from '../../../config/levels.ts';
 import { switchOfNode } from '../../../config/nodes/node-switch.ts';
+import { poolOnNode } from '../../../config/storage/pools.ts';
 import type { Bridges } from '../../../drivers/network/types.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
@@ -111,7 +112,12 @@ export async function verifyReport(world: ActionWorld, listed?: Bridges): Return
   const broken = Object.keys(storage).filter(
     (path) => (storage[path]?.problem?.kind ?? 'missing') !== 'missing',
   );
-  const inBroken = ({ logical_id }: Pick<DiskSpec, 'logical_id'>, template: string) =>
+  const inBroken = ({ logical_id, params = {} }: Pick<DiskSpec, 'logical_id' | 'params'>, template: string) =>
+    broken.includes(
+      poolKey(
+        poolOnNode(world.state, { dev_type: template, logical_id, params }, world.node_uuid)?.name ?? '',
+      ),
+    ) ||
     broken.includes(sharedPoolKey(template)) ||
     broken.some((path) => path === logical_id[0] || String(logical_id[1]).startsWith(join(path, '/')));
   const missing_disks: { instance: string; disk: string; path: string }[] = [];

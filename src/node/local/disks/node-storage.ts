@@ -4,14 +4,20 @@
  */
 
 import { basename, join } from 'node:path';
-import { sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
+import { poolKey, sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
 import { sharedPoolTemplates, templateOf, volumePath } from '../../../config/disk-templates.ts';
+import { needsMarker } from '../../../config/storage/markers.ts';
+import { nodePools } from '../../../config/storage/node-pools.ts';
+import { isOnNode, poolOnNode } from '../../../config/storage/pools.ts';
 import { probe_file_prefix } from '../../../drivers/health/types.ts';
+import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import type { NodeVerifyReport, StorageReport } from '../../../ops/verbs/host-verbs.ts';
 import { storageOf } from '../../base/host/drivers.ts';
+import { seesVolume } from '../../base/host/pool-guard.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
+import { measurePool } from '../pools/measure-pool.ts';
 import { lookAtVolumeGroups } from './volume-groups.ts';
 
 /**
@@ -21,8 +27,12 @@ import { lookAtVolumeGroups } from './volume-groups.ts';
 export const marker_method = 'storage.has-marker';
 const max_peers_asked = 2;
 
-export function hasMarker({ state, measures }: ActionWorld, name: string): Promise<boolean> {
-  const directory = state.get('cluster', 'cluster')?.shared_file_storage_dir ?? '';
+export function hasMarker({ state, measures }: ActionWorld, name: string, pool?: string): Promise<boolean> {
+  const cluster = state.get('cluster', 'cluster');
+  const directory =
+    (pool
+      ? cluster?.storage_pools?.find((each) => each.name === pool)?.location
+      : cluster?.shared_file_storage_dir) ?? '';
   if (measures.storage === undefined || directory === '')
     throw new Error('no shared storage directory is configured');
   return measures.storage.hasMarker(directory, name);
@@ -50,13 +60,18 @@ function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
  * node that was asked sees the file, or if no node could answer.
  */
 async function notSharedWith(world: ActionWorld, directory: string): Promise<string | undefined> {
-  const peers = peersOf(world).slice(0, max_peers_asked);
+  const pool = clusterOf(world.state).storage_pools?.find(({ location }) => location === directory);
+  const peers = peersOf(world)
+    .filter((peer) => !pool || isOnNode(pool, peer))
+    .slice(0, max_peers_asked);
   if (peers.length === 0) return undefined;
   const asked = world.measures.storage?.withMarker(directory, async (name) => {
     for (const peer of peers) {
       // Errors are ignored: an older agent does not have this method, and a node whose share hangs reports
       // that itself.
-      const seen = await world.ask(peer, marker_method, { name }).catch(() => null);
+      const seen = await world
+        .ask(peer, marker_method, { name, ...(pool && { pool: pool.name }) })
+        .catch(() => null);
       if (seen !== null) return seen ? undefined : peer;
     }
     return undefined;
@@ -86,7 +101,11 @@ export async function directoryProblem(world: ActionWorld, template: string): Pr
  * Returns the instances on other nodes of the group whose shared disk files this node cannot see. They could
  * not fail over to this node.
  */
-async function unseenInstances(world: ActionWorld, files: readonly string[]): Promise<readonly string[]> {
+async function unseenInstances(
+  world: ActionWorld,
+  directory: string,
+  files: readonly string[],
+): Promise<readonly string[]> {
   const { state, node_uuid } = world;
   const group = state.get('nodes', node_uuid)?.group;
   const listed = new Set(files);
@@ -96,10 +115,12 @@ async function unseenInstances(world: ActionWorld, files: readonly string[]): Pr
     if (templateOf(disk_template).pool !== 'shared-dir' || forthcoming || owner.node === node_uuid) continue;
     if (state.get('nodes', owner.node)?.group !== group) continue;
     for (const spec of diskSpecs(state, instance)) {
+      if (poolOnNode(state, { ...spec, dev_type: disk_template }, node_uuid)?.location !== directory)
+        continue;
       // A disk that is not in the listing is checked directly, because it may have been created after the
       // listing.
       if (listed.has(String(spec.logical_id[1]))) continue;
-      if ((await storageOf(world.drivers, disk_template).info(spec)).exists) continue;
+      if (await seesVolume(storageOf(world.drivers, disk_template), spec)) continue;
       unseen.push(instance.name);
       break;
     }
@@ -137,11 +158,11 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
     }
     try {
       free_mib[path] = (await spaceOfPool(world, path)).free_mib;
-      const files = (await driverOfPool(world, path)?.list()) ?? [];
+      const files = (await driverOfPool(world, path)?.list(path)) ?? [];
       for (const file of files) if (!isKnown(file)) orphan_files.push(file);
       if (!shared || measures.storage === undefined) continue;
       const not_shared_with = await notSharedWith(world, path);
-      const unseen = await unseenInstances(world, files);
+      const unseen = await unseenInstances(world, path, files);
       storage[path] = {
         ...(not_shared_with !== undefined && { not_shared_with }),
         ...(unseen.length > 0 && { unseen: { count: unseen.length, first: unseen.slice(0, 3) } }),
@@ -158,9 +179,17 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
       storage[sharedPoolKey(template)] = { problem: { kind: 'fails', text: usage.problem } };
   }
   const groups = await lookAtVolumeGroups(world);
+  const reported = { ...storage, ...groups.storage };
+  const pools = nodePools(state, world.node_uuid).filter(
+    (pool) => needsMarker(state, pool, world.node_uuid) && !reported[pool.location]?.problem,
+  );
+  for (const pool of pools) {
+    const { problem } = await measurePool(world, pool, false);
+    if (problem) reported[poolKey(pool.name)] = { problem: { kind: 'fails', text: problem } };
+  }
   return {
     orphan_files: [...orphan_files, ...groups.orphans],
     free_mib,
-    storage: { ...storage, ...groups.storage },
+    storage: reported,
   };
 }

@@ -12,8 +12,8 @@ export type PoolHost = Pick<ActionWorld, 'state' | 'drivers' | 'measures' | 'nod
 
 export type Measured = Omit<PoolUsage, 'pool'> & {
   readonly space_id?: string;
-  /** Set for a directory that does not answer, which the regular test writes report too. */
-  readonly hangs?: true;
+  /** Set for a directory that cannot be read, which the regular test writes report too. */
+  readonly unreadable?: true;
 };
 
 async function measure(
@@ -27,7 +27,12 @@ async function measure(
     needsMarker(state, pool, node_uuid) &&
     !(await driver.markers!.read(location, cached)).includes(markerOf(pool))
   )
-    throw new Error(missingMarkerText(pool, state.get('nodes', node_uuid)?.name ?? node_uuid));
+    return {
+      location,
+      total_mib: 0,
+      free_mib: 0,
+      problem: missingMarkerText(pool, state.get('nodes', node_uuid)?.name ?? node_uuid),
+    };
   const place = pool_kinds[kind].is_directory && (await measures.storage?.locate(location));
   const [usage] = await driver.pools(location);
   return { ...usage!, ...(place && usage!.total_mib > 0 && { space_id: place.space_id }) };
@@ -39,8 +44,12 @@ async function measure(
 export function measurePool(host: PoolHost, pool: Pool, cached = true): Promise<Measured> {
   const { kind, location } = pool;
   return measure(host, pool, cached).catch((error: Error) => {
-    const hangs = pool_kinds[kind].is_directory && isHanging(error);
-    const problem = hangs ? `${location} does not answer: check its file server or disk` : error.message;
-    return { location, total_mib: 0, free_mib: 0, problem, ...(hangs && { hangs }) };
+    const unreadable = pool_kinds[kind].is_directory;
+    // The error of a hang has its duration, which would make each report differ.
+    const problem =
+      unreadable && isHanging(error)
+        ? `${location} does not answer: check its file server or disk`
+        : error.message;
+    return { location, total_mib: 0, free_mib: 0, problem, ...(unreadable && { unreadable }) };
   });
 }

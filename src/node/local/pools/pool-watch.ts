@@ -136,7 +136,7 @@ export function watchNodePools(deps: PoolWatchDeps): PoolWatch {
       if (last === undefined) continue;
       const problem = deps.writeProblem(pool.location);
       pools[pool.name] = poolReport({ ...last, ...(problem && { problem }) });
-      if (!problem && !last.hangs && (is_marked || pool.origin !== 'default'))
+      if (!problem && !last.unreadable && (is_marked || pool.origin !== 'default'))
         found.push(...problemsIn(last));
     }
     note(found);

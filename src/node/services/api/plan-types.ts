@@ -1,5 +1,7 @@
 /** The types of API answers about plans, node failures and storage pools. The web interface uses them too. */
+
 import type { Failover, NodeEvent } from '../../../config/ha/failovers.ts';
+import type { Pool } from '../../../config/storage/pools.ts';
 
 export type StepKind =
   | 'migrate'
@@ -72,6 +74,12 @@ export interface WhatIf {
 }
 
 export interface StoragePoolRow {
+  /** These three fields are null for a Gluster volume, which cannot be chosen as a pool. */
+  readonly name: string | null;
+  readonly kind: Pool['kind'] | null;
+  readonly origin: Pool['origin'] | null;
+  /** The names of its nodes, if a named pool is only on some. */
+  readonly nodes?: readonly string[];
   /** `file`, `lvm-vg`, `lvm-thin`, `sharedfile`, `gluster` or `rados`. */
   readonly type: string;
   readonly location: string;

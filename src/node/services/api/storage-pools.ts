@@ -1,80 +1,113 @@
 /**
- * The storage pools of the enabled disk templates, with the space that the nodes last reported, and the
+ * The storage pools, with the space that the nodes last reported, and the
  * backup targets. Pure.
  */
+
 import type { StateView } from '../../../config/api.ts';
 import { lastBackupFailed } from '../../../config/backups/backups.ts';
-import {
-  isPoolEnabled,
-  poolLocation,
-  poolOf,
-  sharedPoolTemplates,
-  storage_pools,
-} from '../../../config/disk-templates.ts';
+import { poolLocation, poolOf, sharedPoolTemplates } from '../../../config/disk-templates.ts';
 import type { Cluster, Node } from '../../../config/model.ts';
+import { nodePools } from '../../../config/storage/node-pools.ts';
+import { hasPools, pool_kinds, storageTypeOf } from '../../../config/storage/pool-kinds.ts';
+import { configuredPools, type Pool } from '../../../config/storage/pools.ts';
+import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+import { knownPoolsOn } from '../../../ops/planning/node-pools.ts';
 import type { DiskSpace, LiveNode, SharedPoolSpace } from '../../../ops/types.ts';
 import type { BackupTargetRow, StoragePoolRow } from './plan-types.ts';
 
 const unknown = { total_mib: null, free_mib: null };
 
-function localPools(cluster: Cluster, { name }: Node, report: LiveNode | undefined): StoragePoolRow[] {
-  const row = (type: string, location: string, space: DiskSpace | undefined): StoragePoolRow => ({
-    type,
-    location,
-    node: name,
-    problem: space?.disk_problem ?? null,
-    ...(space && !space.disk_problem
-      ? { total_mib: space.total_disk_mib, free_mib: space.free_disk_mib }
-      : unknown),
-  });
-  const group = report?.volume_group;
-  const group_name = cluster.volume_group_name ?? '';
-  return [
-    ...(isPoolEnabled(cluster, 'file-dir') ? [row('file', cluster.file_storage_dir, report)] : []),
-    ...(group || isPoolEnabled(cluster, 'volume-group') ? [row('lvm-vg', group_name, group)] : []),
-    ...(group?.thin_pool ? [row('lvm-thin', group_name, group.thin_pool)] : []),
-  ];
-}
-
 /**
- * Node groups may have different pools of one template. Each is listed once, with the problem of any node.
+ * @param spaces What each node that has measured the pool reports. The row has the problem of any of them.
  */
-function sharedPools(cluster: Cluster, template: string, reports: readonly LiveNode[]): StoragePoolRow[] {
-  const shared = { type: poolOf(template)!.storage_type, node: null };
-  const spaces = reports.flatMap(({ shared_pools }) => shared_pools?.[template] ?? []);
-  if (spaces.length === 0)
-    return [{ ...shared, location: poolLocation(cluster, template), ...unknown, problem: null }];
-  return [...Map.groupBy(spaces, ({ location }) => location)].map(([location, all]) => {
-    const { total_mib, free_mib } = all.find(({ problem }) => !problem) ?? unknown;
-    const problem = all.find((space) => space.problem)?.problem ?? null;
-    return { ...shared, location, total_mib, free_mib, problem };
-  });
+function rowOf(
+  state: StateView,
+  pool: Pool,
+  node: string | null,
+  spaces: readonly DiskSpace[],
+): StoragePoolRow {
+  const { name, kind, origin, location } = pool;
+  const nodes = pool.nodes?.map((uuid) => state.get('nodes', uuid)?.name ?? uuid);
+  return {
+    name,
+    kind,
+    origin,
+    ...(nodes && { nodes }),
+    type: storageTypeOf(kind),
+    location,
+    node,
+    ...figures(spaces),
+  };
 }
 
+function figures(spaces: readonly DiskSpace[]): Pick<StoragePoolRow, 'total_mib' | 'free_mib' | 'problem'> {
+  const space = spaces.find(({ disk_problem }) => !disk_problem);
+  return {
+    ...(space ? { total_mib: space.total_disk_mib, free_mib: space.free_disk_mib } : unknown),
+    problem: spaces.find(({ disk_problem }) => disk_problem)?.disk_problem ?? null,
+  };
+}
+
+function diskSpace({ total_mib, free_mib, problem }: Omit<SharedPoolSpace, 'location'>): DiskSpace {
+  return { total_disk_mib: total_mib, free_disk_mib: free_mib, ...(problem && { disk_problem: problem }) };
+}
+
+/** Lists the storage of a template that has no kind of pool. Node groups may have different locations. */
+function otherStorage(cluster: Cluster, template: string, reports: readonly LiveNode[]): StoragePoolRow[] {
+  const shared = { name: null, kind: null, origin: null, type: poolOf(template)!.storage_type, node: null };
+  const spaces = reports.flatMap(({ shared_pools }) => shared_pools?.[template] ?? []);
+  if (spaces.length === 0) return [{ ...shared, location: poolLocation(cluster, template), ...figures([]) }];
+  return [...Map.groupBy(spaces, ({ location }) => location)].map(([location, all]) => ({
+    ...shared,
+    location,
+    ...figures(all.map(diskSpace)),
+  }));
+}
+
+/** Returns a row for each shared pool, followed by a row for each local pool of each node. */
 export function storagePools(
-  cluster: Cluster,
-  nodes: readonly Node[],
+  state: StateView,
   live: ReadonlyMap<string, LiveNode>,
   shared_directory: Omit<SharedPoolSpace, 'location'> | null = null,
 ): readonly StoragePoolRow[] {
-  const hosts = nodes
+  const cluster = clusterOf(state);
+  const hosts = state
+    .list('nodes')
     .filter(({ vm_capable }) => vm_capable)
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   const reportOf = ({ uuid, health }: Node) =>
     health === 'lost' || health === 'fenced' ? undefined : live.get(uuid);
+  const found = hosts.flatMap((node) => {
+    const known = knownPoolsOn(state, node.uuid, reportOf(node));
+    return nodePools(state, node.uuid).map((pool) => ({ pool, node, space: known.get(pool.name)?.report }));
+  });
+  const by_name = Map.groupBy(found, ({ pool }) => pool.name);
+  const pools = new Map(
+    [...configuredPools(cluster), ...found.map(({ pool }) => pool)].map((pool) => [pool.name, pool]),
+  );
+  const own_share =
+    shared_directory?.total_mib || shared_directory?.problem ? [diskSpace(shared_directory)] : [];
+  const without_node = [...pools.values()].flatMap((pool): StoragePoolRow[] => {
+    const spaces = by_name.get(pool.name)?.flatMap(({ space }) => space ?? []);
+    if (pool.origin === 'named' && !spaces)
+      return [{ ...rowOf(state, pool, null, []), problem: 'no node has this pool' }];
+    if (!pool_kinds[pool.kind].shared) return [];
+    return [rowOf(state, pool, null, pool.name === 'default-shared-dir' ? own_share : (spaces ?? []))];
+  });
   const reports = hosts.flatMap((node) => reportOf(node) ?? []);
-  const { total_mib, free_mib } = shared_directory?.total_mib ? shared_directory : unknown;
-  const directory = {
-    type: storage_pools['shared-dir'].storage_type,
-    location: cluster.shared_file_storage_dir,
-    node: null,
-  };
   return [
-    ...(isPoolEnabled(cluster, 'shared-dir')
-      ? [{ ...directory, total_mib, free_mib, problem: shared_directory?.problem ?? null }]
-      : []),
-    ...sharedPoolTemplates(cluster).flatMap((template) => sharedPools(cluster, template, reports)),
-    ...hosts.flatMap((node) => localPools(cluster, node, reportOf(node))),
+    ...without_node,
+    ...sharedPoolTemplates(cluster).flatMap((name) =>
+      hasPools(name) ? [] : otherStorage(cluster, name, reports),
+    ),
+    ...found
+      .filter(({ pool }) => !pool_kinds[pool.kind].shared)
+      .map(({ pool, node, space }) => {
+        // As released, the location of a thin pool without a name of its own is its volume group.
+        const location =
+          pool.kind === 'thin' && pool.origin !== 'named' ? pool.location.split('/')[0]! : pool.location;
+        return rowOf(state, { ...pool, location }, node.name, space ? [space] : []);
+      }),
   ];
 }
 

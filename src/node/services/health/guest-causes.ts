@@ -1,6 +1,8 @@
 /** The problems of nodes that explain a problem of a guest, as the `causes` of a finding. Pure. */
+
 import { usesNodeSpace } from '../../../config/disk-templates.ts';
 import type { Instance, Node } from '../../../config/model.ts';
+import { poolOnNode } from '../../../config/storage/pools.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
 import { blocksGuest } from '../../../ops/planning/guest-problems.ts';
 import { storageKeys } from '../../../ops/planning/requirements.ts';
@@ -56,11 +58,21 @@ export function failoverCauses(facts: Facts, instance: Instance): readonly strin
 }
 
 /** Returns the IDs of the "nearly full" problems of the pools that may hold the guest's disks. */
-export function fullPoolCauses(facts: Facts, { owner, disk_template }: Instance): readonly string[] {
+export function fullPoolCauses(facts: Facts, { owner, disk_template, disks }: Instance): readonly string[] {
+  const used = disks
+    .flatMap((uuid) => facts.state.get('disks', uuid) ?? [])
+    .map((disk) => poolOnNode(facts.state, disk, owner.node));
+  const isUsed = (name?: string): boolean =>
+    name
+      ? used.some((pool) => pool?.name === name)
+      : used.length === 0 || used.some((pool) => pool?.origin !== 'named');
   const node = usesNodeSpace(disk_template) ? facts.state.get('nodes', owner.node) : null;
-  return poolsOf(facts)
-    .filter((pool) => pool.node === node)
-    .map(fullPoolId);
+  return (
+    poolsOf(facts)
+      .filter((pool) => pool.node === node && isUsed(pool.name))
+      // A node has one problem for all of its thin pools.
+      .map(({ name, ...pool }) => fullPoolId(name && pool.kind !== 'thin-pool' ? { ...pool, name } : pool))
+  );
 }
 
 /**

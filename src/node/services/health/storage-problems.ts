@@ -34,7 +34,7 @@ function nearlyFull(facts: Facts, pool: Pool): Finding | null {
   const percent = Math.floor((100 * (total_mib - free_mib)) / total_mib);
   // Thin pools are skipped here. Nodes report those themselves, because a thin pool's metadata can fill up
   // too.
-  if (percent < warning_percent || kind === 'thin-pool') return null;
+  if (percent < warning_percent || kind === 'thin-pool' || pool.has_thin_pool) return null;
   const free = `${(free_mib / 1024).toFixed(1)} GiB free`;
   return {
     id: fullPoolId(pool),

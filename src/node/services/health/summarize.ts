@@ -9,7 +9,7 @@ import { findProblems, toProblem } from './find-problems.ts';
 import { groupProblems } from './group-problems.ts';
 import type { Health, Readable, Subject } from './health-types.ts';
 import { memberSiteProblems } from './member-site-problems.ts';
-import { poolsOf } from './pools.ts';
+import { poolsOf, withDistinctSpace } from './pools.ts';
 import { guestsWithoutFailover } from './protection-problems.ts';
 
 const max_problems = 500;
@@ -31,7 +31,7 @@ function capacityOf(facts: Facts, nodes: readonly Node[]): Health['capacity'] {
   const reports = nodes.flatMap((node) => (node.vm_capable && reportOf(facts, node)) || []);
   if (reports.length === 0) return null;
   const shown = new Set(nodes);
-  const pools = poolsOf(facts).filter(({ node }) => node === null || shown.has(node));
+  const pools = withDistinctSpace(poolsOf(facts).filter(({ node }) => node === null || shown.has(node)));
   return {
     memory_mib: {
       used: sum(reports, (report) => report.total_memory_mib - report.free_memory_mib),

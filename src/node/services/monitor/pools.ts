@@ -6,6 +6,8 @@
 import { storageDirsOf, volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
 import { templateOf } from '../../../config/disk-templates.ts';
 import { cluster_key } from '../../../config/keys.ts';
+import { nodePools } from '../../../config/storage/node-pools.ts';
+import { pool_kinds } from '../../../config/storage/pool-kinds.ts';
 import type { DiskSpace } from '../../../ops/types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { Member } from '../../base/member-types.ts';
@@ -27,7 +29,10 @@ export function watchPools(member: Member): () => readonly PoolFigures[] {
   const { env, state, lease, node_uuid } = member;
   let shares: readonly PoolFigures[] = [];
   const readShares = guardCollector(env, 'shared file storage', async () => {
-    const path = storageDirsOf(state, node_uuid).find(({ shared, needed }) => shared && needed)?.path;
+    const usual = state.get('cluster', cluster_key)?.shared_file_storage_dir;
+    const path = storageDirsOf(state, node_uuid).find(
+      (each) => each.shared && each.needed && each.path === usual,
+    )?.path;
     const space = path === undefined ? undefined : await spaceOfPool(member, path);
     shares = pool('shared-dir', path, space?.total_mib, space?.free_mib);
   });
@@ -42,7 +47,7 @@ export function watchPools(member: Member): () => readonly PoolFigures[] {
     }
     const report = lease.lastReport();
     const group = volumeGroupOf(state, node_uuid);
-    return [
+    const figures = [
       ...local('file-dir', state.get('cluster', cluster_key)?.file_storage_dir, report),
       ...local('volume-group', group, report?.volume_group),
       ...local('thin-pool', group, report?.volume_group?.thin_pool),
@@ -50,6 +55,13 @@ export function watchPools(member: Member): () => readonly PoolFigures[] {
       ...Object.entries(report?.shared_pools ?? {}).flatMap(([template, space]) =>
         pool(templateOf(template).pool ?? template, space.location, space.total_mib, space.free_mib),
       ),
+      ...nodePools(state, node_uuid).flatMap(({ name, kind, origin, location }) =>
+        origin === 'default'
+          ? []
+          : local(kind === 'thin' ? 'thin-pool' : pool_kinds[kind].serves, location, report?.pools?.[name]),
+      ),
     ];
+    // The Ceph pool of a node group is in two parts of the report.
+    return [...new Map(figures.map((each) => [`${each.type} ${each.name}`, each])).values()];
   };
 }

@@ -24,7 +24,7 @@ import { query_resources } from './routes/queries.ts';
 import { session_resources } from './routes/session-routes.ts';
 import { site_resources } from './routes/sites.ts';
 import { own_resources } from './routes/skein-v1.ts';
-import { storage_resource } from './routes/storage.ts';
+import { storage_resources } from './routes/storage.ts';
 import { submit_job } from './routes/submit-job.ts';
 import { usage_resources } from './routes/usage.ts';
 
@@ -53,7 +53,7 @@ export const resources: readonly Resource[] = [
   ...explanation_resources,
   ...plan_resources,
   ...failure_resources,
-  storage_resource,
+  ...storage_resources,
   get(
     '/skein/v1/openapi.json',
     'Returns this OpenAPI description',

@@ -2,8 +2,10 @@
  * Ganeti's OP_NODE_QUERY_STORAGE: the storage directories, volume groups or physical volumes of nodes, with
  * their free space.
  */
+
 import { ganeti_storage_types, poolLocation, poolOf, storage_pools } from '../../../config/disk-templates.ts';
 import type { Cluster } from '../../../config/model.ts';
+import { pool_kinds } from '../../../config/storage/pool-kinds.ts';
 import type { LvmReport } from '../../../drivers/storage/lvm/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
@@ -61,12 +63,29 @@ export const nodeQueryStorage: Opcode<QueryParams> = {
   summary: () => summary('OP_NODE_QUERY_STORAGE', null),
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
-    const { type, directory, template, nodes } = await ctx.learn('what', () => ({
-      ...unitOf(clusterOf(ctx.state), given.type),
-      nodes: nodesToAsk(ctx, given.nodes),
-    }));
+    // A job that an earlier release began has no `named`.
+    const {
+      type,
+      directory,
+      template,
+      nodes,
+      named = [],
+    } = await ctx.learn('what', () => {
+      const unit = unitOf(clusterOf(ctx.state), given.type);
+      const asked = nodesToAsk(ctx, given.nodes);
+      // The report of LVM has the named pools already.
+      const isWanted = (row: Row): boolean =>
+        row.type === unit.type ? unit.type !== volume_groups : given.type === null;
+      return { ...unit, nodes: asked, named: asked.flatMap((node) => namedRows(ctx, node)).filter(isWanted) };
+    });
+    const answer = (found: readonly Row[]): readonly unknown[] =>
+      [...Map.groupBy([...found, ...named], (row) => row.node).values()]
+        .flat()
+        .filter((row) => given.name === null || row.name === given.name)
+        .map((row) => given.fields.map((field) => row[field]));
     const is_lvm = type === physical_volumes || type === volume_groups;
-    if (!is_lvm && template === undefined && given.name !== null && given.name !== directory) return [];
+    if (!is_lvm && template === undefined && given.name !== null && given.name !== directory)
+      return answer([]);
     const options = { tolerate_lost: true } as const;
     const rows = await rowsOfNodes(ctx, nodes, async (step, node): Promise<readonly Row[] | null> => {
       if (is_lvm) {
@@ -84,11 +103,31 @@ export const nodeQueryStorage: Opcode<QueryParams> = {
         found && [{ node: node.name, type, name: found.location ?? directory, ...found, allocatable: true }]
       );
     });
-    return rows
-      .filter((row) => given.name === null || row.name === given.name)
-      .map((row) => given.fields.map((field) => row[field]));
+    return answer(rows);
   },
 };
+
+/** Named pools are listed as the node last reported them, so that one that hangs does not fail the query. */
+function namedRows(
+  { state, ports }: RunContext,
+  node: { readonly uuid: string; readonly name: string },
+): readonly Row[] {
+  return (clusterOf(state).storage_pools ?? []).flatMap((pool) => {
+    const space = ports.live(node.uuid)?.pools?.[pool.name];
+    if (space === undefined) return [];
+    const { total_disk_mib: size, free_disk_mib: free, disk_problem } = space;
+    const type = storage_pools[pool_kinds[pool.kind].serves].storage_type;
+    return {
+      node: node.name,
+      type,
+      name: pool.location,
+      size,
+      used: size - free,
+      free,
+      allocatable: !disk_problem,
+    };
+  });
+}
 
 /** Thin pools are listed after their volume group, as `GROUP/POOL`. */
 function lvmRows(node: string, type: string, { groups, unused }: LvmReport): readonly Row[] {

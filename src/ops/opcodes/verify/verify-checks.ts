@@ -8,6 +8,7 @@ import { ailingNodes, reportedAiling } from '../../../config/ha/degraded.ts';
 import { tooFewHosts } from '../../../config/ha/protected.ts';
 import { first_level } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
+import { configuredPools } from '../../../config/storage/pools.ts';
 import { remarkReason, remarkText } from '../../../errors/error-info.ts';
 import type { Reason } from '../../../errors/reasons.ts';
 import { releasedInfo } from '../../../errors/released-messages.ts';
@@ -151,7 +152,7 @@ export function verifyNodes(
       found.push(['ERROR', 'ENODERPC', 'node', name, `could not be checked: ${problem}`]);
   }
   const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
-  const shared_dir = `${clusterOf(state).shared_file_storage_dir}/`;
+  const shares = configuredPools(clusterOf(state)).filter(({ kind }) => kind === 'shared-dir');
   found.push(...verifyVolumeGroups(state, answered));
   const unreachable = new Set(reports.flatMap(({ uuid, report }) => (report === null ? uuid : [])));
   /** Every node sees the orphaned files on shared storage, so each is reported only once. */
@@ -160,7 +161,7 @@ export function verifyNodes(
     const say = (code: string, what: string, type: Finding[0] = 'ERROR', reason: Reason = 'other') =>
       found.push(withReason(reason, [type, code, 'node', name, what]));
     for (const file of report.orphan_files.filter((path) => !reported_files.has(path))) {
-      if (shared_dir !== '/' && file.startsWith(shared_dir)) reported_files.add(file);
+      if (shares.some(({ location }) => file.startsWith(`${location}/`))) reported_files.add(file);
       const [code, what] = /^\/dev\/[^/]+\/[^/]+$/.test(file)
         ? ['ENODEORPHANLV', 'volume']
         : ['ENODEFILESTORAGEPATHS', 'file'];

@@ -4,10 +4,16 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { isOptionalShare, sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
+import {
+  isOptionalShare,
+  poolKey,
+  sharedPoolKey,
+  storageDirsOf,
+} from '../../../config/cluster/storage-dirs.ts';
 import { template_names, usesDiskGate } from '../../../config/disk-templates.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import type { Instance } from '../../../config/model.ts';
+import { configuredPools } from '../../../config/storage/pools.ts';
 import type { Reason } from '../../../errors/reasons.ts';
 import { leftText } from '../../../text/resync-progress.ts';
 import type { LiveNode } from '../../types.ts';
@@ -32,7 +38,11 @@ export function verifyStorage(
   report: NodeVerifyReport,
 ): readonly Finding[] {
   const found: Finding[] = [];
-  for (const { path, label, needed } of storageDirsOf(state, node.uuid)) {
+  const failed_pools = configuredPools(clusterOf(state)).flatMap((pool) => {
+    const text = report.storage?.[poolKey(pool.name)]?.problem?.text;
+    return text === undefined ? [] : { ...pool, text };
+  });
+  for (const { path, label, needed, shared } of storageDirsOf(state, node.uuid)) {
     const say = (reason: Reason, text: string, is_error = needed) =>
       found.push(
         withReason(reason, [
@@ -47,10 +57,9 @@ export function verifyStorage(
     if (problem?.kind === 'missing' && isOptionalShare({ path, needed })) continue;
     const free_mib = report.free_mib[path] ?? min_free_mib;
     const hangs = problem?.kind === 'hangs';
-    const is_share = path === clusterOf(state).shared_file_storage_dir;
     if (problem !== undefined)
-      say(hangs && is_share ? 'share-hangs' : 'other', `${label} ${problem.text}`, needed || hangs);
-    else if (free_mib < min_free_mib)
+      say(hangs && shared ? 'share-hangs' : 'other', `${label} ${problem.text}`, needed || hangs);
+    else if (free_mib < min_free_mib && !failed_pools.some(({ location }) => location === path))
       say('no-space', `has only ${free_mib} MiB free in ${path}; guests are paused when it is full`);
     if (not_shared_with !== undefined) {
       const other = state.get('nodes', not_shared_with)?.name ?? not_shared_with;
@@ -65,6 +74,17 @@ export function verifyStorage(
       const text = `cannot access the shared disks of ${unseen.first.join(', ')}${more}, which cannot fail over to it; check the mount of ${path}`;
       found.push(['ERROR', 'EINSTANCEMISSINGDISK', 'node', node.name, text]);
     }
+  }
+  for (const { name, text } of failed_pools) {
+    found.push(
+      withReason('storage-unavailable', [
+        'ERROR',
+        'ENODESETUP',
+        'node',
+        node.name,
+        `cannot use storage pool ${name}: ${text}`,
+      ]),
+    );
   }
   for (const template of template_names) {
     const text = report.storage?.[sharedPoolKey(template)]?.problem?.text;

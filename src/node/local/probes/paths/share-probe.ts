@@ -2,18 +2,21 @@
  * Finds out whether this node has the same shared storage directory as its neighbours, by writing a marker
  * file and asking whether they see it. The test is needed because a share that is not mounted leaves an empty
  * directory that can be written. A share that hangs or cannot be written is reported by
- * guests/storage-watch.ts.
+ * guests/storage-watch.ts. Named pools need no such test, because they always have their markers.
  */
+
 import { templateOf } from '../../../../config/disk-templates.ts';
+import { volumeSpec } from '../../../../config/disks/volume.ts';
 import { cluster_key } from '../../../../config/keys.ts';
-import type { Instance, Node } from '../../../../config/model.ts';
+import type { Disk, Instance, Node } from '../../../../config/model.ts';
+import { poolOnNode } from '../../../../config/storage/pools.ts';
 import type { StorageProbe } from '../../../../drivers/health/types.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 import { createQueue } from '../../../../runtime/turns.ts';
 import { within } from '../../../../runtime/within.ts';
 import { storageOf } from '../../../base/host/drivers.ts';
+import { seesVolume } from '../../../base/host/pool-guard.ts';
 import { marker_method } from '../../disks/node-storage.ts';
-import { diskSpecs } from '../../guests/guest-spec.ts';
 import type { Probe, ProbeWorld } from '../probe.ts';
 import { ask_timeout_ms, every_ms } from './path-world.ts';
 import { groupRing } from './peers.ts';
@@ -23,14 +26,19 @@ type World = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask' | 'measures'
 const timeout_ms = 20_000;
 
 /**
- * Returns an instance of the node's group that has disks in the shared directory. Instances of failed nodes
+ * Returns a disk of the node's group in the cluster's shared directory. Instances of failed nodes
  * count too, because it is their guests that need the share on this node.
  */
-function firstSharedInstance({ state }: World, self: Node): Instance | undefined {
+function firstSharedDisk({ state }: World, self: Node): Disk | undefined {
   const others = state.list('nodes').filter(({ uuid, group }) => group === self.group && uuid !== self.uuid);
   const isShared = ({ disk_template, forthcoming, disks }: Instance): boolean =>
     !forthcoming && disks.length > 0 && templateOf(disk_template).pool === 'shared-dir';
-  return [...others, self].flatMap(({ uuid }) => state.find('instances', `owner ${uuid}`)).find(isShared);
+  return [...others, self]
+    .flatMap(({ uuid }) => state.find('instances', `owner ${uuid}`))
+    .filter(isShared)
+    .values()
+    .flatMap(({ disks }) => disks.flatMap((uuid) => state.get('disks', uuid) ?? []))
+    .find((disk) => poolOnNode(state, disk, self.uuid)?.origin !== 'named');
 }
 
 /**
@@ -60,11 +68,11 @@ async function compare(
   const self = state.get('nodes', node_uuid);
   const directory = state.get('cluster', cluster_key)?.shared_file_storage_dir ?? '';
   const ring = self && directory !== '' ? groupRing(state, self) : [];
-  const instance = self && ring.length > 0 ? firstSharedInstance(world, self) : undefined;
-  if (instance === undefined) return [];
+  const disk = self && ring.length > 0 ? firstSharedDisk(world, self) : undefined;
+  if (disk === undefined) return [];
   const { blind, is_seen } = await storage.withMarker(directory, (name) => askNeighbours(world, ring, name));
   if (blind.length === 0) return is_seen ? [] : last;
-  const { exists } = await storageOf(drivers, instance.disk_template).info(diskSpecs(state, instance)[0]!);
+  const exists = await seesVolume(storageOf(drivers, disk.dev_type), volumeSpec(disk, '', 0));
   // This node sees the disks, and one neighbour sees the marker. So the other neighbour is at fault, and
   // reports that itself.
   if (exists && is_seen) return [];

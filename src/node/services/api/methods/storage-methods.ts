@@ -44,7 +44,7 @@ export const storage_methods = {
         () => null,
       );
       return {
-        pools: storagePools(clusterOf(state), state.list('nodes'), member.liveNodes(), shared),
+        pools: storagePools(state, member.liveNodes(), shared),
         backup_targets: backupTargetRows(state),
       };
     },

@@ -126,9 +126,10 @@ function ownFileSystem(facts: Facts, crowded: readonly Node[]): Verdict {
     );
   const { name } = crowded[0]!;
   return missing(
-    `${problem} Empty one host at a time. When its ${directory} holds no files, mount a file system there and undrain the node.`,
+    `${problem} Empty one host at a time. When its ${directory} holds no disks, delete the marker .skein-pool-default-dir in it and mount a file system there. Then mark that, and undrain the node.`,
     `skein node drain ${name}`,
     `skein node evacuate --secondary-only ${name}`,
+    `skein storage pool mark default-dir ${name}`,
     `skein node undrain ${name}`,
   );
 }

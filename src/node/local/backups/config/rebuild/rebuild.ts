@@ -11,6 +11,7 @@ import { alertTargets, clusterTags, filters, nodeGroups, privateParameters } fro
 import type { Context } from './item.ts';
 import { forwards, networks, projectSecurityGroups, sharedSecurityGroups } from './networks.ts';
 import { parameters } from './parameters.ts';
+import { storagePools } from './storage-pools.ts';
 
 export interface Outcome {
   readonly kind: string;
@@ -25,6 +26,7 @@ const parts = [
   parameters,
   clusterTags,
   nodeGroups,
+  storagePools,
   sharedSecurityGroups,
   networks,
   targets,
