@@ -19,6 +19,7 @@ import {
   type Demand,
   FITS,
   failureOf,
+  losesReserve,
   place,
   primaryFailure,
   secondaryFailure,
@@ -274,6 +275,10 @@ function allocatePair(
     demand,
   );
   const outlook = lazyOutlook(placing, options);
+  // Most limits of a secondary are the same with every primary, so they are checked once for each node.
+  const able = table.cluster.nodes.map(
+    (_, node) => secondaryFailure(table, node, demand, node, false) === FITS,
+  );
   let successes = 0;
   const solutions: Solution[] = [];
   for (const primary of fitting) {
@@ -283,6 +288,7 @@ function allocatePair(
       pairs,
       primary,
       secondariesOf(primary),
+      able,
       failures,
       gate,
       (secondary) => {
@@ -321,6 +327,7 @@ function bestSecondary(
   pairs: PairScores,
   primary: number,
   secondaries: readonly number[],
+  able: readonly boolean[],
   failures: Counts,
   gate: RuleGate | null,
   isGood: (secondary: number) => boolean,
@@ -328,7 +335,8 @@ function bestSecondary(
   const fitting: number[] = [];
   const scores: number[] = [];
   for (const secondary of secondaries) {
-    const failure = secondaryFailure(table, secondary, demand, primary, false);
+    const fits = able[secondary] && !losesReserve(table, secondary, demand, primary);
+    const failure = fits ? FITS : secondaryFailure(table, secondary, demand, primary, false);
     if (gate?.refusesPair(primary, secondary) === true) {
       count(failures, 'rules', 1);
     } else if (failure === FITS) {

@@ -134,8 +134,8 @@ function countPairs(table: Table, nodes: readonly number[]): Int32Array {
 /** How the new instance would change the metrics of one node. */
 interface Change {
   /** For each standard deviation metric: the change to the sum, and the change to the sum of squares. */
-  readonly sum: Float64Array;
-  readonly square: Float64Array;
+  readonly sum: number[];
+  readonly square: number[];
   /** The weighted change to the metrics that are sums over all nodes. */
   total: number;
   /**
@@ -149,8 +149,8 @@ function changeOf(base: AllocationBase, node: number): Change {
   const { table, values, centre } = base;
   const row = node * base.metric_count;
   const change: Change = {
-    sum: new Float64Array(base.metric_count),
-    square: new Float64Array(base.metric_count),
+    sum: new Array<number>(base.metric_count).fill(0),
+    square: new Array<number>(base.metric_count).fill(0),
     total: 0,
     failing: nodeValue(table, N1_COUNT, node),
   };

@@ -29,6 +29,8 @@ export interface PoolSpaces {
   /** The pools that the instances use, by {@link PoolNeed.pool}. */
   readonly columns: ReadonlyMap<string, PoolColumn>;
   readonly fills: readonly Fill[];
+  /** False if every node can take any amount in each of the pools. */
+  readonly has_limits: boolean;
   /** The free size of each space, without and with the forthcoming instances. */
   readonly free: Float64Array;
   readonly forth_free: Float64Array;
@@ -100,6 +102,7 @@ export function buildPoolSpaces(cluster: PlacementCluster, used: Iterable<PoolNe
   return {
     columns,
     fills,
+    has_limits: earlier.some((spaces) => spaces.some((space) => space !== UNLIMITED)),
     free: new Float64Array(free),
     forth_free: new Float64Array(free),
     fill_free,

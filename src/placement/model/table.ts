@@ -217,7 +217,7 @@ export function buildTable(cluster: PlacementCluster, options: TableOptions = {}
   const tags = readTags(cluster, options.exclusion_tags, waiting);
   const policyOf = (group: number): InstancePolicy => groups[group]?.policy ?? cluster.policy;
   const figure = (of: (node: PlacementCluster['nodes'][number], at: number) => number): Float64Array =>
-    Float64Array.from(nodes, of);
+    new Float64Array(nodes.map(of));
   const flag = (of: (node: PlacementCluster['nodes'][number], at: number) => boolean): Uint8Array =>
     Uint8Array.from(nodes, (node, at) => (of(node, at) ? 1 : 0));
   const min_disk = options.min_disk ?? 0;
@@ -258,8 +258,8 @@ export function buildTable(cluster: PlacementCluster, options: TableOptions = {}
     peers: new Float64Array(nodes.length * nodes.length),
     tag_counts: new Int32Array(nodes.length * tags.exclusion_names.length),
     real_tag_counts: new Int32Array(nodes.length * tags.exclusion_names.length),
-    primary: Int32Array.from(instances, (instance) => instance.primary),
-    secondary: Int32Array.from(instances, (instance) => instance.secondary),
+    primary: new Int32Array(instances.map((instance) => instance.primary)),
+    secondary: new Int32Array(instances.map((instance) => instance.secondary)),
     rules: openTableRules(options.rules ?? null),
     journal: newJournal(),
   };
@@ -589,10 +589,18 @@ export function secondaryFailure(
   const unallocated = unallocatedMemory(table, node);
   const needed = demand.reserves_memory ? demand.memory : 0;
   if (needed >= unallocated) return NO_MEMORY;
-  const kept = table.peers[node * table.node_count + primary]! + needed;
-  const reserved = Math.max(state[at + RESERVED_MEMORY]!, kept);
-  if (unallocated <= reserved && state[at + FAILS_N1] === 0) return NO_MEMORY;
-  return forthSecondaryFailure(table, node, demand);
+  return losesReserve(table, node, demand, primary) ? NO_MEMORY : forthSecondaryFailure(table, node, demand);
+}
+
+/**
+ * Whether the node would newly fail N+1 as the secondary. No other limit of a secondary depends on the
+ * primary.
+ */
+export function losesReserve(table: Table, node: number, demand: Demand, primary: number): boolean {
+  const at = node * STRIDE;
+  const kept = table.peers[node * table.node_count + primary]! + (demand.reserves_memory ? demand.memory : 0);
+  const reserved = Math.max(table.state[at + RESERVED_MEMORY]!, kept);
+  return unallocatedMemory(table, node) <= reserved && table.state[at + FAILS_N1] === 0;
 }
 
 function forthSecondaryFailure(table: Table, node: number, demand: Demand): number {

@@ -23,7 +23,7 @@ export function takersOf(redundancy: Redundancy, node: number, gone: readonly nu
   return group_nodes[table.cluster.nodes[node]!.group]!.filter((other) => takes(redundancy, other, gone));
 }
 
-function takes({ table, only_online }: Redundancy, node: number, gone: readonly number[]): boolean {
+export function takes({ table, only_online }: Redundancy, node: number, gone: readonly number[]): boolean {
   return !gone.includes(node) && !(only_online && table.offline[node] === 1);
 }
 

@@ -11,6 +11,7 @@ export interface PoolLoad {
 }
 
 export function addPoolLoad(loads: PoolLoad[], pools: PoolSpaces, needs: readonly PoolNeed[]): void {
+  if (!pools.has_limits) return;
   for (const { pool, size_mib } of needs) {
     let at = 0;
     while (at < loads.length && loads[at]!.pool !== pool) at += 1;

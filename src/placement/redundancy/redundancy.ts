@@ -36,7 +36,7 @@ import {
 } from '../model/table.ts';
 import { lacks, mayRestart } from '../rules/table-rules.ts';
 import { lossesOf, one_node } from './loss.ts';
-import { certainlyFits, replicasHaveSpace, takersOf } from './loss-capacity.ts';
+import { certainlyFits, replicasHaveSpace, takersOf, takes } from './loss-capacity.ts';
 import { addPoolLoad, leastOverSpaces, type PoolLoad } from './pool-loads.ts';
 import type { Loss, Redundancy } from './redundancy-model.ts';
 import {
@@ -428,7 +428,8 @@ function certainlySurvives(redundancy: Redundancy, node: number): boolean {
   if (homeless.count === 0) return true;
   if (homeless.refused || homeless.ruled) return false;
   let count = 0;
-  for (const other of takersOf(redundancy, node, [node])) {
+  for (const other of redundancy.group_nodes[groupOf(table, node)]!) {
+    if (!takes(redundancy, other, [node])) continue;
     count += placesNow(table, residents, homeless, node, other);
     if (count >= homeless.count) return true;
   }
@@ -495,7 +496,8 @@ export function openOutlook(redundancy: Redundancy): Outlook {
     if (own.count === 0) return [];
     let sum = 0;
     let most = 0;
-    for (const other of takersOf(redundancy, node, [node])) {
+    for (const other of redundancy.group_nodes[groupOf(table, node)]!) {
+      if (!takes(redundancy, other, [node])) continue;
       const slots = placesNow(table, residents, own, node, other);
       sum += slots;
       most = Math.max(most, slots);
