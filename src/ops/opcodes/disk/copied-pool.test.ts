@@ -189,3 +189,17 @@ test('a mirrored disk in a volume group can be detached, although its copy is a 
     'slow',
   );
 });
+
+test('a clone of a mirror keeps its disks in two different default pools', async (t) => {
+  const { world, poolsAfter } = start(t);
+  world.apply({
+    type: 'cluster-set',
+    time: 1,
+    changes: { enabled_disk_templates: ['mirror', 'plain'], volume_group_name: 'xenvg' },
+  });
+  const pair = { pnode: 'n1', snode: 'n2', wait_for_sync: false, start: false };
+  const disks = ['default-dir', 'default-vg'].map((pool) => ({ size: 128, pool }));
+  await poolsAfter('web', { ...web, ...pair, disk_template: 'mirror', disks });
+  const clone = { OP_ID: 'OP_INSTANCE_CLONE', instance_name: 'web', new_name: 'a', ...pair };
+  assert.equal(await poolsAfter('a', clone), 'default-dir,default-vg');
+});

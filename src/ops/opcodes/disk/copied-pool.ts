@@ -3,6 +3,7 @@
  * name of a pool is taken from the original. This cluster decides where that pool is.
  */
 import type { StateView } from '../../../config/api.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Disk, Params } from '../../../config/model.ts';
 import { hasPools, kindServes } from '../../../config/storage/pool-kinds.ts';
 import {
@@ -56,6 +57,15 @@ export function chosenPool(state: StateView, original: OriginalDisk, choice: Poo
   return new Map(Object.entries(choice.pool_map ?? {})).get(former) ?? choice.pool ?? undefined;
 }
 
+/** The disks of a mirror may be both files and logical volumes only if they name their pools. */
+function keptDefaultPool(state: StateView, original: OriginalDisk, template: string): string | undefined {
+  const cluster = clusterOf(state);
+  const may_differ = template === original.dev_type && original.params?.['storage'] !== undefined;
+  if (!may_differ || !levelHas(cluster.feature_level, 'a mapping of storage pools')) return undefined;
+  const pool = poolOfDisk(cluster, original);
+  return pool?.origin === 'default' ? pool.name : undefined;
+}
+
 /**
  * Returns the name of the copy's pool, or undefined if its other parameters and the defaults decide.
  * @throws OpError if this cluster has no such pool for the template.
@@ -68,7 +78,8 @@ export function poolOfCopy(
 ): string | undefined {
   const chosen = chosenPool(state, original, choice);
   if (chosen !== undefined) return needPoolFor(state, chosen, template).name;
-  if (original.pool === undefined || choice.default_storage || !hasPools(template)) return undefined;
+  if (original.pool === undefined) return keptDefaultPool(state, original, template);
+  if (choice.default_storage || !hasPools(template)) return undefined;
   const found = configuredPools(clusterOf(state)).find((pool) => pool.name === original.pool);
   if (found && kindServes(found.kind, template)) return found.name;
   // A user who asks for a template on another kind of storage expects the disk to leave its pool.
