@@ -6,20 +6,15 @@
 import { constants } from 'node:fs';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
+import { type CopyIntoOptions, copyInto } from './copy-into.ts';
 import { withSource } from './copy-source.ts';
 import { filesFor } from './storage-files.ts';
-import type { DiskAccess, DiskCopyOptions, DiskSpec, WriteFence } from './types.ts';
+import type { DiskAccess, DiskSpec, WriteFence } from './types.ts';
 import type { WithVolume } from './volume-io.ts';
 
-const chunk_bytes = 4 << 20;
-/**
- * A copy syncs after this many bytes, because more dirty data in the page cache would stall other writers.
- */
-const unsynced_bytes = 256 << 20;
 /** Each command zeroes this much, so that one time limit fits every size of disk. */
 const zeroing_bytes = 1 << 30;
 const zeroing_timeout_ms = 300_000;
-const zeros = Buffer.alloc(chunk_bytes);
 
 /**
  * Resolves links such as /dev/VG/LV. Rejects for anything but a block device, so that no file in /dev is ever
@@ -77,13 +72,6 @@ export async function zeroRange(
   });
 }
 
-export interface DeviceCopyOptions extends Pick<DiskCopyOptions, 'signal' | 'progress' | 'pace'> {
-  /**
-   * True if the device is known to read as zeros, as a new thin volume does, so that zeros are not written.
-   */
-  readonly zeroed?: boolean;
-}
-
 /**
  * Durably overwrites the first `size_bytes` of the device with `source`, and with zeros where the source is
  * shorter. The rest of a larger device stays as it is: see {@link zeroRange}.
@@ -92,30 +80,13 @@ export async function copyToDevice(
   path: string,
   source: DiskAccess,
   size_bytes: number,
-  { signal, progress, pace, zeroed = false }: DeviceCopyOptions,
+  options: CopyIntoOptions,
 ): Promise<void> {
   const node = await deviceNode(path);
-  await withSource(source, signal, (from) =>
+  await withSource(source, options.signal, (from) =>
     filesFor(path).withFile(node, constants.O_RDWR, async (to) => {
       if ((await to.read(1, size_bytes - 1)).length === 0) throw tooSmall(path, size_bytes);
-      let unsynced = 0;
-      for (let at = 0; at < size_bytes; ) {
-        signal.throwIfAborted();
-        const length = Math.min(chunk_bytes, size_bytes - at);
-        const read = await from.read(length, at);
-        const bytes = read.length === 0 ? zeros.subarray(0, length) : read;
-        if (!zeroed || !bytes.equals(zeros.subarray(0, bytes.length))) {
-          await to.write(bytes, at);
-          await pace?.(bytes.length);
-          unsynced += bytes.length;
-        }
-        at += bytes.length;
-        if (unsynced >= unsynced_bytes) {
-          await to.sync();
-          unsynced = 0;
-        }
-        progress(at);
-      }
+      await copyInto(to, from, size_bytes, options);
       await to.sync();
     }),
   );

@@ -4,12 +4,13 @@ import { constants } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { type DiskExport, DiskReader } from '../nbd/disk-reader.ts';
 import type { Extent } from '../nbd/nbd-connection.ts';
+import { dataExtents } from './data-extents.ts';
 import { holesBy, readHoles } from './holes.ts';
-import { filesFor, type OpenFile } from './storage-files.ts';
+import { type Chunk, filesFor, type OpenFile } from './storage-files.ts';
 import type { DiskAccess } from './types.ts';
 import { openUri } from './uri/open-uri.ts';
 
-export interface Reader extends Pick<OpenFile, 'read'> {
+export interface Reader extends Pick<OpenFile, 'read'>, Partial<Pick<OpenFile, 'readChunk'>> {
   /**
    * Yields the parts of a range that may hold data. Only the reader of a capture (a point-in-time view of a
    * running guest's disk) has this method, because no other program can query a capture's holes.
@@ -25,6 +26,14 @@ const zeros = Buffer.alloc(8 << 20);
 const always_read_bytes = 16 << 20;
 const capture_timeout_ms = 120_000;
 
+export function chunkOf(bytes: Buffer, data = dataExtents(bytes)): Chunk {
+  return {
+    length: bytes.length,
+    data,
+    write: (to, { offset, length }, at) => to.write(bytes.subarray(offset, offset + length), at),
+  };
+}
+
 /**
  * Opens the source and runs `use` with a reader. The reader returns zeros for holes without reading them. The
  * caller must not modify the buffers that it gets.
@@ -36,13 +45,20 @@ export function withSource<T>(
 ): Promise<T> {
   if (source.kind === 'uri' && source.capture) return withCapturedSource(source.capture, signal, use);
   const isHole = holesBy(readHoles(source, signal));
-  return withOpenSource(source, signal, (from) =>
+  async function holeAt(length: number, offset: number): Promise<Buffer | null> {
+    const skips = offset >= always_read_bytes && length <= zeros.length && (await isHole(offset, length));
+    // A long run of holes must not keep the event loop from its other work.
+    return skips ? setImmediate(zeros.subarray(0, length)) : null;
+  }
+  return withOpenSource(source, signal, ({ read, readChunk }) =>
     use({
-      async read(length, offset) {
-        const skips = offset >= always_read_bytes && length <= zeros.length && (await isHole(offset, length));
-        // A long run of holes must not keep the event loop from its other work.
-        return skips ? setImmediate(zeros.subarray(0, length)) : from.read(length, offset);
-      },
+      read: async (length, offset) => (await holeAt(length, offset)) ?? read(length, offset),
+      ...(readChunk && {
+        async readChunk(length, offset) {
+          const hole = await holeAt(length, offset);
+          return hole === null ? readChunk(length, offset) : chunkOf(hole, []);
+        },
+      }),
     }),
   );
 }

@@ -4,6 +4,7 @@
  * also write the Raft log, so four hanging calls would stop the node.
  */
 import { dirname, join } from 'node:path';
+import type { Extent } from '../nbd/nbd-connection.ts';
 import { DriverError } from '../types.ts';
 import { callStorage } from './storage-calls.ts';
 import type { Calls } from './storage-helper.ts';
@@ -15,10 +16,22 @@ export interface Timeouts {
   readonly work_ms: number;
 }
 
+/** Bytes that were read for a copy. Offsets of parts count from the beginning of the chunk. */
+export interface Chunk {
+  readonly length: number;
+  /** The parts that are not zeros. */
+  readonly data: readonly Extent[];
+  write(to: OpenFile, part: Extent, offset: number): Promise<void>;
+}
+
 export interface OpenFile {
   /** Returns fewer than `length` bytes at the end of the file. */
   read(length: number, offset: number): Promise<Buffer>;
   write(bytes: Uint8Array, offset: number): Promise<void>;
+  /** Like `read`, but the bytes stay in the helper. Only the last two chunks of a file can be written. */
+  readChunk(length: number, offset: number): Promise<Chunk>;
+  /** Implements {@link Chunk.write}, so that a hang is blamed on this file's storage. */
+  writeChunk(source: number, slot: number, part: Extent, offset: number): Promise<void>;
   /** Extends the file to this size. It never shrinks the file. */
   grow(size: number): Promise<void>;
   sync(): Promise<void>;
@@ -51,6 +64,7 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
       if (isHanging(error)) close().catch(() => undefined);
       throw error;
     });
+    let chunks_read = 0;
     return {
       async read(length, offset) {
         const bytes = await bound('read', work_ms)(id, length, offset);
@@ -59,6 +73,17 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
       async write(bytes, offset) {
         for (let done = 0; done < bytes.byteLength; )
           done += await bound('write', work_ms)(id, bytes.subarray(done), offset + done);
+      },
+      async readChunk(length, offset) {
+        const slot = chunks_read++ % 2;
+        const found = await bound('readChunk', work_ms)(id, slot, length, offset);
+        return { ...found, write: (to, part, at) => to.writeChunk(id, slot, part, at) };
+      },
+      async writeChunk(source, slot, part, offset) {
+        for (let done = 0; done < part.length; ) {
+          const rest = { offset: part.offset + done, length: part.length - done };
+          done += await bound('writeChunk', work_ms)(id, source, slot, rest, offset + done);
+        }
       },
       grow: (size) => bound('grow', work_ms)(id, path, size),
       sync: () => bound('sync', work_ms)(id),

@@ -6,6 +6,8 @@
  */
 import * as fs from 'node:fs/promises';
 import { createTurns } from '../../runtime/turns.ts';
+import type { Extent } from '../nbd/nbd-connection.ts';
+import { dataExtents } from './data-extents.ts';
 import { lookups } from './storage-lookups.ts';
 
 export interface Request {
@@ -23,6 +25,8 @@ export interface Answer {
 export type Calls = typeof calls;
 
 const handles = new Map<number, fs.FileHandle>();
+/** The buffers of `readChunk`, by the file that was read and by slot. */
+const chunks = new WeakMap<fs.FileHandle, Buffer[]>();
 const growing = createTurns();
 const zeros = Buffer.alloc(4 << 20);
 
@@ -60,6 +64,19 @@ const calls = {
   },
   write: async (id: number, bytes: Uint8Array, offset: number) =>
     (await handleOf(id).write(bytes, 0, bytes.byteLength, offset)).bytesWritten,
+  /** Reads into a buffer that stays here, because sending the bytes would take longer than copying them. */
+  async readChunk(id: number, slot: number, length: number, offset: number) {
+    const handle = handleOf(id);
+    const buffers = chunks.get(handle) ?? [];
+    chunks.set(handle, buffers);
+    if (buffers[slot]?.length !== length) buffers[slot] = Buffer.allocUnsafe(length);
+    const { buffer, bytesRead } = await handle.read(buffers[slot], 0, length, offset);
+    return { length: bytesRead, data: dataExtents(buffer.subarray(0, bytesRead)) };
+  },
+  async writeChunk(id: number, source: number, slot: number, part: Extent, offset: number): Promise<number> {
+    const buffer = chunks.get(handleOf(source))![slot]!;
+    return (await handleOf(id).write(buffer, part.offset, part.length, offset)).bytesWritten;
+  },
   sync: (id: number) => handleOf(id).sync(),
   /** Extends a file. The calls for one file are serialized, so that a concurrent call can never shrink it. */
   async grow(id: number, path: string, size: number): Promise<void> {

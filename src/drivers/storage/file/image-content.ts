@@ -4,17 +4,12 @@
  * resolve.
  */
 import { constants } from 'node:fs';
+import { copyInto } from '../copy-into.ts';
 import { withSource } from '../copy-source.ts';
 import { needReserve } from '../space-reserve.ts';
 import { filesFor } from '../storage-files.ts';
 import type { DiskAccess, DiskCopyOptions } from '../types.ts';
 
-const chunk_bytes = 4 << 20;
-/**
- * A copy syncs after this many bytes, because more dirty data in the page cache would stall other writers.
- */
-const unsynced_bytes = 256 << 20;
-const zeros = Buffer.alloc(chunk_bytes);
 const new_file = constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY | constants.O_NOFOLLOW;
 
 function growAndSync(path: string, flags: number, size_bytes: number): Promise<void> {
@@ -55,30 +50,12 @@ export async function copyBytes(
   path: string,
   source: DiskAccess,
   size_bytes: number,
-  { signal, progress, pace, keeps_reserve }: DiskCopyOptions,
+  { keeps_reserve, ...options }: DiskCopyOptions,
 ): Promise<void> {
-  await withSource(source, signal, (from) =>
+  await withSource(source, options.signal, (from) =>
     filesFor(path).withFile(path, new_file, async (to) => {
-      let unsynced = 0;
-      for (let at = 0; at < size_bytes; ) {
-        signal.throwIfAborted();
-        const bytes = await from.read(Math.min(chunk_bytes, size_bytes - at), at);
-        // The source is shorter than the disk, because it has not been grown yet. The rest of the copy stays
-        // zeros.
-        if (bytes.length === 0) break;
-        if (!bytes.equals(zeros.subarray(0, bytes.length))) {
-          if (keeps_reserve) await needReserve(path, bytes.length);
-          await to.write(bytes, at);
-          await pace?.(bytes.length);
-          unsynced += bytes.length;
-        }
-        at += bytes.length;
-        if (unsynced >= unsynced_bytes) {
-          await to.sync();
-          unsynced = 0;
-        }
-        progress(at);
-      }
+      const reserve = keeps_reserve && { beforeWrite: (bytes: number) => needReserve(path, bytes) };
+      await copyInto(to, from, size_bytes, { ...options, ...reserve, zeroed: true });
       await to.grow(size_bytes);
       await to.sync();
     }),
