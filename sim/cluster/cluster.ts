@@ -233,6 +233,10 @@ export class SimCluster {
     return this.#world.shared_files;
   }
 
+  get moved_data(): MirrorNet['moved'] {
+    return this.#world.mirrors.moved;
+  }
+
   get stalled_storage(): MirrorNet['stalled'] {
     return this.#world.mirrors.stalled;
   }

@@ -19,6 +19,7 @@ import { createTurns, type Turns } from '../../../src/runtime/turns.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { total_memory_mib, type World } from '../world.ts';
 import { availableMemory, checkStart, createSimBalloon, sizeOf, withSetting } from './balloon.ts';
+import { createSimDiskMoves } from './disk-moves.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import { beginSending, cancelSending, doorOf, isTorn, openDoor } from './migration.ts';
 import type { SimProcess } from './sim-process.ts';
@@ -52,7 +53,7 @@ function refusalOf(act: () => void): DriverError | null {
 }
 
 /** The state and helpers that all parts of the driver share. */
-interface Control extends HypervisorDeps {
+export interface Control extends HypervisorDeps {
   readonly turns: Turns;
   kept(name: string): Promise<KeptProcess | undefined>;
   there(name: string): SimGuest;
@@ -354,6 +355,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
       }),
     describe: (name) => proc.answer(5, () => withSetting(world, there(name))),
     balloon: createSimBalloon(world, kernel, there),
+    diskMoves: createSimDiskMoves(control),
     ...createMigration(control, start),
     async list() {
       const found = await keeper.list();

@@ -4,7 +4,7 @@
  * the only place that notifies the invariant checks (`watcher`) when a guest's virtual CPUs start or stop,
  * and it reports every such change.
  */
-import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
+import type { GuestDisk, GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import type { ProcessSpec } from '../../../src/drivers/process/types.ts';
 import type { World } from '../world.ts';
 import type { Sending } from './migration.ts';
@@ -13,7 +13,11 @@ import type { SimProcess } from './sim-process.ts';
 
 export interface SimGuest {
   readonly spec: ProcessSpec;
-  readonly guest: GuestSpec;
+  guest: GuestSpec;
+  /** The new volumes of its moving disks, by the old UUIDs. Once they are joined, it writes to both. */
+  move?:
+    | { readonly volumes: ReadonlyMap<string, GuestDisk>; readonly ready_ms: number; is_joined: boolean }
+    | undefined;
   readonly pid: number;
   /** The run state that the guest's monitor reports. `prelaunch` means that its CPUs have never run. */
   monitor: 'prelaunch' | 'running' | 'stopped';
@@ -270,6 +274,14 @@ export class Kernel {
     this.#frozen = false;
   }
 
+  /** Has a running guest write to each of its disks (oracles/moved-data.ts). */
+  writeDisks({ guest, move, running }: SimGuest): void {
+    if (!running) return;
+    for (const { uuid } of guest.disks)
+      if (!this.#world.mirrors.moved.write(uuid, move?.is_joined ? move.volumes.get(uuid)?.uuid : undefined))
+        this.#world.fail(`O2: ${guest.name} runs on ${this.host} with the outdated volume ${uuid}`);
+  }
+
   settle(guest: SimGuest): void {
     const runs =
       !guest.gone &&
@@ -283,6 +295,7 @@ export class Kernel {
     guest.running = runs;
     if (runs) {
       guest.begun += 1;
+      this.writeDisks(guest);
       const { memory } = guest;
       if (memory !== null && memory.of.begun !== memory.begun)
         this.#world.fail(

@@ -18,6 +18,7 @@ import type { MirrorDriver, MirrorJob, MirrorSpec, MirrorStatus } from '../../..
 import { DriverError } from '../../../src/drivers/types.ts';
 import { createTurns } from '../../../src/runtime/turns.ts';
 import type { Knobs } from '../../kit/knobs.ts';
+import { MovedData } from '../oracles/moved-data.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import { ReplicaAges } from './replica-ages.ts';
@@ -117,7 +118,11 @@ interface Job {
   has_paused?: boolean;
   /** Set if the guest has switched to its secondary replica: the UUID of that replica's node. */
   switched_to?: string;
+  /** While the disk moves, this links its job and that of its copy. A write waits for both. */
+  twin?: Job | undefined;
 }
+
+const isWriting = ({ pending, twin }: Job): boolean => (pending ?? twin?.pending ?? null) !== null;
 
 export interface CopyFault {
   readonly keeps: boolean;
@@ -152,6 +157,7 @@ export class MirrorNet {
   readonly failing = new Map<string, CopyFault>();
 
   readonly stalled: StalledStorage;
+  readonly moved = new MovedData();
 
   constructor(world: World) {
     this.stalled = new StalledStorage(world);
@@ -285,7 +291,31 @@ export class MirrorNet {
    * does not answer until they end.
    */
   stalls(guest: SimGuest): boolean {
-    return (this.#jobs.get(guest) ?? []).some(({ pending }) => pending !== null);
+    return (this.#jobs.get(guest) ?? []).some(isWriting);
+  }
+
+  /** Starts the jobs that fill the replicas of new disks. `volumes` has those disks by the old UUIDs. */
+  beginMove(kernel: Kernel, guest: SimGuest, volumes: ReadonlyMap<string, GuestDisk>): void {
+    for (const job of this.#jobs.get(guest) ?? []) {
+      const volume = volumes.get(job.disk.uuid);
+      if (volume === undefined) continue;
+      this.#stores.get(kernel.host)!.copies.set(volume.uuid, this.copyOf(kernel.host, job.disk.uuid) ?? 0);
+      const fresh = { pending: null, flying: null, file: null, copies_until_ms: 0, copies_most_ms: all_ms };
+      job.twin = { ...fresh, disk: { ...job.disk, ...volume }, state: 'copying', since: 1, twin: job };
+    }
+  }
+
+  moveStates(guest: SimGuest): readonly Job['state'][] {
+    return (this.#jobs.get(guest) ?? []).flatMap(({ twin }) => twin?.state ?? []);
+  }
+
+  endMove(guest: SimGuest, keep: 'old' | 'new'): void {
+    for (const job of this.#jobs.get(guest) ?? []) {
+      if (job.twin === undefined) continue;
+      job.twin.flying = null;
+      if (keep === 'new') Object.assign(job, job.twin);
+      job.twin = undefined;
+    }
   }
 
   renew(guest: SimGuest, disk: string, epoch: number, size_bytes: number): void {
@@ -353,7 +383,7 @@ export class MirrorNet {
     if (stands || store === undefined) return;
     const { uuid } = job.disk;
     const writes =
-      job.pending === null &&
+      !isWriting(job) &&
       guest.running &&
       !job.own_failed &&
       (job.switched_to !== undefined || !this.stalled.blocks(kernel, guest));
@@ -364,12 +394,18 @@ export class MirrorNet {
       this.#world.marks.hit('own copy failed');
       if (!fault.keeps) store.copies.set(uuid, 0);
     } else if (writes) {
-      const next = (this.#written.get(uuid) ?? 0) + 1;
+      const next = (this.#written.get(uuid) ?? store.copies.get(uuid) ?? 0) + 1;
       this.#written.set(uuid, next);
       if (job.switched_to === undefined) store.copies.set(uuid, next);
       job.pending = next;
+      if (job.twin) {
+        store.copies.set(job.twin.disk.uuid, next);
+        job.twin.pending = next;
+      }
     }
-    if (!this.stalled.hangs(guest)) this.#drive(kernel, guest, job);
+    if (this.stalled.hangs(guest)) return;
+    this.#drive(kernel, guest, job);
+    if (job.twin) this.#drive(kernel, guest, job.twin);
   }
 
   #drive(kernel: Kernel, guest: SimGuest, job: Job): void {
@@ -497,6 +533,8 @@ export class MirrorNet {
     const { pending } = job;
     if (pending === null) return;
     job.pending = null;
+    if (isWriting(job)) return;
+    if (job.twin) this.#world.watcher.wrote(kernel.host, job.twin.disk.uuid, pending);
     const holder = (job.switched_to && kernel.gate.primaries.get(job.disk.uuid)?.peer) || kernel.host;
     this.#world.watcher.wrote(holder, job.disk.uuid, pending);
   }

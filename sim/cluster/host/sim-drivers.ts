@@ -112,6 +112,7 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
           mirrors: deps.mirrors,
           isFull: () => world.mirrors.stalled.faultOn(kernel.host) === 'full',
           deleted: (disk) => world.volumeDeleted(kernel.host, disk),
+          copied: (from, to) => world.mirrors.moved.copied(from, to),
           takeDelayMs(call) {
             const key = `${kernel.host} ${call}`;
             const delay_ms = world.slow_volume_calls.get(key) ?? 0;

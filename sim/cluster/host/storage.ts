@@ -11,6 +11,7 @@ import {
   templateOf,
   usesDiskGate,
 } from '../../../src/config/disk-templates.ts';
+import { diskSerial } from '../../../src/config/sites/standby.ts';
 import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';
 import type { DiskSpec, StorageDriver, StorageHost } from '../../../src/drivers/storage/types.ts';
 import { accessPath } from '../../../src/drivers/storage/types.ts';
@@ -35,6 +36,8 @@ export interface VolumeWorld {
   isFull?(): boolean;
   /** Called when an existing volume has been deleted. */
   deleted(disk: string): void;
+  /** Called when a disk has been copied for a move. */
+  copied?(from: string, to: string): void;
   /** How long this call for a missing volume waits before it acts. */
   takeDelayMs(call: 'info' | 'remove'): number;
 }
@@ -133,6 +136,12 @@ export function createSimStorage(
           if (!own_files.has(source) && !shared_files.has(source) && !source.startsWith(device_prefix))
             throw new DriverError('not-found', `no "${source}"`);
           make(disk);
+          // A disk that moves keeps the beginning of its UUID.
+          const [from] = new RegExp(`${diskSerial(disk.uuid)}[\\da-f]{12}`).exec(source) ?? [];
+          if (from === undefined) return;
+          volumes.copied?.(from, disk.uuid);
+          if (usesDiskGate(template))
+            volumes.mirrors.copies.set(disk.uuid, volumes.mirrors.copies.get(from) ?? 0);
         });
       },
       grow: (disk) =>

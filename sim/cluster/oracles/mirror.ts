@@ -6,6 +6,7 @@
 
 import { isSwitched } from '../../../src/config/disks/switched.ts';
 import type { DiskMirror } from '../../../src/config/model.ts';
+import { diskSerial } from '../../../src/config/sites/standby.ts';
 import type { Member } from '../../../src/node/base/member-types.ts';
 
 export interface MirrorOracleDeps {
@@ -33,6 +34,8 @@ export class MirrorOracle {
   readonly #deps: MirrorOracleDeps;
   readonly #acknowledged = new Map<string, number>();
   readonly #known = new Map<string, Committed>();
+  /** The disks that a copy in another pool has replaced. */
+  readonly #moved = new Set<string>();
 
   constructor(deps: MirrorOracleDeps) {
     this.#deps = deps;
@@ -58,6 +61,7 @@ export class MirrorOracle {
       mirror.epoch > best.epoch ||
       (mirror.epoch === best.epoch && stage > this.#known.get(disk)!.stage);
     if (!newer) return;
+    if (best === undefined && mirror.in_sync.length > 1) this.#followMove(disk);
     const nameOf = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
     this.#known.set(disk, {
       mirror,
@@ -65,6 +69,14 @@ export class MirrorOracle {
       names: mirror.in_sync.map(nameOf),
       nodes: mirror.nodes.map(nameOf),
     });
+  }
+
+  /** A copy has the serial number of its original, and must have the writes that were acknowledged there. */
+  #followMove(copy: string): void {
+    const original = [...this.#known.keys()].findLast((disk) => diskSerial(disk) === diskSerial(copy));
+    if (original === undefined) return;
+    this.#moved.add(original);
+    this.#acknowledged.set(copy, this.#acknowledged.get(original) ?? 0);
   }
 
   /**
@@ -85,8 +97,8 @@ export class MirrorOracle {
   acknowledged(host: string, disk: string, written: number): void {
     this.#acknowledged.set(disk, Math.max(written, this.#acknowledged.get(disk) ?? 0));
     const committed = this.committed(disk);
-    // The disk has been removed with its instance.
-    if (committed === null) return;
+    // The disk has been removed with its instance, or has moved.
+    if (committed === null || this.#moved.has(disk)) return;
     const { mirror, names } = committed;
     if (!names.includes(host)) {
       this.#deps.fail(
