@@ -144,6 +144,7 @@ export const member_work = `
   instance modify --disk add:size=16,name=spare app
   instance modify --disk 1:detach app
   ~ disk info spare
+  disk move app 0 --pool default-shared-dir
   disk remove -f spare
   backup create app
   backup verify app
