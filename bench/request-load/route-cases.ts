@@ -264,6 +264,7 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   }),
   'PUT /skein/v1/storage-pools/{name}': absent({ body: { nodes: null } }),
   'POST /skein/v1/storage-pools/{name}/mark': absent({ body: { node: 'n1' } }),
+  'POST /skein/v1/storage-pools/{name}/drain': absent(),
   'DELETE /skein/v1/storage-pools/{name}': absent(),
   'POST /skein/v1/backup-schedules': plain({
     body: ({ own }) => ({ name: own, target: 'vault', at: '02:30', all: true }),

@@ -65,8 +65,10 @@ test('LVM snapshots of a running guest roll back', { skip: await whyNoUmlHosts()
     for (const line of [`${add} --disk 0:size=8m,pool=bulk --no-install b`, 'cluster verify'])
       await fails(line, /skein storage pool mark bulk h1/);
     await skein('storage pool mark -f bulk h1');
+    await sh('lvcreate -y -L 8m -n foreign hdd');
+    await skein('instance modify --ignore-ipolicy --disk add:adopt=foreign,pool=bulk old');
     await skein('instance remove -f a');
-    await fails('storage pool remove bulk', /holds disk\/0 of old/);
+    await fails('storage pool remove bulk', /holds disk\/\d of old/);
     await skein('storage pool remove lean');
     assert.equal(await sh('lvs --noheadings -o lv_name,lv_tags hdd/thin'), 'thin');
     await waitUntil(

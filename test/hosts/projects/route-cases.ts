@@ -60,7 +60,8 @@ const expectations = {
     GET ~/sites ~/sites/{name}
     POST ~/sites/{name}/rehearse ~/sites/{name}/switch ~/sites/{name}/promote ~/sites/{name}/release
     PUT,DELETE ~/storage-pools/{name}
-    POST ~/backup-targets/{name}/take-over ~/storage-pools ~/storage-pools/{name}/mark`,
+    POST ~/backup-targets/{name}/take-over ~/storage-pools ~/storage-pools/{name}/mark
+    POST ~/storage-pools/{name}/drain`,
   /** These routes concern only the caller's login, so each is called once, in a separate session. */
   account: `
     POST,DELETE ~/session

@@ -66,6 +66,7 @@ export const readings = `
   storage pool add fast --dir $DIR/absent !! does not exist
   storage pool modify ghost --all-nodes !! no storage pool
   storage pool mark -f ghost n1 !! storage pool
+  storage pool drain ghost !! no storage pool
   storage pool remove ghost !! no storage pool
   storage list
   storage info

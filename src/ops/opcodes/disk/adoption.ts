@@ -6,6 +6,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { listTemplates, poolLocation, templateOf } from '../../../config/disk-templates.ts';
+import { paramsInPool } from '../../../config/storage/pools.ts';
 import type { LogicalId } from '../../../config/value-types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
@@ -15,6 +16,7 @@ import { clusterOf, needInstance, needNode } from '../common/lookup.ts';
 import type { CreateParams } from '../instance/create/create-params.ts';
 import { type DiskRequest, readDisk } from '../instance/instance-spec.ts';
 import type { DeviceChange } from '../instance/modify/device-changes.ts';
+import { requestedPool } from './requested-pool.ts';
 
 interface Source {
   readonly node: string;
@@ -35,7 +37,9 @@ function sourceOf(
     );
   const location = poolLocation(clusterOf(state), template);
   const unnamed = { uuid: '', instance_name: '', sub_directory: null };
-  const [place = ''] = row.logicalId({ ...unnamed, location, ...(params && { params }) });
+  const pool = params && requestedPool(state, template, params);
+  const own = pool ? paramsInPool(pool, template, params) : params;
+  const [place = ''] = row.logicalId({ ...unnamed, location, ...(own && { params: own }) });
   // The name of each volume that Skein creates, also of a replica or a temporary one, begins with its disk's
   // UUID. Volumes from Ganeti have other names.
   const base = adopt.replace(/_(data|meta)$/, '');

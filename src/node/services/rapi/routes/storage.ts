@@ -56,6 +56,12 @@ export const storage_resources: readonly Resource[] = [
     about: 'Removes an empty storage pool',
     fixed,
   }),
+  submits('POST', `${base}/{name}/drain`, {
+    opcode: 'OP_POOL_DRAIN',
+    about: 'Moves all disks out of a storage pool',
+    fixed,
+    body: true,
+  }),
   submits('POST', `${base}/{name}/mark`, {
     opcode: 'OP_POOL_MARK',
     about: 'Accepts the new or replaced storage of a node for a pool',
