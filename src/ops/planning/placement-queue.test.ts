@@ -269,12 +269,11 @@ describe('the queue', () => {
       ['db', 128],
     ]);
     const queue = createPlacementQueue({ state: scene, engine: direct_placement, live: () => report });
-    const cluster = scene.get('cluster', 'cluster')!;
     // Each fits alone, both do not.
     const memory = Math.floor(0.7 * report.free_memory_mib);
     const answers = on.map((instance, at) => {
       const grown = { ...instance, beparams: { maxmem: memory, minmem: memory } };
-      const wanted = wantedInstance(state, grown, [], 'running');
+      const wanted = wantedInstance(scene, grown, [], 'running');
       return queue.choose({ type: 'admit', instance: wanted, node: 'u-n1', admission: 'off' }, () => ({
         kind: 'grow',
         job: at + 1,

@@ -82,7 +82,7 @@ function hasFreeSpace(
 function freeFor({ cluster, groups, live }: HaWorld, disk: Disk, node: Node): number | undefined {
   const [group, report] = [byUuid(groups, node.group), live.get(node.uuid)];
   const pool = poolOfDisk(cluster, disk, group);
-  // A logical volume runs out of space only in a thin pool, which one in the cluster's group may inherit.
+  // A logical volume runs out of space only in a thin pool.
   if (pool?.kind === 'vg')
     return pool.origin === 'named' ? undefined : report?.volume_group?.thin_pool?.free_disk_mib;
   return pool && knownPools(cluster, group, node.uuid, report).get(pool.name)?.report?.free_disk_mib;
