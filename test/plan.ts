@@ -271,7 +271,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'sim/cluster/host/storage.test.ts': { seconds: 2, covers: ['simulator'] },
   'sim/cluster/host/stores.test.ts': { seconds: 2, covers: ['simulator'] },
   'sim/cluster/runs/large-failures.test.ts': { seconds: 20, covers: ['consensus', 'jobs', 'simulator'] },
-  'sim/cluster/runs/disk-moves.test.ts': { seconds: 90, covers: ['disks', 'simulator'] },
+  'sim/cluster/runs/disk-moves.test.ts': { seconds: 120, covers: ['disks', 'simulator'] },
   'sim/cluster/runs/left-behind.test.ts': { seconds: 10, covers: ['disks', 'simulator'] },
   'sim/cluster/oracles/late.test.ts': { seconds: 3, covers: ['simulator'] },
   'sim/cluster/oracles/repair.test.ts': { seconds: 10, covers: ['jobs', 'simulator'] },

@@ -223,8 +223,8 @@ export async function followRecord(files: SandboxFiles, record: GrantedGuest): P
  * Updates the sandbox's copies of the sockets of the disk gate, the process through which QEMU replicates
  * mirrored disks. A gate that restarts may re-create its sockets, and QEMU must be able to reconnect.
  */
-export async function followSockets(files: SandboxFiles, { guest }: GrantedGuest): Promise<void> {
-  const sockets = guest.disks.flatMap(({ mirror }): Grant[] =>
+export async function followSockets(files: SandboxFiles, { guest, moves = {} }: GrantedGuest): Promise<void> {
+  const sockets = [...guest.disks, ...Object.values(moves)].flatMap(({ mirror }): Grant[] =>
     [mirror?.socket, mirror?.flush_socket].flatMap((path) => (path ? [{ path, access: 'write' }] : [])),
   );
   if (sockets.length > 0 && dropsPrivileges(guest) && !turns.busy(files.directory))
