@@ -13,6 +13,7 @@ const subject_params = [
   'instance_uuid',
   'image_name',
   'project_name',
+  'pool_name',
   'firewall_name',
   'rule_name',
   'site_name',
