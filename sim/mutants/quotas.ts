@@ -17,13 +17,13 @@ const judges_all: Edit = {
 export const quota_mutants: readonly Mutant[] = [
   mutant('quota-ignores-snapshots', 'A project fills the storage with snapshots.', {
     file: 'src/config/projects/usage.ts',
-    find: ' + sum(snapshots.map(snapshotMib))',
-    replace: '',
+    find: 'temporary ? [] : volumes',
+    replace: 'temporary ? [] : []',
   }),
   mutant('quota-ignores-holds', 'Concurrent jobs each get the last of a quota.', {
     file: quota,
-    find: ' + held + ',
-    replace: ' + ',
+    find: 'used[resource] + held + ',
+    replace: 'used[resource] + ',
   }),
   mutant('quota-refuses-late', 'A job creates disks and unplugs devices before it is refused.', {
     file: 'src/config/projects/commands.ts',
