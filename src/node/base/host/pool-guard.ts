@@ -1,14 +1,16 @@
 /**
  * Makes the storage drivers respect the markers of pools. Without its marker, a pool receives no volume, and
- * no volume counts as missing or as deleted. A volume that exists stays usable, so a lost marker stops no
- * guest.
+ * no volume counts as deleted. A volume that exists stays usable, so a lost marker stops no guest.
+ *
+ * Generations are not guarded. A replica that is absent must be recorded as missing, or it would stay in
+ * sync. That record already allows for a late mount.
  */
 
 import { templateOf, templatesWhere } from '../../../config/disk-templates.ts';
 import { markerOf, missingMarkerText, needsMarker } from '../../../config/storage/markers.ts';
 import { hasPools, type PoolKind, pool_kinds } from '../../../config/storage/pool-kinds.ts';
 import { isOnNode, poolOnNode } from '../../../config/storage/pools.ts';
-import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import type { DiskSpec, StorageDriver, VolumeInfo } from '../../../drivers/storage/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { because, infoOf, withInfo } from '../../../errors/error-info.ts';
 import type { Membership } from './storage-host.ts';
@@ -27,47 +29,26 @@ export function driverOfKind(drivers: StorageDrivers, kind: PoolKind): StorageDr
 type CheckOf = (disk: DiskSpec) => (() => Promise<void>) | undefined;
 
 function guarded(driver: StorageDriver, checkOf: CheckOf): StorageDriver {
-  const { generations, fenced } = driver;
+  const { fenced } = driver;
   const changing = (disk: DiskSpec, act: () => Promise<void>): Promise<void> =>
     checkOf(disk)?.().then(act) ?? act();
 
-  async function confirmed<T>(
-    check: () => Promise<void>,
-    look: () => Promise<T>,
-    exists: (found: T) => boolean,
-  ): Promise<T> {
-    const found = await look();
-    if (exists(found)) return found;
+  async function confirmed(disk: DiskSpec, check: () => Promise<void>): Promise<VolumeInfo> {
+    const found = await driver.info(disk);
+    if (found.exists) return found;
     await check();
     // The storage may have been mounted between the two calls.
-    return await look();
-  }
-  function looking<T>(disk: DiskSpec, look: () => Promise<T>, exists: (found: T) => boolean): Promise<T> {
-    const check = checkOf(disk);
-    return check ? confirmed(check, look, exists) : look();
+    return await driver.info(disk);
   }
   return {
     ...driver,
-    info: (disk) =>
-      looking(
-        disk,
-        () => driver.info(disk),
-        ({ exists }) => exists,
-      ),
+    info(disk) {
+      const check = checkOf(disk);
+      return check ? confirmed(disk, check) : driver.info(disk);
+    },
     create: (disk) => changing(disk, () => driver.create(disk)),
     copy: (disk, ...rest) => changing(disk, () => driver.copy(disk, ...rest)),
     remove: (disk) => changing(disk, () => driver.remove(disk)),
-    ...(generations && {
-      generations: {
-        ...generations,
-        read: (disk) =>
-          looking(
-            disk,
-            () => generations.read(disk),
-            (found) => found !== 'missing',
-          ),
-      },
-    }),
     ...(fenced && { fenced: (fence, use) => fenced(fence, (inner) => use(guarded(inner, checkOf))) }),
   };
 }
@@ -84,8 +65,13 @@ export function guardPools(drivers: StorageDrivers, membership: () => Membership
         const node = state.get('nodes', node_uuid)?.name ?? node_uuid;
         if (!isOnNode(pool, node_uuid))
           throw new DriverError('invalid', `node ${node} does not have storage pool ${pool.name}`);
-        if ((await driverOfKind(drivers, pool.kind).markers!.read(pool.location)).includes(markerOf(pool)))
-          return;
+        const markers = await driverOfKind(drivers, pool.kind)
+          .markers!.read(pool.location)
+          .catch((error: Error) => {
+            const is_absent = error instanceof DriverError && error.code === 'not-found';
+            throw is_absent ? withInfo(error, because('storage-unavailable')) : error;
+          });
+        if (markers.includes(markerOf(pool))) return;
         throw withInfo(
           new DriverError('failed', missingMarkerText(pool, node)),
           because('storage-unavailable'),
@@ -100,12 +86,14 @@ export function guardPools(drivers: StorageDrivers, membership: () => Membership
 /**
  * Whether this node could open the volume. If not, the volume may still exist on storage that is not mounted.
  */
-export function seesVolume(driver: StorageDriver, disk: DiskSpec): Promise<boolean> {
-  return driver.info(disk).then(
-    ({ exists }) => exists,
-    (error: unknown) => {
-      if (infoOf(error).reason === 'storage-unavailable') return false;
-      throw error;
-    },
-  );
+export async function seesVolume(driver: StorageDriver, disk: DiskSpec): Promise<boolean> {
+  return (await infoIfMounted(driver, disk))?.exists ?? false;
+}
+
+/** Like the driver's `info`, but resolves with null if neither the volume nor its pool is there. */
+export function infoIfMounted(driver: StorageDriver, disk: DiskSpec): Promise<VolumeInfo | null> {
+  return driver.info(disk).catch((error: unknown) => {
+    if (infoOf(error).reason === 'storage-unavailable') return null;
+    throw error;
+  });
 }

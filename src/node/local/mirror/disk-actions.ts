@@ -10,6 +10,7 @@ import type { HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
+import { infoIfMounted } from '../../base/host/pool-guard.ts';
 import type { FollowAsk } from '../../base/peer-calls.ts';
 import type { MirrorAct } from './decide.ts';
 import {
@@ -129,7 +130,8 @@ async function tellGate(
 ): Promise<void> {
   const { disk, mirror, spec } = mirrored;
   const at = memory.peer?.epoch === mirror.epoch ? memory.peer.at : null;
-  const path = has_failed ? '' : (await storageOf(drivers, disk.dev_type).info(spec)).path;
+  // The guest keeps its replica open if the pool vanishes, and its writes wait until the gate has the epoch.
+  const path = has_failed ? '' : ((await infoIfMounted(storageOf(drivers, disk.dev_type), spec))?.path ?? '');
   await drivers.mirror.lead(mirrorSpec(state, mirrored, path), at);
   memory.told = { epoch: mirror.epoch, at };
 }

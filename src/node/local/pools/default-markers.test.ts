@@ -10,7 +10,7 @@ import { addWithDisk, poolState } from '../../../config/storage/testing/pool-sta
 import { accept, now } from '../../../config/testing/fixtures.ts';
 import { storage_probe } from '../../../drivers/health/storage-probe.ts';
 import { createStorageDrivers } from '../../../drivers/storage/registry.ts';
-import { guardPools } from '../../base/host/pool-guard.ts';
+import { guardPools, seesVolume } from '../../base/host/pool-guard.ts';
 import { storageHost } from '../../base/host/storage-host.ts';
 import { markIfSeen, removeUnusedMarkers } from './default-markers.ts';
 
@@ -52,8 +52,10 @@ test('a default directory needs a marker once all its disks were seen, until a d
 
   renameSync(directory, away);
   mkdirSync(directory);
-  for (const call of [driver.create, driver.info, driver.remove, driver.generations!.read])
+  assert.equal(await seesVolume(driver, first!), false);
+  for (const call of [driver.create, driver.info, driver.remove])
     await assert.rejects(call(first!), /skein storage pool mark default-dir node1/);
+  assert.equal(await driver.generations!.read(first!), 'missing', 'a replica there must not stay in sync');
   assert.deepEqual(readdirSync(directory), []);
 
   renameSync(away, directory);
