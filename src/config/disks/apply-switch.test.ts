@@ -75,3 +75,11 @@ test('after a switch, nothing trusts the primary replicas until the instance has
     since: 1,
   });
 });
+
+test('a switch is refused if a disk has moved to another pool since it was proposed', () => {
+  const state = made(inSync('b'));
+  const to = { uuid: 'c', size: state.get('disks', 'b')!.size, logical_id: ['loop', '/srv/c'] };
+  accept(state, { type: 'instance-disks-move', ...base, live: true, moves: [{ from: 'b', to }] });
+  refuses(state, { ...switched, if_disks: ['a', 'b'] }, 'stale', /have been replaced/);
+  accept(state, { ...switched, if_disks: ['a', 'c'] });
+});

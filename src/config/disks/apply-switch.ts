@@ -48,6 +48,8 @@ export const switch_commands = {
       uuid: is.id,
       if_epoch: is.ordinal,
       node: is.id,
+      /** The UUIDs of all the instance's disks, in order. A disk that has moved may have the same epoch. */
+      if_disks: z.exactOptional(z.array(is.id).max(limits.disks_per_instance)),
       /** The epochs of all the instance's disks, in order. */
       if_disk_epochs: z.array(is.ordinal).min(1).max(limits.disks_per_instance),
       /**
@@ -56,7 +58,7 @@ export const switch_commands = {
        */
       observed: z.exactOptional(z.literal(true)),
     },
-    apply(draft, { uuid, if_epoch, node, if_disk_epochs, observed, time }): void {
+    apply(draft, { uuid, if_epoch, node, if_disks, if_disk_epochs, observed, time }): void {
       const instance = draft.instance(uuid);
       const { name, owner } = instance;
       const disks = instance.disks.flatMap((one) => draft.get('disks', one) ?? []);
@@ -65,6 +67,8 @@ export const switch_commands = {
         disks.map(({ mirror }) => mirror?.epoch).join() !== if_disk_epochs.join()
       )
         refuse('stale', `instance ${name} or one of its disks has a new epoch`);
+      if (if_disks !== undefined && if_disks.join() !== instance.disks.join())
+        refuse('stale', `disks of instance ${name} have been replaced`);
       const is_secondary = node !== owner.node && disks.every(({ mirror }) => mirror?.nodes.includes(node));
       if (!usesDiskGate(instance.disk_template) || !is_secondary)
         refuse('invalid', `instance ${name} has no secondary mirror replicas on node ${node}`);

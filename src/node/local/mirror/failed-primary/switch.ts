@@ -57,6 +57,7 @@ export function proposeSwitch(
     uuid: guest.uuid,
     if_epoch: guest.epoch,
     node,
+    if_disks: disks.map(({ disk }) => disk.uuid),
     if_disk_epochs: disks.map(({ mirror }) => mirror.epoch),
     ...(guest.switched_to !== undefined && { observed: true }),
   });
