@@ -30,13 +30,13 @@ import type {
 } from '../../placement/model/cluster.ts';
 import type { PlacementView, Refusal, WantedInstance } from '../../placement/placement-ask.ts';
 import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
-import { clusterOf } from '../opcodes/common/lookup.ts';
+import { clusterOf, isLost } from '../opcodes/common/lookup.ts';
 import type { Choice, ChosenInstance, MakingChoice, NewChoice, SpaceChoice } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
 import { countedMemory } from './ballooning.ts';
 import { canMigrate } from './can-migrate.ts';
 import { claimsField } from './claims-view.ts';
-import { knownPools } from './node-pools.ts';
+import { knownPools, workingPools } from './node-pools.ts';
 import { memoryPath, numaRows } from './numa-view.ts';
 import { currentProblems, type ObstacleFinder, obstacleFinder, unmetRequirements } from './obstacles.ts';
 import { instancePolicy } from './placement-policy.ts';
@@ -161,6 +161,9 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
     const arriving = claimsByNode(choices.filter(({ kind }) => kind !== 'space'));
     const claimed = claimsByNode(choices.filter(({ kind }) => kind === 'space'));
 
+    const worksAnywhere = (pool: string): boolean =>
+      all_nodes.some((node) => !isLost(node) && workingPools(live(node.uuid)).includes(pool));
+
     const ailing = ailingNodes(all_nodes);
     const refusals = node_list.map((node, at) =>
       standingRefusal(node, ailing, reports[at], cluster.ha.lease_ms),
@@ -170,7 +173,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
         const group = group_at.get(node.group)!;
         const known = knownPools(cluster, group_list[group], node.uuid, reports[at]);
         const promised = arriving.get(node.uuid) ?? [];
-        const pools = poolRows(known, node.uuid, promised, claimed.get(node.uuid) ?? []);
+        const pools = poolRows(known, node.uuid, promised, claimed.get(node.uuid) ?? [], worksAnywhere);
         const row = nodeRow(cluster, group_list[group]!, node, reports[at], {
           group,
           offline: refusals[at] !== null,

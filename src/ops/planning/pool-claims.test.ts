@@ -155,6 +155,16 @@ test('a full shared pool takes no new guest, but its guests fail over to the nod
   assert.deepEqual(nodesOf('web'), [4]);
 });
 
+test('a shared pool that fails on all nodes, as without its marker, prevents no failover', async () => {
+  const { reported, run, create, nodesOf } = await withPools({});
+  const disks = [{ size: 2_000, pool: 'nfs' }];
+  await create('web', 'sharedfile', disks, { pnode: 'n2' });
+  reported.fill({ nfs: broken });
+  await run('INSTANCE_FAILOVER', { instance_name: 'web' });
+  assert.match(nodesOf('web').join(), /^[34]$/);
+  assert.match(await create('more', 'sharedfile', disks), /cannot use storage pool nfs/);
+});
+
 test('another volume group counts on the nodes that have measured it', async () => {
   const { reported, create, nodesOf } = await withPools({ 'vg.big': free(100) });
   reported[3] = { 'default-vg': free(0) };

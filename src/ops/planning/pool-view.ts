@@ -23,6 +23,7 @@ export function poolRows(
   node: string,
   arriving: readonly PoolClaim[],
   others: readonly PoolClaim[],
+  worksAnywhere: (pool: string) => boolean,
 ): readonly NodePool[] {
   const rows: NodePool[] = [];
   for (const pool of known.values()) {
@@ -30,6 +31,9 @@ export function poolRows(
     // A move takes no shared space. Whether guests can use default shared storage is left to the start
     // checks.
     if (is_shared && !(is_named && unusable)) continue;
+    // If no node reports the pool as working, its disks may still be usable, as after the loss of its marker.
+    // Refusing every node would keep guests down, so the job asks its target instead.
+    if (is_shared && report !== undefined && !worksAnywhere(name)) continue;
     const left_mib = (report?.free_disk_mib ?? 0) - claimedMib(known, pool, node, arriving);
     const free_mib = Math.max(Math.min(1, left_mib), left_mib - claimedMib(known, pool, node, others));
     rows.push({
