@@ -181,3 +181,19 @@ test('state disks need feature level 3, also when they are not in use', async ()
   assert.match(String(await modify(world, { hvparams: { tpm: true } })), /needs feature level 3/);
   assert.deepEqual(leftovers(world), []);
 });
+
+test('a drain moves the state disks in a job of their own, because only they need a stop', async () => {
+  const world = await led();
+  await create(world, { hvparams: { tpm: true }, disks: [{ size: 64 }, { size: 64 }] });
+  const pool = { uuid: 'pool-nfs', name: 'nfs', kind: 'shared-dir', location: '/nfs', nodes: null } as const;
+  world.apply({ type: 'pool-add', time: 1, pool });
+  assert.equal(
+    await runOp(world, { OP_ID: 'OP_POOL_DRAIN', pool_name: 'default-shared-dir', target_pool: 'nfs' }),
+    null,
+  );
+  const moves = world.state
+    .list('jobs')
+    .map(({ ops }) => ops[0]!.input)
+    .filter(({ OP_ID }) => OP_ID === 'OP_INSTANCE_MOVE_DISK');
+  assert.deepEqual(moves.map(({ disks }) => (disks as string[]).length).sort(), [1, 2]);
+});

@@ -1,5 +1,5 @@
 /**
- * Empties a storage pool. It runs one child job for each instance and each detached disk in turn, so only one
+ * Empties a storage pool. It runs child jobs for each instance and each detached disk in turn, so only one
  * instance is locked at a time. A failed move neither stops the others nor rolls them back.
  */
 import type { StateView } from '../../../config/api.ts';
@@ -94,7 +94,9 @@ function planDrain(
     .list('disks')
     .filter((disk) => disk.detached || state.get('instances', disk.instance)?.disks.includes(disk.uuid))
     .filter((disk) => isInPool(ctx, disk, nodesUsing(state, disk)[0] ?? '', source));
-  const moves = [...Map.groupBy(held, (disk) => disk.instance || disk.uuid).values()].map((disks): Move => {
+  // UEFI variables and TPM state cannot move under a guest, which must not keep its other disks from moving.
+  const jobOf = ({ instance, uuid, role }: Disk): string => `${instance || uuid} ${role !== undefined}`;
+  const moves = [...Map.groupBy(held, jobOf).values()].map((disks): Move => {
     const first = disks[0]!;
     const instance = state.get('instances', first.instance);
     return {
