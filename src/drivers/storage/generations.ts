@@ -4,6 +4,7 @@
  * an earlier copy (docs/internals/replica-generations.md).
  */
 
+import { DriverError } from '../types.ts';
 import type { Generation } from './types.ts';
 
 export const generationText = ({ id, number }: Generation): string => `${id}+${number}`;
@@ -11,4 +12,10 @@ export const generationText = ({ id, number }: Generation): string => `${id}+${n
 export function parseGeneration(text: string): Generation | null {
   const [, id, number] = /^([\w.-]+)\+(\d{1,15})$/.exec(text) ?? [];
   return id === undefined ? null : { id, number: Number(number) };
+}
+
+/** Handles the error of a lookup. A replica is also missing if its whole directory or volume group is. */
+export function nullIfAbsent(error: unknown): null {
+  if (error instanceof DriverError && error.code === 'not-found') return null;
+  throw error;
 }

@@ -43,6 +43,7 @@ for (const [what, script, expected] of [
   ['the directory is restored by tar', 'tar -C earlier -c . | tar -C disks/vm -x', 1],
   ['only the image is restored', 'cp -a earlier/a-1 disks/vm', 1],
   ['only the image is replaced, without attributes', 'cp earlier/a-1 new; mv new disks/vm/a-1', null],
+  ['the storage directory is absent', 'mv disks unmounted', 'missing'],
   ['the image is deleted', 'rm disks/vm/a-1', 'missing'],
   ['the storage is moved without attributes', 'mv disks old; cp -r old disks', 2],
   ['the hidden file is deleted', 'rm disks/vm/.gen*', 2],

@@ -12,7 +12,7 @@ import { createTurns } from '../../../runtime/turns.ts';
 import { findProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
-import { generationText, parseGeneration } from '../generations.ts';
+import { generationText, nullIfAbsent, parseGeneration } from '../generations.ts';
 import type { DiskSpec, Generation, Generations } from '../types.ts';
 import { removeImage } from './image-lifecycle.ts';
 import { codeOf, hasDirectory, type ImagePath, imageSize } from './image-path.ts';
@@ -134,7 +134,7 @@ export function createGenerationFiles(pathOf: (disk: DiskSpec) => ImagePath): Ge
   return {
     async read(disk) {
       const where = pathOf(disk);
-      if ((await imageSize(where)) === null) return 'missing';
+      if ((await imageSize(where).catch(nullIfAbsent)) === null) return 'missing';
       return generationOf(await readStored(where, fileOf(where, disk)));
     },
     update: (disk, next, keep_ctime) =>

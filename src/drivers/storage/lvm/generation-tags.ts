@@ -7,7 +7,7 @@
 import { readFile, realpath } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { DriverError } from '../../types.ts';
-import { generationText, parseGeneration } from '../generations.ts';
+import { generationText, nullIfAbsent, parseGeneration } from '../generations.ts';
 import type { DiskSpec, Generation, Generations } from '../types.ts';
 import type { Lvm } from './lvm-command.ts';
 import { idOf, nameOf, pathOf, volumesOf } from './volume.ts';
@@ -32,8 +32,8 @@ export function createGenerationTags(lvm: Lvm): Generations {
   }
   return {
     async read(disk) {
-      const tags = await tagsOf(disk);
-      return tags === undefined ? 'missing' : newest(tags);
+      const tags = await tagsOf(disk).catch(nullIfAbsent);
+      return tags ? newest(tags) : 'missing';
     },
     async update(disk, next) {
       const tags = await tagsOf(disk);
