@@ -76,6 +76,7 @@ async function rig() {
     const drivers = { backup, storage, mirror, hypervisors: new Map([['kvm', kvm]]) };
     return {
       journal,
+      drivers,
       leftovers: createLeftovers({
         env,
         journal,
@@ -132,6 +133,38 @@ test('a host that was down during a removal deletes the volumes that no disk has
   await settled();
   assert.deepEqual([removed, state.list('pending_removals')], [['aaaa'], []]);
 });
+
+for (const [what, guest_state, is_switched, stops] of [
+  ['is restarted if it is paused', 'paused', true, 1],
+  ['keeps running', 'running', true, 0],
+  ['is left alone if the old disks still count', 'paused', false, 0],
+])
+  test(`a guest that cannot finish a move ${what}`, async (t) => {
+    const { env, state, start, endJob } = await rig();
+    const { journal, drivers, leftovers } = await start();
+    const { uuid, name, hypervisor, disks, owner } = state.list('instances')[0];
+    const stop = t.mock.fn();
+    Object.assign(drivers.mirror, { lead: async () => null, release: async () => null });
+    drivers.hypervisors.set(hypervisor, {
+      list: async () => [{ uuid, name, epoch: owner.epoch, state: guest_state }],
+      diskMoves: { settle: () => Promise.reject(new Error('Input/output error')) },
+      stop,
+    });
+    const args = {
+      instance: uuid,
+      volumes: is_switched ? disks : ['new'],
+      replaced: is_switched ? ['old'] : disks,
+    };
+    const undo = { verb: 'disk.settle', args, generation: cluster.generation };
+    await journal.once(key, 'disk.mirror', async () => ({ ok: true, value: null }), undo);
+    endJob();
+    leftovers.tidy();
+    await settled();
+    assert.equal(stop.mock.callCount(), 0);
+    await env.advance(30_000);
+    await settled();
+    assert.equal(stop.mock.callCount(), stops);
+  });
 
 test('a helper that outlived its job is ended, also in a recovered cluster', async () => {
   const { removed, start, endJob } = await rig();

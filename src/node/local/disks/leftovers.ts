@@ -37,6 +37,7 @@ import type { Journal, Undo } from '../../base/steps/journal.ts';
 import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
 import { adoptionOf } from './adoption.ts';
 import { settleDisks } from './live-conversion.ts';
+import { endIfStuck } from './stuck-move.ts';
 
 export interface LeftoversDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'fatal' | 'wall_s'>;
@@ -113,7 +114,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     return job < (state.get('meta', meta_key)?.next_job ?? 1);
   }
 
-  async function undoStep({ verb, args, generation }: Undo): Promise<void> {
+  async function undoStep({ verb, args, generation }: Undo, has_failed = false): Promise<void> {
     if (verb === 'helper.end') {
       const { name, hypervisor, id } = helper.parse(args);
       await drivers.hypervisors.get(hypervisor)?.endHelper?.(name, id, 0);
@@ -125,7 +126,10 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
       for (const { template, spec } of several.parse(args).disks)
         await remove(template, spec, () => belongsElsewhere(spec.uuid) || !isKnownDisk(state, spec));
     } else if (verb === 'disk.settle') {
-      await settleDisks(deps, moved.parse(args));
+      await settleDisks(deps, moved.parse(args)).catch(async (error: unknown) => {
+        if (has_failed) await endIfStuck(deps, moved.parse(args));
+        throw error;
+      });
     } else if (verb === 'disk.remove') {
       const { template, disk } = removal.parse(args);
       await remove(template, disk, () => !isKnownDisk(state, disk) || isUnlistedReplica(disk.uuid));
@@ -207,7 +211,8 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
       // `disk.settle`, which makes a guest close the volumes that it no longer needs, runs first. A volume
       // must be closed before it is removed.
       const rank = ({ verb }: Undo): number => (verb === 'disk.settle' ? 0 : 1);
-      for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b))) await undoStep(undo);
+      for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b)))
+        await undoStep(undo, tasks.get(job)!.failures() > 0);
       for (const notice of notices()) if (notice.job === job) await followNotice(notice);
     } catch (error) {
       if (error instanceof NotYet) return wait_ms;
