@@ -9,10 +9,12 @@ import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { killHost } from '../../cli/lab/host.ts';
 import { poolsDir } from '../../cli/lab/layout.ts';
+import { runTool } from '../../cli/lab/run-tool.ts';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
 import { imageNames } from '../cluster/image-names.ts';
 import {
+  agentPid,
   cli,
   cliOk,
   killAgent,
@@ -51,7 +53,8 @@ function observe(lab: Lab) {
   return {
     said,
     ask,
-    isMoving: (node: string): boolean => readFileSync(files(node).record, 'utf8').includes('"moves"'),
+    isMoving: (node: string, field = 'moves'): boolean =>
+      readFileSync(files(node).record, 'utf8').includes(`"${field}"`),
     images: (node: string) => [
       ...filesIn(join(lab.node(node).disk_dir!, name)),
       ...filesIn(join(lab.dir, 'shared', name)),
@@ -232,10 +235,16 @@ for (const template of ['file', 'mirror'])
     const serials = async () => (await run('list --no-headers -o disk.uuids')).match(/\w{8}(-\w{4}){3}/g);
     for (const pool of ['fast', 'bulk'])
       await skein(`storage pool add ${pool} --dir ${lab.dir}/pools/${pool}`);
-    const disks = `--disk 0:size=${record_disk_mib}m,pool=fast,total-iops=600 --disk 1:size=${disk_mib}m,pool=fast,name=data`;
+    const disks = `--disk 0:size=${record_disk_mib}m,pool=fast,total-iops=600 --disk 1:size=64m,pool=fast,name=data`;
     await run(
       `add -t ${template} ${disks} --no-install -B memory=64m -H disk_discard=unmap -n ${holders.join(':')}`,
     );
+    const on = (node: string, script: string) =>
+      runTool(['nsenter', '--mount', `--target=${agentPid(lab, node)}`, 'sh', '-c', script]);
+    // A lab's later mounts would not reach the guest's sandbox.
+    for (const dir of holders.map((full) => `${lab.dir}/pools/small-${full}`))
+      for (const node of holders)
+        await on(node, `mkdir ${dir} && mount -t tmpfs -o size=256m,mode=0700 none ${dir}`);
     const data = randomBytes(16 << 20);
     for (const node of holders) {
       writeFileSync(diskIn('fast', node, 0), recordGuest(), { flag: 'r+' });
@@ -264,10 +273,8 @@ for (const template of ['file', 'mirror'])
     async function move(pool: string, rate_limit: number, strike: (job: number) => Promise<unknown>) {
       const op = { OP_ID: 'OP_INSTANCE_MOVE_DISK', instance_name: name, disks: [0, 1], pool, rate_limit };
       const [job = 0] = await submit(lab, leader, [{ ops: [op] }]);
-      await waitUntil(
-        async () => isMoving(home) && (await ask(home, 'query-jobs')).includes('move-'),
-        'the copy',
-      );
+      const isCopying = async () => isMoving(home) && (await ask(home, 'query-jobs')).includes('move-');
+      await waitUntil(isCopying, 'the copy').catch(async () => assert.fail(await skein(`job info ${job}`)));
       await strike(job);
       const { status, ops } = await waitForJob(lab, leader, job);
       return `${status} ${JSON.stringify(ops[0])}`;
@@ -278,11 +285,37 @@ for (const template of ['file', 'mirror'])
       await move('bulk', 1, (job) => lab.node(leader).call('job.cancel', { job })),
       /^success/,
     );
+    // The new pool fills up during the copy, on each node in turn.
+    for (const full of holders) {
+      const [pool, dir] = [`small-${full}`, `${lab.dir}/pools/small-${full}`];
+      await skein(`storage pool add ${pool} --dir ${dir} --nodes ${holders.join(',')}`);
+      assert.match(
+        await move(pool, 1, () => on(full, `! cat /dev/zero > ${dir}/filler`)),
+        /^error .*cannot copy disk.*no space left/i,
+      );
+      await on(full, `rm ${dir}/filler`);
+      await skein(`storage pool remove ${pool}`);
+    }
     await isIn('fast', 'fast');
-    assert.match(await move('bulk', 8, () => killAgent(lab, home)), /^success/);
+    const killAgents = async () => {
+      await killAgent(lab, home);
+      if (template === 'file') return;
+      await waitUntil(
+        () => isMoving(home, 'unmirrored') || !isMoving(home),
+        'the new mirror jobs',
+        undefined,
+        1,
+      );
+      await killAgent(lab, home);
+    };
+    assert.match(await move('bulk', 8, killAgents), /^success/);
     await isIn('bulk', 'bulk');
+    await skein(`backup target add vault ${lab.dir}/vault --node ${home}`);
+    await skein(`backup create ${name}`);
     await skein(`disk move ${name} 0 --pool fast`);
+    await skein(`backup create ${name}`);
     await isIn('fast', 'bulk');
+    await run('modify --disk add:size=8m,pool=bulk');
     await skein(`instance grow-disk ${name} 1 4m`);
     await run(`migrate -f -n ${other}`);
     await writesOn(other);
@@ -293,11 +326,18 @@ for (const template of ['file', 'mirror'])
     await run('shutdown --timeout 0');
     await waitUntil(isProtected, 'the replicas of the stopped instance');
     const written = said(other, 'A').at(-1)!;
-    await skein(`disk move ${name} 0,1 --pool fast --rate-limit 64m`);
+    await skein(`disk move ${name} 0,1,2 --pool fast --rate-limit 64m`);
     for (const node of template === 'file' ? [other] : holders)
       assert.deepEqual(missingRecords(readFileSync(diskIn('fast', node, 0)), written), []);
     await skein('cluster verify');
+    await run('modify --disk 1:detach');
+    await skein('disk move data --pool bulk');
+    const [detached = ''] = filesIn(join(poolsDir(lab.node(other).dir), 'bulk', 'detached'));
+    assert.ok(readFileSync(detached).subarray(0, data.length).equals(data));
+    await run('modify --disk 1:attach,name=data');
     if (template === 'file') return;
+    await waitUntil(isProtected, 'the replica of the attached disk');
+    await skein(`disk move ${name} data --pool fast`);
 
     // The secondary node dies during a copy, which must not keep the guest waiting.
     await run('failover -f');
