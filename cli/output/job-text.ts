@@ -46,7 +46,7 @@ export function opAdvice(op: JobOp, job: number): string {
   switch (code) {
     case 'insufficient_resources':
     case 'temp_insufficient_resources':
-      return 'skein node list to see the free memory and disk space';
+      return 'skein node list to see the free memory, or skein storage pool list for the disk space';
     case 'unknown_entity':
     case 'already_exists':
     case 'resource_not_unique':

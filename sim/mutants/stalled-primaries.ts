@@ -139,8 +139,8 @@ export const stalled_primary_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
-        find: ' && freeOn(target) > freeOn(owner)',
-        replace: '',
+        find: 'free_mib > (freeFor(world, disk, owner) ?? 0)',
+        replace: 'true',
       },
     ],
   },

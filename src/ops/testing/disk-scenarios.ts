@@ -49,6 +49,11 @@ export const disk_scenarios: readonly Scenario[] = [
   moveOf('mirror', true),
   moveOf('file', false),
   {
+    ...moveOf('file', false),
+    name: 'drain a storage pool',
+    op: { OP_ID: 'OP_POOL_DRAIN', pool_name: 'default-dir', target_pool: 'fast' },
+  },
+  {
     name: 'a detached disk is moved',
     op: { OP_ID: 'OP_DISK_MOVE', disk: 'disk-old', pool: 'fast' },
     prepare(w) {

@@ -29,7 +29,10 @@ const disk_ref: Param<number | string> = {
   required: true,
   read: (value) => name.read(value) ?? disk_index.read(value),
 };
-export const rate_limit = nullable(integer(1, 1_000_000));
+export const rate_limit = nullable({
+  ...integer(1, 1_000_000),
+  expected: 'a rate in MiB/s from 1 to 1000000',
+});
 const parse = parser({
   ...instance_ref,
   disks: listOf(disk_ref, limits.disks_per_instance),
