@@ -63,7 +63,7 @@ async function detachLoops(dir: string): Promise<void> {
 function removeFiles(dir: string): readonly string[] {
   if (!existsSync(dir)) return [];
   for (const name of readdirSync(dir)) {
-    if (/^(n\d+|file|shared|oob|oob\.log|web\.json)$/.test(name))
+    if (/^(n\d+|file|pools|shared|oob|oob\.log|web\.json)$/.test(name))
       rmSync(join(dir, name), { recursive: true, force: true });
   }
   const left = readdirSync(dir).filter((name) => !/^lab\.json(\.[0-9a-f]{8})?$/.test(name));

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { labPowerOff } from '../../cli/lab/faults.ts';
+import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { killHost } from '../../cli/lab/host.ts';
 import { poolsDir } from '../../cli/lab/layout.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
@@ -282,7 +282,11 @@ for (const template of ['file', 'mirror'])
 
     await skein(`disk move ${name} 0,data --pool bulk --dry-run`);
     assert.doesNotMatch(
-      await move('bulk', 1, (job) => lab.node(leader).call('job.cancel', { job })),
+      await move('bulk', 1, async (job) => {
+        const { stdout, stderr } = await cli(lab, leader, ['cluster', 'verify']);
+        assert.doesNotMatch(stdout + stderr, /orphaned/);
+        await lab.node(leader).call('job.cancel', { job });
+      }),
       /^success/,
     );
     // The new pool fills up during the copy, on each node in turn.
@@ -310,6 +314,7 @@ for (const template of ['file', 'mirror'])
     };
     assert.match(await move('bulk', 8, killAgents), /^success/);
     await isIn('bulk', 'bulk');
+    if (template === 'mirror') await run('verify-disks');
     await skein(`backup target add vault ${lab.dir}/vault --node ${home}`);
     await skein(`backup create ${name}`);
     await skein(`disk move ${name} 0 --pool fast`);
@@ -352,4 +357,8 @@ for (const template of ['file', 'mirror'])
     assert.match(ended, /^error .*to the secondary node/);
     await writesOn(home);
     assert.deepEqual([imagesIn('bulk', home), said(home, 'E')], [[], []]);
+    await labPowerOn(lab, other);
+    await waitUntil(isProtected, 'the replicas after the reboot');
+    await run('verify-disks');
+    await writesOn(home);
   });

@@ -26,7 +26,7 @@ test('the volume groups of a release become storage pools', { skip: await whyNoU
   const [sum, guest] = [await sh(`sha256sum <${path}`), await sh('pgrep -f [g]uest=a,')];
 
   await sh(`cp -r --remove-destination ${resolve(import.meta.dirname, '../../dist')} ${installation}
-    kill -HUP $(ps -o ppid= $(pgrep -of '[a]gent.mjs'))`);
+    kill -HUP $(pgrep -of '[k]eeper.cjs')`);
   await shows('storage pools --units m', /lvm-vg +h1 +hdd +1020 +1004/);
   await shows('storage pools --units m', /lvm-vg +h1 +xenvg +1020 +1012/);
   assert.deepEqual([await field('disk.pools'), await secondDisk()], ['default-vg,vg.hdd', path]);

@@ -2,7 +2,7 @@
 
 import { isFinal } from '../jobs/job-status.ts';
 import { jobKey } from '../keys.ts';
-import type { Disk } from '../model.ts';
+import type { Disk, Step } from '../model.ts';
 import type { Draft } from '../store/draft.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { isSamePlace, type PooledDisk, type PoolPlace, poolOnNode } from './pools.ts';
@@ -30,13 +30,25 @@ export function nodesUsing(state: Pick<TableReader, 'get'>, disk: Disk): readonl
 }
 
 /** Finds the volumes in the records of jobs, whose form depends on the opcode. */
-function* volumesIn(value: unknown, outer_template = ''): Iterable<PooledDisk> {
+function* volumesIn(value: unknown, outer_template = ''): Iterable<PooledDisk & { readonly uuid?: string }> {
   if (typeof value !== 'object' || value === null) return;
   const fields = value as Partial<PooledDisk> & { readonly template?: unknown };
   const named = fields.dev_type ?? fields.template;
   const dev_type = typeof named === 'string' ? named : outer_template;
   if (Array.isArray(fields.logical_id)) yield { ...fields, dev_type };
   else for (const inner of Object.values(value)) yield* volumesIn(inner, dev_type);
+}
+
+function runningSteps(state: Reader): readonly Step[] {
+  return state.list('steps').filter(({ job, op }) => {
+    const status = state.get('jobs', jobKey(job))?.ops[op]?.status;
+    return status !== undefined && !isFinal(status);
+  });
+}
+
+/** Returns the UUIDs of the volumes that running jobs work on. Some of them belong to no disk yet. */
+export function volumesOfJobs(state: Reader): readonly string[] {
+  return [...new Set([...volumesIn(runningSteps(state))].flatMap(({ uuid }) => uuid || []))];
 }
 
 export function* poolContents(state: Reader, place: PoolPlace): Iterable<Content> {
@@ -65,9 +77,7 @@ export function* poolContents(state: Reader, place: PoolPlace): Iterable<Content
         what: `volumes that node ${state.get('nodes', removal.node)?.name} has yet to delete`,
         nodes: [removal.node],
       };
-  for (const step of state.list('steps')) {
-    const status = state.get('jobs', jobKey(step.job))?.ops[step.op]?.status;
-    if (status === undefined || isFinal(status)) continue;
+  for (const step of runningSteps(state)) {
     if ([...volumesIn(step)].some((volume) => isInside(volume, step.node)))
       yield { what: `volumes of the running job ${step.job}`, nodes: step.node === '' ? [] : [step.node] };
   }

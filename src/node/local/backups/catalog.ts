@@ -174,7 +174,7 @@ export function chooseBase(
   if (format === 1 && base.format !== 'skein-backup-1') return "the target's format was changed to 1";
   const shapeOf = (all: typeof disks): string => all.map(({ uuid, size }) => `${uuid}:${size}`).join();
   if (shapeOf(base.instance.disks) !== shapeOf(disks))
-    return 'disks were added, removed, replaced or resized';
+    return 'disks were added, removed, moved, replaced or resized';
   // Only a verification that failed without a boot test proves that the files are damaged. If the
   // verification included booting the backup, the failure may have another cause.
   const damaged = idsOf(base).find((id) => {

@@ -8,6 +8,7 @@ import { poolKey, sharedPoolKey, storageDirsOf } from '../../../config/cluster/s
 import { sharedPoolTemplates, templateOf, volumePath } from '../../../config/disk-templates.ts';
 import { needsMarker } from '../../../config/storage/markers.ts';
 import { nodePools } from '../../../config/storage/node-pools.ts';
+import { volumesOfJobs } from '../../../config/storage/pool-contents.ts';
 import { isOnNode, poolOnNode } from '../../../config/storage/pools.ts';
 import { probe_file_prefix } from '../../../drivers/health/types.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
@@ -134,6 +135,7 @@ export interface DirectoriesReport extends Pick<NodeVerifyReport, 'orphan_files'
 
 export async function lookAtDirectories(world: ActionWorld): Promise<DirectoriesReport> {
   const { state, measures } = world;
+  const of_earlier_jobs = volumesOfJobs(state);
   const known_paths = new Set(
     [...state.list('disks'), ...state.list('snapshots').flatMap(({ volumes }) => volumes)].map((volume) =>
       volumePath(volume.dev_type, volume.logical_id),
@@ -187,8 +189,12 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
     const { problem } = await measurePool(world, pool, false);
     if (problem) reported[poolKey(pool.name)] = { problem: { kind: 'fails', text: problem } };
   }
+  // A job may have begun or ended during the listing.
+  const in_use = [...of_earlier_jobs, ...volumesOfJobs(state)];
   return {
-    orphan_files: [...orphan_files, ...groups.orphans],
+    orphan_files: [...orphan_files, ...groups.orphans].filter(
+      (path) => !in_use.some((uuid) => path.includes(uuid)),
+    ),
     free_mib,
     storage: reported,
   };

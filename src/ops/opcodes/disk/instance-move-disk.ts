@@ -7,6 +7,7 @@
 import { usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import { limits } from '../../../config/limits.ts';
+import { isDryRun } from '../../engine/dry-run.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, listOf, name, nullable, type Param, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -68,6 +69,10 @@ export const instanceMoveDisk: Opcode<MoveRequest> = {
     await checkPrimaryReplicas(ctx, given.instance);
     const plan = await ctx.learn('plan', () => planMove(ctx, given));
     const { facts, moves } = plan;
+    for (const { index, copy } of moves)
+      await ctx.log(
+        `disk ${index} (${copy.size} MiB) ${isDryRun(ctx) ? 'would move' : 'is moving'} to pool ${given.pool}`,
+      );
     if (moves.length === 0) await ctx.log(`nothing to move: the disks are already in pool ${given.pool}`);
     else if (facts.forthcoming)
       await switchDisks(

@@ -17,6 +17,7 @@ import { OpError } from '../../types.ts';
 import { checkDevices } from '../common/device-check.ts';
 import { clusterOf, factsOfAny, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
 import { type DiskRequest, planDisks } from '../instance/instance-spec.ts';
+import { checkPoolQuota } from '../project/project-limits.ts';
 import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { mustStop } from './live-convert.ts';
 import type { NewDisk } from './new-disks.ts';
@@ -112,6 +113,12 @@ export function planMove(ctx: RunContext, given: MoveRequest): MovePlan {
   const after = all.map((disk, index) => (chosen.includes(disk) ? planned[index]! : disk));
   checkDevices(clusterOf(state), groupOfNode(state, owner.node), instance, after);
   const disks = moves.map(({ copy }) => copy);
+  checkPoolQuota(
+    ctx,
+    facts.uuid,
+    chosen.map(({ uuid }) => uuid),
+    disks,
+  );
   if (second !== null) needLikeSectors(ctx, { primary: owner.node, template, disks }, second);
   return { facts, moves, second, space: claimPoolSpace(ctx, nodes ?? [owner.node], disks) };
 }

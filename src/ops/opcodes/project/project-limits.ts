@@ -12,11 +12,12 @@ import { allowsNode, needAllowedNode, needProject } from '../../../config/projec
 import { poolRises } from '../../../config/projects/pool-usage.ts';
 import type { CountedVolume } from '../../../config/projects/usage.ts';
 import { because } from '../../../errors/error-info.ts';
+import { isDryRun } from '../../engine/dry-run.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { commitIfAny } from '../../engine/optional-steps.ts';
 import { wrongInput } from '../../params.ts';
 import { clusterOf, needNetwork, needNode } from '../common/lookup.ts';
-import { asOpError } from '../common/refusals.ts';
+import { asOpError, refuseEarly } from '../common/refusals.ts';
 import { eachFamily, type NicRequest } from '../instance/instance-spec.ts';
 
 /**
@@ -52,7 +53,13 @@ export async function holdPoolQuota(
   next: readonly CountedVolume[],
 ): Promise<void> {
   if (!isInProject(ctx, instance_uuid)) return;
+  if (isDryRun(ctx)) return checkPoolQuota(ctx, instance_uuid, former, next);
   await commitIfAny(ctx, 'hold-pool-quota', () => poolHolds(ctx, instance_uuid, former, next));
+}
+
+/** Refuses what {@link holdPoolQuota} would refuse, but reserves nothing. */
+export function checkPoolQuota(...args: Parameters<typeof holdPoolQuota>): void {
+  for (const hold of poolHolds(...args)) refuseEarly(args[0], hold);
 }
 
 function poolHolds(

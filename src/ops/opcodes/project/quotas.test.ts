@@ -260,6 +260,11 @@ for (const [what, taker] of Object.entries(pool_takers))
 test('a project needs a grant for a named pool, and loses it with the pool', async () => {
   const { world, run, must, set, project } = await withPools(1024);
   assert.match(await run(move('a', 'bulk')), /may not use storage pool bulk/);
+  for (const request of [
+    move('a', 'bulk'),
+    { OP_ID: 'OP_POOL_DRAIN', pool_name: 'fast', target_pool: 'bulk' },
+  ])
+    assert.match(await run({ ...request, dry_run: true }), /may not use storage pool bulk/);
   await set({ revoke_pools: ['fast'], pools: { bulk: null } });
   assert.match(await run(grow('c')), /may not use storage pool fast/);
   await must(move('c', 'default-shared-dir'));

@@ -8,11 +8,10 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser, shorten } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { isUsable } from '../backup/target-lookup.ts';
 import { clusterOf, needNode, unavailableText } from '../common/lookup.ts';
 import { asOpError } from '../common/refusals.ts';
 import { needPoolOnNodes } from '../disk/requested-pool.ts';
-import { awaitPoolReports, hostsOfPool, markStorage, poolLocks } from './pool-steps.ts';
+import { awaitPoolReports, canBeAsked, hostsOfPool, markStorage, poolLocks } from './pool-steps.ts';
 
 const parse = parser({ pool_name: name, node_name: name });
 
@@ -34,7 +33,7 @@ function plan(state: StateView, { pool_name, node_name }: ReturnType<typeof pars
     );
   const node = needNode(state, node_name);
   needPoolOnNodes(state, pool, [node.uuid]);
-  if (!isUsable(node))
+  if (!canBeAsked(node))
     throw new OpError('OpPrereqError', `node ${node.name} is ${unavailableText(node)}`, 'wrong_state');
   // Each node group may have its own share at the default location.
   const isPeer = (uuid: string): boolean =>

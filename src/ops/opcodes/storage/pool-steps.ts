@@ -1,15 +1,14 @@
 /** What the opcodes of storage pools have in common. */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Cluster, LockRequest } from '../../../config/model.ts';
+import type { Cluster, LockRequest, Node } from '../../../config/model.ts';
 import { pool_kinds } from '../../../config/storage/pool-kinds.ts';
 import { isOnNode, type Pool } from '../../../config/storage/pools.ts';
 import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
-import { isUsable } from '../backup/target-lookup.ts';
-import { cluster_params, cluster_shared, clusterOf, needNode } from '../common/lookup.ts';
+import { cluster_params, cluster_shared, clusterOf, isLost, needNode } from '../common/lookup.ts';
 
 /**
  * How long a job waits for the nodes to measure a pool. The pool works without that, but placement needs it.
@@ -24,6 +23,9 @@ export function resolveNodes(state: StateView, names: readonly string[] | null):
   return names && [...new Set(names.map((name) => needNode(state, name).uuid))];
 }
 
+/** This includes a node that has just returned, as after the replacement of a drive. */
+export const canBeAsked = (node: Node): boolean => !node.offline && !isLost(node);
+
 /** Returns the UUIDs of the pool's nodes that can run guests, by whether they can be asked now. */
 export function hostsOfPool(
   state: StateView,
@@ -31,8 +33,8 @@ export function hostsOfPool(
 ): Record<'up' | 'down', readonly string[]> {
   const hosts = state.list('nodes').filter(({ uuid, vm_capable }) => vm_capable && isOnNode(pool, uuid));
   return {
-    up: hosts.filter(isUsable).map(({ uuid }) => uuid),
-    down: hosts.filter((node) => !isUsable(node)).map(({ uuid }) => uuid),
+    up: hosts.filter(canBeAsked).map(({ uuid }) => uuid),
+    down: hosts.filter((node) => !canBeAsked(node)).map(({ uuid }) => uuid),
   };
 }
 

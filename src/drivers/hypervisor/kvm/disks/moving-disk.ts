@@ -202,9 +202,11 @@ export async function startJob(
 ): Promise<void> {
   // Use write-blocking mode, because a background copy might never catch up with a busy guest.
   const how = { sync: 'full', 'copy-mode': 'write-blocking', 'auto-dismiss': false };
+  // QEMU copies a whole buffer and then sleeps, so a low limit needs less than its usual 16 MiB.
+  const buffer = speed > 0 && speed < 16 << 20 && { 'buf-size': Math.max(speed, 1 << 20) };
   await client.execute(
     'blockdev-mirror',
-    { 'job-id': job, device, target, speed, 'filter-node-name': move_filter_prefix + job, ...how },
+    { 'job-id': job, device, target, speed, 'filter-node-name': move_filter_prefix + job, ...how, ...buffer },
     io_timeout_ms,
   );
 }
