@@ -7,6 +7,8 @@ import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
 import { isLocal, templateOf } from '../../../config/disk-templates.ts';
 import { reservedBy } from '../../../config/disks/reserved-volumes.ts';
 import { isDiskVolumeName, volumeOwners } from '../../../config/disks/volume-owners.ts';
+import { nodePools } from '../../../config/storage/node-pools.ts';
+import { pool_kinds } from '../../../config/storage/pool-kinds.ts';
 import type { LvmReport, VolumeManager } from '../../../drivers/storage/lvm/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
@@ -85,8 +87,14 @@ export interface VolumeGroupsReport {
 export async function lookAtVolumeGroups(world: ActionWorld): Promise<VolumeGroupsReport> {
   const name = volumeGroupOf(world.state, world.node_uuid);
   const manager = volumeManagerOf(world);
-  if (name === undefined || manager === undefined) return { orphans: [], storage: {} };
+  const has_pools = nodePools(world.state, world.node_uuid).some(
+    ({ kind }) => pool_kinds[kind].serves === 'volume-group',
+  );
+  if ((name === undefined && !has_pools) || manager === undefined) return { orphans: [], storage: {} };
   const report = await manager.read().catch((error: Error) => error);
+  // The check of each named pool reports one that cannot be read.
+  if (name === undefined)
+    return { orphans: report instanceof Error ? [] : orphansIn(world, report, ''), storage: {} };
   if (report instanceof Error) {
     // Report the other volume groups that hold disks as failed too, so that their disks are not inspected.
     const others = world.state
