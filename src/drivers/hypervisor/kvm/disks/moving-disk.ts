@@ -189,7 +189,9 @@ export async function startCopy(client: QmpClient, moving: MovingDisk, bytes_per
   await deleteQuorum(client, moving);
   if (!(await graphOf(client)).has(files.new))
     await client.execute('blockdev-add', newFile(moving), io_timeout_ms);
-  await startJob(client, job, holder, files.new, bytes_per_s);
+  // A local volume fills faster with fewer writes at once, whereas shared storage needs many to hide its
+  // latency.
+  await startJob(client, job, holder, files.new, bytes_per_s, moving.target.shared ? undefined : 4 << 20);
 }
 
 /** @param speed The limit in bytes per second, or 0. It does not apply to the guest's writes. */
@@ -199,11 +201,12 @@ export async function startJob(
   device: string,
   target: string,
   speed: number,
+  buffer_bytes: number = 16 << 20,
 ): Promise<void> {
   // Use write-blocking mode, because a background copy might never catch up with a busy guest.
   const how = { sync: 'full', 'copy-mode': 'write-blocking', 'auto-dismiss': false };
-  // QEMU copies a whole buffer and then sleeps, so a low limit needs less than its usual 16 MiB.
-  const buffer = speed > 0 && speed < 16 << 20 && { 'buf-size': Math.max(speed, 1 << 20) };
+  // QEMU copies a whole buffer and then sleeps, so a low limit needs a small one.
+  const buffer = { 'buf-size': Math.min(buffer_bytes, Math.max(speed || buffer_bytes, 1 << 20)) };
   await client.execute(
     'blockdev-mirror',
     { 'job-id': job, device, target, speed, 'filter-node-name': move_filter_prefix + job, ...how, ...buffer },
