@@ -138,6 +138,9 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'PUT /2/instances/{name}/activate-disks': instance(),
   'PUT /2/instances/{name}/deactivate-disks': instance(),
   'POST /2/instances/{name}/recreate-disks': instance(dry_body),
+  'POST /2/instances/{name}/move-disks': instance({
+    body: { dry_run: true, disks: [0], pool: 'default-dir' },
+  }),
   'POST /2/instances/{name}/disk/{#disk}/grow': about(stopped, 0)({ body: { dry_run: true, amount: 1 } }),
   'PUT /2/instances/{name}/prepare-export': instance({ query: 'mode=local' }),
   'PUT /2/instances/{name}/export': instance({

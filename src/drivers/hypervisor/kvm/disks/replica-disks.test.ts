@@ -38,7 +38,12 @@ test('a disk whose mirror has ended is copied as a whole when another one begins
 
 test('a mirror is judged by its own bitmap, and a missing bitmap is an error', async () => {
   const job = { device: 'replica0', status: 'ready', paused: false, 'io-status': 'ok', offset: 9, len: 9 };
-  const filter = (file: string, count: number) => ({ drv: 'mirror_top', file, 'dirty-bitmaps': [{ count }] });
+  const filter = (file: string, count: number) => ({
+    'node-name': '#block1',
+    drv: 'mirror_top',
+    file,
+    'dirty-bitmaps': [{ count }],
+  });
   const ask = (status: string, ...filters: object[]) => {
     const answers: Record<string, unknown> = {
       'query-block-jobs': [{ ...job, status }],
