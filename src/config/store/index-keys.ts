@@ -20,6 +20,7 @@ export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
  * - `address`: a network's UUID and an address that an instance has in it.
  * - `network`: the UUID of a network in which an instance has a NIC.
  * - `unmanaged`: an instance with an address on a NIC that is in no network.
+ * - `forthcoming`: an instance that is only reserved.
  * - `firewall`: a security group that one of an instance's NICs names.
  * - `owner`: the UUID of the node that owns an instance.
  * - `home`: the UUID of the node to which an instance should return.
@@ -38,6 +39,7 @@ export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
 export type Term =
   | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance' | 'firewall' | 'incoming' | 'project'} ${string}`
   | 'unmanaged'
+  | 'forthcoming'
   | 'behind'
   | 'open';
 
@@ -45,6 +47,7 @@ function instanceTerms(instance: Instance): readonly Term[] {
   const { name, owner, home, migration, project } = instance;
   const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
   if (project !== undefined) terms.push(`project ${project}`);
+  if (instance.forthcoming) terms.push('forthcoming');
   if (home !== undefined) terms.push(`home ${home}`);
   if (migration !== undefined) terms.push(`incoming ${migration.node}`);
   for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);

@@ -58,7 +58,7 @@ function claimsOfNew(state: StateView, { node, second, instance, disks }: NewCho
 }
 
 export function allClaims(state: StateView, choices: readonly Choice[]): readonly PoolClaim[] {
-  const reserved = state.list('instances').filter(({ forthcoming }) => forthcoming);
+  const reserved = state.find('instances', 'forthcoming');
   return [
     ...claimsOfJobs(state, choices),
     ...choices.flatMap((one) =>

@@ -23,6 +23,7 @@ const subjects: readonly (readonly [actions: RegExp, table: Table, param: string
     'instances',
     'instance_name',
   ],
+  [/^POOL_(ADD|REMOVE|SET_PARAMS)$/, 'cluster', ''],
   [/^NODE_SET_PARAMS$/, 'nodes', 'node_name'],
   [/^GROUP_(ADD|REMOVE|SET_PARAMS|RENAME)$/, 'groups', 'group_name'],
   [/^NETWORK_(ADD|REMOVE|SET_PARAMS|RENAME)$/, 'networks', 'network_name'],
@@ -64,10 +65,19 @@ function keyOf(state: StateView, table: Table, word: string): string | undefined
   return findNamed<{ name: string; uuid: string }>(state.list(table), word)?.uuid;
 }
 
+function poolSettings(state: StateView): Settings {
+  const nameOf = (uuid: string): string => state.get('nodes', uuid)?.name ?? uuid;
+  const pools = state.get('cluster', cluster_key)?.storage_pools ?? [];
+  return Object.fromEntries(
+    pools.map(({ name, kind, nodes }) => [name, { kind, nodes: nodes?.map(nameOf) ?? 'all' }]),
+  );
+}
+
 function read(state: StateView, action: string, table: Table, key: string = ''): Settings | undefined {
   const object = state.get(table, key);
   if (object === undefined) return undefined;
   if (action.startsWith('TAGS_')) return { tags: fieldOf(object, 'tags') };
+  if (action.startsWith('POOL_')) return poolSettings(state);
   if (action !== 'PROJECT_GRANT') return settings_of[table](object as never, state);
   return Object.fromEntries(state.get('projects', key)!.grants.map(({ member, role }) => [member, role]));
 }

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { aDisk, aNode, anInstance, sceneState } from '../../../../ops/testing/placement-state.ts';
+import { aCluster, aDisk, aNode, anInstance, sceneState } from '../../../../ops/testing/placement-state.ts';
 import { createTestEnv } from '../../../../runtime/testing/env.ts';
 import { createShareProbe } from './share-probe.ts';
 
 const stateWith = (health) =>
   sceneState({
-    cluster: { shared_file_storage_dir: '/srv/shared' },
+    cluster: aCluster({ shared_file_storage_dir: '/srv/shared' }),
     nodes: [aNode('n1', { member: 1, health }), aNode('n2', { member: 2 }), aNode('n3', { member: 3 })],
     instances: [anInstance('vm', 'n1', { disk_template: 'sharedfile', disks: ['d-vm'] })],
     disks: [{ ...aDisk('vm', 'vm', 1), dev_type: 'sharedfile' }],
