@@ -63,11 +63,6 @@ export const readings = `
   ~ storage pools
   ~ storage pool list
   ~ storage pool info default-dir
-  storage pool add fast --dir $DIR/absent !! does not exist
-  storage pool modify ghost --all-nodes !! no storage pool
-  storage pool mark -f ghost n1 !! storage pool
-  storage pool drain ghost !! no storage pool
-  storage pool remove ghost !! no storage pool
   storage list
   storage info
   storage diagnose
@@ -165,6 +160,12 @@ export const member_work = `
   image list`;
 
 const changes = `
+  storage pool add fast --dir $DIR/absent !! does not exist
+  storage pool modify ghost --all-nodes !! no storage pool
+  storage pool mark -f ghost n1 !! storage pool
+  storage pool drain ghost !! no storage pool
+  storage pool remove ghost !! no storage pool
+
   image add -n n1 base $DIR/disk.img
   ~ image info base
   image available
