@@ -182,8 +182,9 @@ async function importMachine(
       if (status !== exit_status.ok) return status;
     }
     const added = await catalog();
-    const disks = op.disks.map(({ size }, at) => ({
-      size: Math.max(size, Number(added.find(({ name }) => name === images[at])?.disk_size ?? 0)),
+    const disks = op.disks.map((disk, at) => ({
+      ...disk,
+      size: Math.max(disk.size, Number(added.find(({ name }) => name === images[at])?.disk_size ?? 0)),
     }));
     return await submitJobs(session, [[{ ...op, disks, skein_disk_images: images }]], options);
   } finally {
