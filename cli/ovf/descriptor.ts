@@ -31,7 +31,16 @@ export interface OvfDisk {
 
 export interface OvfNic {
   readonly model: string | null;
+  /** The name of its bridge, network or port group. */
   readonly network: string | null;
+  /** In lower case, with colons. */
+  readonly mac?: string;
+  /** The VLAN of its untagged frames. */
+  readonly vlan?: number;
+  /** The VLANs whose frames the guest sees with their tags. */
+  readonly trunks?: readonly number[];
+  /** True if its virtual cable is unplugged. */
+  readonly is_disconnected?: boolean;
 }
 
 export interface OvfMachine {
@@ -45,6 +54,17 @@ export interface OvfMachine {
   readonly is_windows: boolean;
   readonly disks: readonly OvfDisk[];
   readonly nics: readonly OvfNic[];
+  /** The SMBIOS system UUID in lower case, as the guest reads it. */
+  readonly smbios_uuid?: string;
+  /** Its product equals `vcpus`. */
+  readonly topology?: { readonly sockets: number; readonly cores: number; readonly threads: number };
+  readonly chipset?: 'pc' | 'q35';
+  /** The index of the disk from which it boots, if that is not the first one. */
+  readonly boot_disk?: number;
+  /** True if the hardware clock has the local time instead of UTC. */
+  readonly has_local_time?: boolean;
+  /** True if it has a channel for the QEMU guest agent. */
+  readonly has_guest_agent?: boolean;
   /** Descriptions of the features in the descriptor that are not imported. */
   readonly left_out: readonly string[];
 }

@@ -9,8 +9,8 @@ import { attribute, childText, descendants, type Element } from './xml.ts';
 export type Item = (field: string) => string | undefined;
 
 /**
- * `ide`, `sata`, `pvscsi`, `virtio`, `virtio-scsi`, or the descriptor's name of another controller; null if
- * it names none.
+ * `ide`, `sata`, `pvscsi`, `virtio`, `virtio-scsi`, `lsi53c895a`, `megasas`, `mptsas1068`, or the
+ * descriptor's name of another controller; null if it names none.
  */
 export type DiskBus = string | null;
 
