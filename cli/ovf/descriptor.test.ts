@@ -140,7 +140,9 @@ test('controllers and NICs are kept on request, and each replacement is named', 
   assert.deepEqual(outcome('VirtualSCSI', false), [undefined, undefined, 2]);
   assert.deepEqual(outcome('VirtualSCSI', true), ['pvscsi', 'vmxnet3', 0]);
   assert.deepEqual(outcome('VirtualSCSI', true, efi), ['sata', 'vmxnet3', 1]);
-  assert.deepEqual(outcome('lsilogicsas', true), ['sata', 'vmxnet3', 1]);
+  assert.deepEqual(outcome('lsilogicsas', true), ['mptsas1068', 'vmxnet3', 0]);
+  assert.deepEqual(outcome('lsilogicsas', true, efi), ['sata', 'vmxnet3', 1]);
+  assert.deepEqual(outcome('lsilogic', true), ['sata', 'vmxnet3', 1]);
 });
 
 const public_dir = process.env['SKEIN_OVF_TESTDATA'] ?? '';

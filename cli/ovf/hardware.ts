@@ -62,6 +62,7 @@ export function busOf(drive: Item, items: readonly Item[]): DiskBus {
   const model = controller('ResourceSubType') ?? 'SCSI';
   if (/virtio/i.test(model)) return /virtio.?scsi/i.test(model) ? 'virtio-scsi' : 'virtio';
   if (/ahci|sata/i.test(model)) return 'sata';
+  if (/lsilogic.?sas/i.test(model)) return 'mptsas1068';
   return /virtualscsi|pvscsi/i.test(model) ? 'pvscsi' : model;
 }
 

@@ -1,5 +1,6 @@
 /** Generates the OVF 1.0 descriptor of an exported instance. This module does no I/O. */
 
+import { diskController } from '../../src/config/hypervisors/kvm-scsi.ts';
 import type { Params } from '../../src/config/model.ts';
 import { type ExportConfig, pythonText, splitHvParams } from '../../src/ganeti/export-config.ts';
 import { OvfError } from './xml.ts';
@@ -75,11 +76,16 @@ function positive(what: string, value: Params[string] | undefined): number {
   throw new OvfError(`it does not give ${what}`);
 }
 
-function controllerOf({ disk_type, scsi_controller_type }: Params): Fields {
+const scsi_models = new Map([
+  ['pvscsi', 'VirtualSCSI'],
+  ['mptsas1068', 'lsilogicsas'],
+]);
+
+function controllerOf(hvparams: Params): Fields {
+  const { disk_type } = hvparams;
   if (disk_type === 'ide') return { ResourceType: 5 };
   if (disk_type === 'sata') return { ResourceType: 20, ResourceSubType: 'vmware.sata.ahci' };
-  const is_pvscsi = String(disk_type).startsWith('scsi') && scsi_controller_type === 'pvscsi';
-  return { ResourceType: 6, ResourceSubType: is_pvscsi ? 'VirtualSCSI' : 'lsilogic' };
+  return { ResourceType: 6, ResourceSubType: scsi_models.get(diskController(hvparams) ?? '') ?? 'lsilogic' };
 }
 
 function diskItems({ hvparams }: ExportConfig, count: number): Lines {

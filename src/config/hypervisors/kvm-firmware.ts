@@ -2,10 +2,17 @@
 import { hasDisks, templateOf } from '../disk-templates.ts';
 import { type DiskRole, disk_roles } from '../disks/state-disks.ts';
 import type { Params } from '../value-types.ts';
-import { bool, type ParameterTable, parameterSince } from './parameter.ts';
+import { diskController } from './kvm-scsi.ts';
+import { bool, type ParameterTable, parameterSince, textRule } from './parameter.ts';
 import type { Conflict } from './traits.ts';
 
 export type { DiskRole };
+
+const loaders = textRule(
+  'paths, separated by colons',
+  'up to 8 paths such as /EFI/debian/shimx64.efi, separated by colons',
+  (value) => /^(\/[\w./+-]{1,120}(:\/[\w./+-]{1,120}){0,7})?$/.test(value),
+);
 
 export const firmware_parameters: ParameterTable = {
   uefi: parameterSince(3, { concerns: 'guest', members: 'any' }, bool, 'Boot with UEFI instead of a BIOS'),
@@ -16,6 +23,15 @@ export const firmware_parameters: ParameterTable = {
     "Boot with UEFI and enforce Secure Boot with Microsoft's keys; implies the machine type q35",
   ),
   tpm: parameterSince(3, { concerns: 'guest', members: 'any' }, bool, 'Add an emulated TPM 2.0'),
+  uefi_loaders: {
+    ...parameterSince(
+      6,
+      'guest',
+      loaders,
+      'Boot loaders on the EFI partition that get boot entries when the UEFI variables are created',
+    ),
+    is_individual: true,
+  },
 };
 
 /**
@@ -47,10 +63,11 @@ function problemOf(role: DiskRole, params: Params): string | null {
   const machine = String(withImpliedMachine(params)['machine_version'] || 'pc');
   if (params['acpi'] === false) return 'requires acpi';
   if (!/^(pc|q35)/.test(machine)) return `requires the machine type pc or q35, not ${machine}`;
-  const on_pvscsi =
-    String(params['disk_type']).startsWith('scsi') && params['scsi_controller_type'] === 'pvscsi';
-  if (role !== 'tpm' && on_pvscsi && !params['kernel_path'])
-    return 'cannot boot from scsi_controller_type=pvscsi, for which the firmware has no driver; use disk_type=sata';
+  const controller = diskController(params);
+  // The firmware has no driver for lsi and megasas either, but earlier releases accepted those.
+  const lacks_driver = controller === 'pvscsi' || controller === 'mptsas1068';
+  if (role !== 'tpm' && lacks_driver && !params['kernel_path'])
+    return `cannot boot from scsi_controller_type=${controller}, for which the firmware has no driver; use disk_type=sata`;
   if (role === 'secure_boot') {
     if (!/^(pc-)?q35/.test(machine)) return `requires machine_version=q35, not ${machine}`;
     if (params['uefi'] === false) return 'cannot be combined with uefi=false';

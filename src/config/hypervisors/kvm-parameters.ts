@@ -71,6 +71,12 @@ const member_disk_types = ['paravirtual', 'sata', 'ide', 'scsi-hd', 'scsi-cd'];
  */
 const isPlainCpuModel = (value: Value): boolean => /^[\w.,=+-]*$/.test(String(value));
 
+const scsi_controller = oneOf('lsi', 'virtio-scsi-pci', 'megasas', 'pvscsi', 'mptsas1068');
+
+const uuid = textRule('UUID', 'a UUID in lower case or ""', (value) =>
+  /^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})?$/.test(value),
+);
+
 const nic_type = oneOf(
   'paravirtual',
   'rtl8139',
@@ -168,6 +174,10 @@ export const kvm_parameters: ParameterTable = {
     'disk',
     'Boot devices in order, separated by commas',
   ),
+  boot_disk: {
+    ...parameterSince(6, 'guest', integer(0, 15), 'Index of the disk that the firmware tries first'),
+    is_individual: true,
+  },
   cdrom_image_path: parameter('host', image, '', 'ISO image for the first CD-ROM drive'),
   cdrom2_image_path: parameter('host', image, '', 'ISO image for the second CD-ROM drive'),
   floppy_image_path: parameter('host', path, '', 'Image for the floppy drive, which is read-only'),
@@ -224,7 +234,7 @@ export const kvm_parameters: ParameterTable = {
   ),
   scsi_controller_type: parameter(
     'guest',
-    choicesSince(4, ['pvscsi'], oneOf('lsi', 'virtio-scsi-pci', 'megasas', 'pvscsi')),
+    choicesSince(6, ['mptsas1068'], choicesSince(4, ['pvscsi'], scsi_controller)),
     'lsi',
     'Model of the controller for SCSI disks',
   ),
@@ -343,6 +353,10 @@ export const kvm_parameters: ParameterTable = {
     38400,
     'Baud rate of the serial console, used with kernel_path',
   ),
+  smbios_uuid: {
+    ...parameterSince(6, 'guest', uuid, "System UUID that the guest sees; empty means the instance's UUID"),
+    is_individual: true,
+  },
   soundhw: parameter('guest', sound, '', 'Sound cards; only SPICE clients can play the sound'),
   vga: parameter(
     'guest',

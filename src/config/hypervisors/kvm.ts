@@ -8,6 +8,7 @@ import { firmwareConflicts } from './kvm-firmware.ts';
 import { hotplugConflicts, hotplugForNewInstance } from './kvm-hotplug.ts';
 import { kvm_parameters } from './kvm-parameters.ts';
 import { needsRoot, sandboxByDefault } from './kvm-sandbox.ts';
+import { diskController, mostScsiDisks } from './kvm-scsi.ts';
 import {
   cdrom_images,
   changesRoot,
@@ -17,7 +18,7 @@ import {
   isUrl,
   usbDevices,
 } from './kvm-values.ts';
-import type { Conflict, HypervisorTraits } from './traits.ts';
+import type { Conflict, GuestDevices, HypervisorTraits } from './traits.ts';
 
 function conflict(params: Params, name: string, problem: string): Conflict {
   return { name, text: `hypervisor parameter ${name}=${JSON.stringify(params[name])} ${problem}` };
@@ -82,6 +83,18 @@ function diskConflicts(params: Params, disk_template: string): readonly Conflict
   return found;
 }
 
+function deviceProblem(params: Params, { disks, state_disk_count = 0 }: GuestDevices): string | null {
+  const count = disks.length - state_disk_count;
+  const boot_disk = Number(params['boot_disk'] ?? 0);
+  if (count > 0 && boot_disk >= count)
+    return `cannot boot from boot_disk=${boot_disk}, because the last disk has the index ${count - 1}`;
+  // Earlier releases accepted any number of disks on the other controllers.
+  const most = mostScsiDisks('mptsas1068');
+  return diskController(params) === 'mptsas1068' && count > most
+    ? `can have ${most} disks with scsi_controller_type=mptsas1068, not ${count}`
+    : null;
+}
+
 export const kvm: HypervisorTraits = {
   help: 'QEMU with KVM, or with CPU emulation where KVM is not available',
   params: kvm_parameters,
@@ -106,6 +119,7 @@ export const kvm: HypervisorTraits = {
       ...(among === null ? [] : [among]),
     ];
   },
+  deviceProblem,
   forNewInstance: (params, level) => ({
     ...hotplugForNewInstance(params, level),
     // QEMU 7.2 empties the VLAN filter during a migration, and the guest then receives no tagged frames.

@@ -60,6 +60,8 @@ export interface HypervisorParameter extends ValueRule, HostAccess {
    * a parameter is dropped instead of being refused.
    */
   readonly is_dispensable?: true;
+  /** Set if the value describes one instance, so that a cluster or an OS cannot have it as a default. */
+  readonly is_individual?: true;
 }
 
 export type ParameterTable = Readonly<Record<string, HypervisorParameter>>;
@@ -114,7 +116,8 @@ export function oneOf(...choices: readonly string[] | readonly number[]): ValueR
 
 /** Marks some choices of a rule as needing this feature level. Older releases and Ganeti refuse them. */
 export function choicesSince(level: number, choices: readonly string[], rule: ValueRule): ValueRule {
-  return { ...rule, choice_levels: new Map(choices.map((choice) => [choice, level])) };
+  const added = choices.map((choice) => [choice, level] as const);
+  return { ...rule, choice_levels: new Map<Value, number>([...(rule.choice_levels ?? []), ...added]) };
 }
 
 export function integer(min: number, max: number): ValueRule {

@@ -40,6 +40,8 @@ export interface Conflict {
 export interface GuestDevices {
   readonly disk_template: string;
   readonly disks: readonly Params[];
+  /** How many of these disks hold UEFI variables or a TPM. The default is 0. */
+  readonly state_disk_count?: number;
   readonly nic_modes: readonly string[];
 }
 

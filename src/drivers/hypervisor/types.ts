@@ -815,7 +815,7 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
 
   readonly remains?: Remains;
   /** The contents of a new UEFI variable store. */
-  variableTemplate?(role: DiskRole): Promise<Uint8Array>;
+  variableTemplate?(role: DiskRole, hvparams: GuestSpec['hvparams']): Promise<Uint8Array>;
   /** Rejects if this host lacks a file that the parameters name. */
   checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**

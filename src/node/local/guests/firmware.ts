@@ -26,7 +26,8 @@ export async function prepareVariableStore(
   check: () => void,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<void> {
-  const role = rolesInUse({ ...instance.hvparams, ...hvparams }).find((each) => each !== 'tpm');
+  const own = { ...instance.hvparams, ...hvparams };
+  const role = rolesInUse(own).find((each) => each !== 'tpm');
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   if (role === undefined || driver.variableTemplate === undefined) return;
   const spec = diskSpecs(world.state, instance).find(
@@ -38,7 +39,7 @@ export async function prepareVariableStore(
   const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);
   if (guest?.state === 'shutdown') await driver.stop(guest.name, 0);
   else if (guest !== undefined) return;
-  const template = await driver.variableTemplate(role);
+  const template = await driver.variableTemplate(role, own);
   // Only this host's replica is written, so the other one must first be marked as out of sync.
   await prepareMirrors(world, instance.uuid, check, false, (uuid) => uuid === spec.uuid);
   const fill = async (writer: StorageDriver): Promise<void> => {

@@ -1,5 +1,7 @@
 /** Refuses disks and NICs that an instance's hypervisor cannot use, at the time they are configured. */
+
 import type { StateView } from '../../../config/api.ts';
+import { stateDisks } from '../../../config/disks/state-disks.ts';
 import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Cluster, Disk, Instance, NodeGroup } from '../../../config/model.ts';
 import { fillDiskParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
@@ -16,7 +18,7 @@ export function checkDevices(
   cluster: Pick<Cluster, 'hvparams' | 'os_hvp' | 'diskparams' | 'nicparams'>,
   group: NodeGroup | null,
   instance: Subject,
-  disks: readonly Pick<Disk, 'dev_type' | 'params'>[],
+  disks: readonly Pick<Disk, 'dev_type' | 'params' | 'role'>[],
 ): void {
   const problem = hypervisorTraits(instance.hypervisor)?.deviceProblem?.(fillHvParams(cluster, instance), {
     disk_template: instance.disk_template,
@@ -24,6 +26,7 @@ export function checkDevices(
       ...fillDiskParams(cluster, group ?? undefined, dev_type),
       ...params,
     })),
+    state_disk_count: stateDisks(disks).length,
     nic_modes: instance.nics.map((nic) => fillNicParams(cluster, nic, group).mode),
   });
   if (problem) throw wrongInput(`instance ${instance.name}: hypervisor ${instance.hypervisor} ${problem}`);

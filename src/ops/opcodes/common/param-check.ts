@@ -141,7 +141,10 @@ export function checkHvParamSets(given: ParamSets): ParamSets {
   // show until guests fail to start.
   for (const [hypervisor, set] of Object.entries(checked)) {
     for (const [key, value] of Object.entries(mergeParams({}, set))) {
-      const problem = valueProblem(hypervisorTraits(hypervisor)!.params, key, value);
+      const table = hypervisorTraits(hypervisor)!.params;
+      if (table[key]?.is_individual)
+        throw wrongInput(`${hypervisor} hypervisor parameter ${key} can only be set for one instance`);
+      const problem = valueProblem(table, key, value);
       if (problem !== null) throw wrongInput(`${hypervisor} ${problem}`);
     }
   }

@@ -7,6 +7,7 @@
 import { isIPv6 } from 'node:net';
 import type { StateView } from '../../../config/api.ts';
 import { template_names } from '../../../config/disk-templates.ts';
+import { withoutSmbiosUuid } from '../../../config/hypervisors/smbios-uuid.ts';
 import type { Disk, Nic, Params } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import { findNamedInstance } from '../../engine/full-names.ts';
@@ -106,7 +107,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
   const create = recordedSettings({
     ...given.create,
     hypervisor,
-    hvparams,
+    hvparams: withoutSmbiosUuid(hvparams),
     beparams,
     osparams,
     osparams_private,

@@ -2,11 +2,11 @@
 import { readFile } from 'node:fs/promises';
 import type { DiskRole } from '../../../../config/hypervisors/kvm-firmware.ts';
 import { DriverError } from '../../../types.ts';
+import type { GuestSpec } from '../../types.ts';
+import { withLoaders } from './boot-entries.ts';
+import { variable_store_bytes } from './variable-store.ts';
 
 const directory = '/usr/share/OVMF';
-
-/** The firmware expects its variables at a fixed address, so the flash device must have exactly this size. */
-export const variable_store_bytes = 540_672;
 
 export function ovmfFiles(role: DiskRole): { readonly code: string; readonly variables: string } {
   return role === 'secure_boot'
@@ -15,12 +15,16 @@ export function ovmfFiles(role: DiskRole): { readonly code: string; readonly var
 }
 
 /** The contents of a new variable store. */
-export async function variableTemplate(role: DiskRole): Promise<Uint8Array> {
+export async function variableTemplate(
+  role: DiskRole,
+  hvparams: GuestSpec['hvparams'] = {},
+): Promise<Uint8Array> {
   const path = ovmfFiles(role).variables;
   const bytes = await readFile(path).catch((error: Error) => {
     throw new DriverError('not-found', `cannot read the UEFI variables: ${error.message}`, 'install ovmf');
   });
-  if (bytes.length === variable_store_bytes) return bytes;
+  const loaders = String(hvparams['uefi_loaders'] ?? '').match(/[^:]+/g) ?? [];
+  if (bytes.length === variable_store_bytes) return withLoaders(bytes, loaders);
   throw new DriverError('unsupported', `${path} has ${bytes.length} bytes: expected ${variable_store_bytes}`);
 }
 

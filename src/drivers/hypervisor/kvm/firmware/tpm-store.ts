@@ -14,6 +14,7 @@ const slot_bytes = 512 * 1024;
 const block_bytes = 4096;
 
 export const tpm_store_bytes = 2 * slot_bytes;
+export const max_state_bytes = slot_bytes - state_at;
 
 export interface SavedState {
   /** The number of this save. The first one is 1. */

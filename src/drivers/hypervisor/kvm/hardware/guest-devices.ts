@@ -48,7 +48,9 @@ export function bootIndex(
   index: number,
 ): number | null {
   const place = str(params, 'boot_order', 'disk').split(',').indexOf(kind);
-  return place === -1 ? null : 1 + place * 16 + index;
+  const first = kind === 'disk' ? Number(params['boot_disk'] ?? 0) : 0;
+  const rank = index === first ? 0 : index + Number(index < first);
+  return place === -1 ? null : 1 + place * 16 + rank;
 }
 
 export const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test(path);

@@ -328,6 +328,10 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
 const generationDevice = ({ hvparams, generation_id = 'auto' }: GuestSpec): readonly string[] =>
   hasGenerationId(hvparams) ? ['-device', `vmgenid,guid=${generation_id}`] : [];
 
+/** This overrides `-uuid` for the guest. That option stays, because it identifies the instance's process. */
+const systemUuid = (params: Params): readonly string[] =>
+  params['smbios_uuid'] ? ['-smbios', `type=1,uuid=${escaped(str(params, 'smbios_uuid'))}`] : [];
+
 /** QEMU's argument list for a guest whose parameters were validated. */
 export function kvmArguments(input: KvmArguments): readonly string[] {
   const { qemu, guest } = input;
@@ -338,6 +342,7 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     `guest=${escaped(guest.name)},debug-threads=on`,
     '-uuid',
     guest.uuid,
+    ...systemUuid(guest.hvparams),
     '-no-user-config',
     '-S',
     '-msg',

@@ -79,6 +79,8 @@ export async function planAndCheck(
         checkDiskImage(ctx.state, image, made.disks[0]?.size ?? 0, made.instance.project);
         if (source.kind === 'images' && image !== '' && source.disk_images[0])
           throw wrongInput(`skein_disk_images cannot be combined with the os-image of the reservation`);
+        if (source.kind === 'images' && source.disk_images.slice(made.disks.length).some(Boolean))
+          throw wrongInput('skein_disk_images has more images than the instance has disks and state disks');
         if (source.kind === 'images')
           for (const [at, name] of source.disk_images.entries())
             checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0, made.instance.project);

@@ -3,7 +3,7 @@
 import { hasDisks, isReplicated, template_names } from '../../../../config/disk-templates.ts';
 import { hypervisor_names } from '../../../../config/hypervisors/index.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
-import { checkImageName, checkInstanceName, checkTag } from '../../../../config/validate.ts';
+import { checkDirectory, checkImageName, checkInstanceName, checkTag } from '../../../../config/validate.ts';
 import {
   checkParameter,
   flag,
@@ -230,7 +230,10 @@ export function parseCreate(input: OpInput): CreateParams {
   const install = data_source.kind === 'os' && !diskless;
   const image = osImageIn(rest.osparams, rest.osparams_private, rest.osparams_secret);
   const disk_images = (skein_disk_images ?? []).filter((each) => each !== '');
-  const wrong_image = disk_images.map(checkImageName).find((verdict) => verdict !== null);
+  const wrong_image = disk_images
+    .filter((each) => checkDirectory(each) !== null)
+    .map(checkImageName)
+    .find((verdict) => verdict !== null);
   if (wrong_image) throw wrongInput(wrong_image);
   if (disk_images.length > 0 && (data_source.kind !== 'images' || image !== ''))
     throw wrongInput(

@@ -6,6 +6,7 @@
 
 import { volumeSpec } from '../../../../config/disks/volume.ts';
 import { newer_note, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
+import { isSmbiosUuidTaken, withoutSmbiosUuid } from '../../../../config/hypervisors/smbios-uuid.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { backupEnv, instanceHooks, paramEnv } from '../../../hooks/declare-hooks.ts';
@@ -230,12 +231,14 @@ export function withBackupDefaults(
   const template = asked.disk_template ?? (disk_template || clusterOf(ctx.state).enabled_disk_templates[0]!);
   const choice = { pool: asked.skein_pool, pool_map: asked.skein_pool_map };
   const usable = withoutNewer(hypervisor, backup.hvparams, clusterOf(ctx.state).feature_level);
+  const is_copy =
+    asked.name !== backup.name || isSmbiosUuidTaken(usable.hvparams, ctx.state.list('instances'));
   return {
     ...asked,
     disk_template: asked.disk_template ?? (disk_template || null),
     hypervisor: asked.hypervisor ?? hypervisor,
     os_type: asked.os_type ?? (os === '' ? null : os),
-    hvparams: { ...usable.hvparams, ...asked.hvparams },
+    hvparams: { ...(is_copy ? withoutSmbiosUuid(usable.hvparams) : usable.hvparams), ...asked.hvparams },
     beparams: { ...backup.beparams, ...asked.beparams },
     osparams: { ...backup.osparams, ...asked.osparams },
     osparams_private: { ...backup.osparams_private, ...asked.osparams_private },

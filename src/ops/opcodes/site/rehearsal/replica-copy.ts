@@ -7,6 +7,7 @@
 import type { StateView } from '../../../../config/api.ts';
 import { isLocal, isReplicated } from '../../../../config/disk-templates.ts';
 import { parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
+import { withoutSmbiosUuid } from '../../../../config/hypervisors/smbios-uuid.ts';
 import type { Instance, LockRequest, Params } from '../../../../config/model.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -75,7 +76,7 @@ function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
     ...creationOf({ ...wanted, name: given.new_name }, point.settings, template, pools),
     pnode,
     os_type: standby?.os || null,
-    hvparams: withoutHostDevices(state, { ...wanted, os: standby?.os ?? '' }),
+    hvparams: withoutSmbiosUuid(withoutHostDevices(state, { ...wanted, os: standby?.os ?? '' })),
     nics: isolated.map(({ nic }) => nic),
     tags: wanted.tags.filter((tag) => order_tag.test(tag)),
     project: null,
