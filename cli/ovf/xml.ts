@@ -10,10 +10,21 @@ export type { Element };
 /** Thrown for an invalid or unsupported OVF package. The message is worded to follow the name of the file. */
 export class OvfError extends Error {}
 
-/** @throws OvfError if the text is not well-formed XML or has a DOCTYPE */
+const max_depth = 100;
+
+/** @throws OvfError if the text is not well-formed XML, has a DOCTYPE, or is nested too deeply */
 export function parseXml(text: string): Element {
+  const root = rootOf(text);
+  for (let level = [root], depth = 1; level.length > 0; depth += 1) {
+    if (depth > max_depth) throw new OvfError(`its elements are nested more than ${max_depth} deep`);
+    level = level.flatMap((element) => [...element.children]);
+  }
+  return root;
+}
+
+function rootOf(text: string): Element {
   // Refuse a DOCTYPE, because its entities could refer to local files or expand to gigabytes.
-  if (/<!DOCTYPE/i.test(text)) throw new OvfError('it has a DOCTYPE, which an OVF descriptor may not have');
+  if (/<!DOCTYPE/i.test(text)) throw new OvfError('it has a DOCTYPE, which a descriptor may not have');
   let problem = '';
   const onError = (level: string, message: string): void => {
     if (level === 'warning') return;
