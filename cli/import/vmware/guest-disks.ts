@@ -112,15 +112,17 @@ export async function readDisks(
   const isOwn: IsOwn = ({ path }) => isWithin(path, [posix.dirname(guest.path), ...allowed]);
   const vmsd = await readSnapshots(host, guest, isOwn);
   const chains: (readonly VmdkImage[])[] = [];
+  const users = new Map<string, string>();
   for (const disk of disks) {
     refuseFrozen(vmsd, guest.vmx, disk);
     const path = await locate(host, guest.path, localName(guest, disk.file_name), allowed);
-    chains.push(await vmdkImages(host, path, isOwn, allowed));
-  }
-  for (const [top] of chains) {
-    const users = disks.filter((_, index) => chains[index]!.some(({ file }) => file.path === top!.file.path));
-    if (users.length > 1)
-      throw new ImportError(`${users[0]!.device} and ${users[1]!.device} both lead to ${top!.file.path}`);
+    const chain = await vmdkImages(host, path, isOwn, allowed);
+    for (const { file } of chain) {
+      if (users.has(file.path))
+        throw new ImportError(`${users.get(file.path)} and ${disk.device} both lead to ${file.path}`);
+      users.set(file.path, disk.device);
+    }
+    chains.push(chain);
   }
   const unused = await unusedImages(host, guest, chains, isOwn);
   const has_snapshots =

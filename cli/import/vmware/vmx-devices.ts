@@ -19,7 +19,7 @@ export const all_vlans = 4_095;
 const controller_kinds = ['ide', 'scsi', 'sata', 'nvme'];
 const drive_pattern = /^(ide|scsi|sata|nvme)\d+:\d+$/;
 
-export const kindOf = (device: string): string => device.replace(/\d.*/, '');
+const kindOf = (device: string): string => device.replace(/\d.*/, '');
 const controllerOf = (device: string): string => device.replace(/:.*/, '');
 const byNumber = new Intl.Collator('en', { numeric: true }).compare;
 
@@ -93,6 +93,24 @@ function diskOf(vmx: Settings, device: string): VmxDisk {
   const file_name = vmx.text(`${device}.fileName`);
   if (file_name === undefined) throw vmx.invalid(`${device}.fileName`, 'the name of a .vmdk file');
   return { device, file_name, bus: busOf(vmx, device) };
+}
+
+/**
+ * Without `bios.hddOrder`, only the .nvram file says which kind of controller boots. The guess is then the
+ * guest's original disk, because VMware names later disks by adding to its name.
+ */
+export function bootDiskOf(vmx: Settings, disks: readonly VmxDisk[]): { index: number; is_guess: boolean } {
+  const indexes = new Map(disks.map(({ device }, index) => [device, index]));
+  const order = vmx.word('bios.hddOrder')?.split(/[\s,]+/) ?? [];
+  const named = order.find((device) => indexes.has(device));
+  if (named !== undefined) return { index: indexes.get(named)!, is_guess: false };
+  if (new Set(disks.map(({ device }) => kindOf(device))).size < 2) return { index: 0, is_guess: false };
+  const stems = disks.map(({ file_name }) => file_name.replace(/(-\d{6})?\.vmdk$/i, ''));
+  const original = stems.toSorted()[0]!;
+  return {
+    index: stems.every((stem) => stem.startsWith(original)) ? stems.indexOf(original) : 0,
+    is_guess: true,
+  };
 }
 
 export function disksOf(vmx: Settings): readonly VmxDisk[] {

@@ -3,10 +3,10 @@
 import type { Settings } from './settings.ts';
 import {
   all_vlans,
+  bootDiskOf,
   cdroms,
   detachedDisks,
   isNonpersistent,
-  kindOf,
   nicDevices,
   type PortGroups,
   presentDevices,
@@ -43,12 +43,11 @@ function usedFeatures(vmx: Settings): string[] {
 }
 
 function bootOrder(vmx: Settings, disks: readonly VmxDisk[]): string[] {
-  const is_unclear =
-    new Set(disks.map(({ device }) => kindOf(device))).size > 1 && !vmx.text('bios.hddOrder');
+  const { index, is_guess } = bootDiskOf(vmx, disks);
   return [
     ...(vmx.word('bios.bootOrder')?.startsWith('ethernet') ? ['booting from the network first'] : []),
-    ...(is_unclear
-      ? [`the boot order in the .nvram file (${disks[0]!.device} is taken as the boot disk)`]
+    ...(is_guess
+      ? [`the boot order in the .nvram file (${disks[index]!.device} is taken as the boot disk)`]
       : []),
   ];
 }

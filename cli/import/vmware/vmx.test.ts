@@ -83,6 +83,12 @@ test('NICs are in PCI order, and losses are named without secrets', () => {
   ]);
 });
 
+test('a disk that was added on another kind of controller does not become the boot disk', () => {
+  const { boot_disk, left_out } = machineWith(device('ide0:0', { fileName: 'my disk_1.vmdk' }));
+  assert.equal(boot_disk, 1);
+  assert.match(left_out.join(), /scsi0:0 is taken as the boot disk/);
+});
+
 test('what cannot be imported is refused with its cause', () => {
   for (const [values, cause] of [
     [device('pciPassthru0'), /pcipassthru0 is a passed-through/],

@@ -3,7 +3,15 @@
 import type { OvfMachine } from '../../ovf/descriptor.ts';
 import { ImportError } from '../types.ts';
 import type { Settings } from './settings.ts';
-import { disksOf, nicDevices, nicOf, type PortGroups, presentDevices, type VmxDisk } from './vmx-devices.ts';
+import {
+  bootDiskOf,
+  disksOf,
+  nicDevices,
+  nicOf,
+  type PortGroups,
+  presentDevices,
+  type VmxDisk,
+} from './vmx-devices.ts';
 import { leftOut } from './vmx-left-out.ts';
 
 export interface VmxGuest {
@@ -12,6 +20,7 @@ export interface VmxGuest {
   readonly disks: readonly VmxDisk[];
 }
 
+const default_memory_mib = 32;
 const max_vcpus = 4_096;
 const max_memory_mib = 64 << 20;
 
@@ -55,16 +64,6 @@ function processorsOf(vmx: Settings): Pick<OvfMachine, 'vcpus' | 'topology'> {
   return { vcpus, topology: { sockets: vcpus / cores, cores, threads: 1 } };
 }
 
-function bootDiskOf(vmx: Settings, disks: readonly VmxDisk[]): Pick<OvfMachine, 'boot_disk'> {
-  const indexes = new Map(disks.map(({ device }, index) => [device, index]));
-  const first = vmx
-    .word('bios.hddOrder')
-    ?.split(/[\s,]+/)
-    .find((device) => indexes.has(device));
-  const boot_disk = indexes.get(first ?? '');
-  return boot_disk ? { boot_disk } : {};
-}
-
 /** vSphere escapes these three characters in the names of its objects. */
 export const plainName = (name: string): string =>
   name.replace(/%(25|2f|5c)/gi, (code) => decodeURIComponent(code));
@@ -76,11 +75,18 @@ export function translateVmx(vmx: Settings, default_name: string, groups: PortGr
   if (firmware !== 'bios' && firmware !== 'efi') throw vmx.invalid('firmware', 'bios or efi');
   const is_windows = /^(win|longhorn|whistler|nt4)/.test(vmx.word('guestOS') ?? '');
   const disks = disksOf(vmx);
+  const boot = bootDiskOf(vmx, disks);
   const machine: OvfMachine = {
     name: plainName(vmx.text('displayName') ?? default_name),
     description: vmx.text('annotation') ?? '',
     ...processorsOf(vmx),
-    memory_mib: vmx.integer('memSize', 1, max_memory_mib),
+    // A file with neither of these keys is no configuration of a guest.
+    memory_mib: vmx.integer(
+      'memSize',
+      1,
+      max_memory_mib,
+      vmx.text('config.version') ? default_memory_mib : undefined,
+    ),
     firmware,
     secure_boot: firmware === 'efi' && vmx.flag('uefi.secureBoot.enabled'),
     tpm: vmx.flag('vtpm.present'),
@@ -88,7 +94,7 @@ export function translateVmx(vmx: Settings, default_name: string, groups: PortGr
     disks: disks.map(({ bus }) => ({ bus, size_bytes: null, file: null })),
     nics: nicDevices(vmx).map((device) => nicOf(vmx, device, groups)),
     ...uuidOf(vmx, is_windows),
-    ...bootDiskOf(vmx, disks),
+    ...(boot.index > 0 && { boot_disk: boot.index }),
     // VMware's clock keeps the offset that the guest sets, and Windows sets it to the local time.
     has_local_time: is_windows && vmx.word('rtc.diffFromUTC') !== '0',
     left_out: leftOut(vmx, disks, groups),
