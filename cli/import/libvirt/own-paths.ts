@@ -4,7 +4,7 @@ import { isWithin } from '../image-chain.ts';
 import type { SourceFile } from '../types.ts';
 
 const system_dirs =
-  /^\/(etc|proc|sys|boot|dev|s?bin|lib\w*|run(?!\/media\/)|usr(?!\/local\/)|usr\/local\/etc|var\/(log|spool|mail|lib\/skein))\//;
+  /^\/(etc|proc|sys|boot|dev|s?bin|lib\d*|run(?!\/media\/)|usr(?!\/local\/)|usr\/local\/etc|var\/(log|spool|mail|lib\/skein))\//;
 /** A user's own libvirt keeps its files in these hidden directories. */
 const session_dirs =
   /\/\.(local\/share\/(libvirt|gnome-boxes)\/images|config\/libvirt\/qemu\/(nvram|swtpm))\//;
