@@ -238,8 +238,8 @@ export const groups: readonly Group[] = [
   },
   {
     name: 'import',
-    summary: 'import the configuration of a Ganeti cluster',
-    load: async () => (await import('./commands/ganeti/import.ts')).register,
+    summary: 'import from Ganeti, Proxmox, libvirt or VMware',
+    load: async () => (await import('./import/command.ts')).register,
   },
   {
     name: 'export',

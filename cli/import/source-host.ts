@@ -132,8 +132,9 @@ class Host implements SourceHost {
     return { path: real, size_bytes: Number(size), stamp: kind === 'file' ? stamp! : null };
   }
 
-  head({ path }: SourceFile, length: number): Promise<Buffer> {
-    return this.#output(['head', '-c', String(length), path]);
+  async head({ path }: SourceFile, length: number): Promise<Buffer> {
+    const blocks = Math.ceil(length / 4_096);
+    return (await this.#output(['dd', `if=${path}`, 'bs=4096', `count=${blocks}`])).subarray(0, length);
   }
 
   async text(path: string): Promise<string> {

@@ -1,25 +1,19 @@
-/**
- * `skein instance import`: creates the instances of an OVF package. The disks pass through the image catalog
- * under temporary names, so they are checked like any other image and reach whichever node is chosen.
- */
+/** `skein instance import`: creates the instances of an OVF package. */
 
-import { randomBytes } from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { hasDisks, template_names } from '../../src/config/disk-templates.ts';
 import type { Params } from '../../src/config/model.ts';
 import { TextError } from '../../src/text/decode.ts';
 import { bytes_per_mib } from '../../src/text/quantities.ts';
-import { type InstanceAddOptions, inPool, instanceCreateOp } from '../commands/instance/instance-add.ts';
-import { addImage } from '../commands/storage/image.ts';
-import { withOverrides } from '../options/guest-presets.ts';
+import type { InstanceAddOptions } from '../commands/instance/instance-add.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 import { submitJobs } from '../runtime/submit.ts';
+import { type CreateOp, createOp, description_chars } from './create-op.ts';
 import { type OvfMachine, readDescriptor } from './descriptor.ts';
 import { hypervisorParams, instanceName, machineReport, replacedDevices } from './machine-settings.ts';
 import { descriptorText, diskFiles, isArchive, unpackArchive, verifyManifest } from './package-files.ts';
+import { largeTempDir, withTemporaryImages } from './temporary-images.ts';
 import { OvfError } from './xml.ts';
 
 export interface ImportOptions extends InstanceAddOptions {
@@ -28,15 +22,6 @@ export interface ImportOptions extends InstanceAddOptions {
   readonly keepDevices?: boolean;
   readonly tempDir?: string;
 }
-
-/** The maximum length of an instance's description. */
-const description_chars = 4_096;
-
-/**
- * Returns the directory in which to unpack a package. It prefers /var/tmp, because /tmp is often in memory
- * and too small for disk images.
- */
-const largeTempDir = (): string => (existsSync('/var/tmp') ? '/var/tmp' : tmpdir());
 
 interface Planned {
   readonly name: string;
@@ -90,7 +75,7 @@ function warningsOf(machine: OvfMachine, hvparams: Params, options: ImportOption
  * of the package.
  */
 function outcomeOf(planned: Planned, options: ImportOptions) {
-  const { hvparams, beparams, nics } = createOp(planned, [], options);
+  const { hvparams, beparams, nics } = packageOp(planned, [], options);
   const warnings = warningsOf(planned.machine, hvparams, options);
   return { hvparams, beparams, nic_count: (nics as readonly unknown[]).length, warnings };
 }
@@ -122,74 +107,26 @@ function describe({ name, machine }: Planned, options: ImportOptions): readonly 
  * Builds the opcode that creates the instance. The disk sizes are raised later if the images are larger. A
  * NIC joins the cluster's network that has the same name as in the package, if there is one.
  */
-function createOp({ name, machine }: Planned, networks: readonly unknown[], options: ImportOptions) {
-  const disks = machine.disks.map(({ size_bytes }) => ({
-    size: Math.ceil((size_bytes ?? 1) / bytes_per_mib),
-  }));
-  const shape =
-    disks.length === 0 ? { diskTemplate: template_names.find((each) => !hasDisks(each))! } : { osSize: '1' };
-  const given = instanceCreateOp(name, { ...options, ...shape, install: false });
-  const sizes = Object.keys(given.beparams ?? {}).filter((key) => key.includes('mem'));
-  const own_nics = machine.nics.map(({ network }) =>
-    networks.includes(network) ? { network, ip: 'pool' } : {},
-  );
-  return {
-    ...(machine.description !== '' && {
-      skein_description: machine.description.slice(0, description_chars).toWellFormed(),
-    }),
-    ...given,
-    disks: inPool(disks, options),
-    nics: options.net !== undefined || !options.nics ? given.nics : own_nics,
-    beparams: {
-      ...(sizes.length === 0 && { memory: machine.memory_mib }),
-      ...(sizes.join() === 'minmem' && { maxmem: machine.memory_mib }),
-      vcpus: machine.vcpus,
-      ...(given.beparams as object),
-    },
-    hvparams: withOverrides(
-      hypervisorParams(machine, options.keepDevices),
-      given.hvparams as Params | undefined,
-    ),
-    hypervisor: given.hypervisor ?? 'kvm',
-    start: options.start,
-  };
+function packageOp(
+  { name, machine }: Planned,
+  networks: readonly unknown[],
+  options: ImportOptions,
+): CreateOp {
+  const op = createOp(name, machine, hypervisorParams(machine, options.keepDevices), options);
+  const nics = machine.nics.map(({ network }) => (networks.includes(network) ? { network, ip: 'pool' } : {}));
+  return options.net !== undefined || !options.nics ? op : { ...op, nics };
 }
 
-async function importMachine(
+function importMachine(
   session: Session,
-  op: ReturnType<typeof createOp>,
+  op: CreateOp,
   files: readonly (string | null)[],
   options: ImportOptions,
 ): Promise<ExitStatus> {
-  const prefix = `ovf-import-${randomBytes(4).toString('hex')}`;
-  const images = files.map((file, at) => (file === null ? '' : `${prefix}-${at}`));
-  const catalog = async () =>
-    (await session.query('image', [], false)).filter(({ name }) => images.includes(String(name)));
-  const quietly = (ops: Parameters<typeof submitJobs>[1][number]) =>
-    ops.length === 0 ? exit_status.ok : submitJobs(session, [ops], { ...options, quiet: true });
-  try {
-    const { project } = options;
-    // One copy of the temporary image is enough, but ask for that only when the command runs on a host. A
-    // caller of the remote API may only have a role in a project (a tenant), and may then not choose the
-    // number of copies.
-    const how = {
-      quiet: true,
-      ...(project !== undefined && { project }),
-      ...(!session.remote && { copies: '1' }),
-    };
-    for (const [at, file] of files.entries()) {
-      const status = file === null ? exit_status.ok : await addImage(session, images[at]!, file, how);
-      if (status !== exit_status.ok) return status;
-    }
-    const added = await catalog();
-    const disks = op.disks.map((disk, at) => ({
-      ...disk,
-      size: Math.max(disk.size, Number(added.find(({ name }) => name === images[at])?.disk_size ?? 0)),
-    }));
-    return await submitJobs(session, [[{ ...op, disks, skein_disk_images: images }]], options);
-  } finally {
-    await quietly((await catalog()).map(({ name }) => ({ OP_ID: 'OP_IMAGE_REMOVE', image_name: name })));
-  }
+  return withTemporaryImages(session, files, options, (images, sizes_mib) => {
+    const disks = op.disks.map((disk, at) => ({ ...disk, size: Math.max(disk.size, sizes_mib[at]!) }));
+    return submitJobs(session, [[{ ...op, disks, skein_disk_images: images }]], options);
+  });
 }
 
 async function importAll(
@@ -199,7 +136,7 @@ async function importAll(
   options: ImportOptions,
 ): Promise<ExitStatus> {
   const networks = (await session.query('network', [], false, ['name'])).map(({ name }) => name);
-  const ops = planned.map((each) => createOp(each, networks, options));
+  const ops = planned.map((each) => packageOp(each, networks, options));
   // Do a dry run first, so that a name conflict or a lack of memory is found before gigabytes are unpacked.
   const status = await submitJobs(
     session,

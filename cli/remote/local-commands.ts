@@ -5,6 +5,7 @@
 
 const as_root = 'the remote API has no shell or file transfer for the hosts';
 const own_host = 'it acts on the host on which it runs';
+const takes_over = 'it takes over files and volumes of the hosts';
 const ends_api = 'it interrupts the remote API';
 
 export const local_commands: Readonly<Record<string, string>> = {
@@ -18,7 +19,8 @@ export const local_commands: Readonly<Record<string, string>> = {
   'cluster renumber': ends_api,
   'cluster shutdown': ends_api,
   'host check': own_host,
-  import: 'it takes over files and volumes of the hosts',
+  'import ganeti': takes_over,
+  'import undo': takes_over,
   'instance export': 'it packs files that are on a host',
   join: own_host,
   'node leave': own_host,

@@ -105,15 +105,13 @@ function newRequestId({ remote }: Session): string {
   return process.getBuiltinModule('node:fs').readFileSync('/proc/sys/kernel/random/uuid', 'latin1').trim();
 }
 
-/** Submits one job for each list of opcodes and, unless --submit, waits for all. */
-export async function submitJobs(
+/** Submits one job for each list of opcodes, and returns their IDs. */
+export async function sendJobs(
   session: Session,
   jobs: readonly (readonly OpInput[])[],
   options: SubmitOptions,
-  following: Following = {},
-): Promise<ExitStatus> {
+): Promise<readonly number[]> {
   const priority = options.priority === undefined ? null : parsePriority(options.priority);
-  const { terminal } = session;
   const reason = jobReason(session, options);
   if (!options.quiet) await warnOfUserData(session, jobs.flat());
   const own_jobs = await jobsWithOwnTemplates(session, jobs);
@@ -125,22 +123,34 @@ export async function submitJobs(
       reason,
     })),
   });
+  return answer.jobs;
+}
+
+/** Submits one job for each list of opcodes and, unless --submit, waits for all. */
+export async function submitJobs(
+  session: Session,
+  jobs: readonly (readonly OpInput[])[],
+  options: SubmitOptions,
+  following: Following = {},
+): Promise<ExitStatus> {
+  const { terminal } = session;
+  const ids = await sendJobs(session, jobs, options);
   const { ganeti, json } = session.globals;
   const lines =
     ganeti && !json ? (await import('../ganeti/job-lines.ts')).jobLines(session.called, jobs) : {};
   if (options.submit || options.printJobid) {
     const { submitted = String } = options.printJobid ? {} : lines;
-    if (options.submit && json) session.printJson({ jobs: answer.jobs });
-    else session.printLines(answer.jobs.map((id, at) => submitted(id, at)));
+    if (options.submit && json) session.printJson({ jobs: ids });
+    else session.printLines(ids.map((id, at) => submitted(id, at)));
   }
   if (options.submit) {
-    if (options.sayJobId) for (const id of answer.jobs) terminal.err(`JobID: ${id}\n`);
+    if (options.sayJobId) for (const id of ids) terminal.err(`JobID: ${id}\n`);
     return exit_status.ok;
   }
-  if (options.quiet) return waitQuietly(session, answer.jobs);
+  if (options.quiet) return waitQuietly(session, ids);
   const status = await (options.dryRun
-    ? waitForJobs(session, answer.jobs, {}, {})
-    : waitForJobs(session, answer.jobs, following, lines));
+    ? waitForJobs(session, ids, {}, {})
+    : waitForJobs(session, ids, following, lines));
   if (options.dryRun && status === exit_status.ok) terminal.err('This was a dry run: nothing was changed.\n');
   return status;
 }

@@ -3,6 +3,7 @@
  * sequence of jobs.
  */
 
+import type { Command } from 'commander';
 import { isTakenInPlace } from '../../../src/config/disk-templates.ts';
 import { isLeftOutNote } from '../../../src/errors/released-messages.ts';
 import { DocumentError, type GanetiDocument, releaseOf } from '../../../src/ganeti/document.ts';
@@ -13,7 +14,7 @@ import { oneLine } from '../../../src/text/escape.ts';
 import { formatTable } from '../../output/table.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
-import type { Register } from '../../runtime/register.ts';
+import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { submitJobs } from '../../runtime/submit.ts';
 import { readDocument } from './ganeti-file.ts';
@@ -245,8 +246,7 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
   return exit_status.ok;
 }
 
-export const register: Register = (program, wrap) => {
-  const parent = program.command('import').description('import the configuration of a Ganeti cluster');
+export function registerImportGaneti(parent: Command, wrap: Wrap): void {
   addExamples(
     parent.command('ganeti'),
     { note: 'Preview the import', line: 'skein import ganeti config.data' },
@@ -281,4 +281,4 @@ export const register: Register = (program, wrap) => {
     .option('--extent-size <mib>', 'extent size of Ganeti’s LVM volume groups, in MiB (default: 4)')
     .action(wrap(importGaneti));
   registerUndo(parent, wrap);
-};
+}

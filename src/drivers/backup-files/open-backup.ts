@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { parser_uid } from '../image/unprivileged.ts';
 import { runCommand } from '../process/run-command.ts';
-import { reserveOf } from '../storage/space-reserve.ts';
+import { reserveOf } from '../storage/reserve-size.ts';
 import { DriverError } from '../types.ts';
 import { GuestFiles } from './guest-files.ts';
 import { Guestfish } from './guestfish.ts';

@@ -1,7 +1,7 @@
 /** Stops a backup before it fills its file system, which may also hold guests' disks and the Raft log. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { bytes_per_mib } from '../../text/quantities.ts';
-import { reserveOf } from '../storage/space-reserve.ts';
+import { reserveOf } from '../storage/reserve-size.ts';
 import { DriverError } from '../types.ts';
 import type { TransferTask } from './types.ts';
 

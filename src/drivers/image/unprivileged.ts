@@ -23,18 +23,31 @@ export const parser_input = '/proc/self/fd/3';
  */
 export const parser_env = { PATH: default_path, LC_ALL: 'C', MALLOC_ARENA_MAX: '1' } as const;
 
-const limits = [`--as=${4 * 2 ** 30}`, '--fsize=4096', '--core=0'];
+const limits = [`--as=${4 * 2 ** 30}`, '--core=0'];
 
 export const isRoot = (): boolean => process.getuid?.() === 0;
 
 /**
  * Returns the command line that runs `argv` without privileges.
- * @param input The file that the program can open as {@link parser_input}.
+ * @param input The file or directory that the program can open as {@link parser_input}.
+ * @param max_file_bytes The size up to which it may write a file.
  */
-export async function unprivileged(argv: readonly string[], input = '/dev/null'): Promise<readonly string[]> {
+export async function unprivileged(
+  argv: readonly string[],
+  input = '/dev/null',
+  max_file_bytes = 4096,
+): Promise<readonly string[]> {
   const [program = '', ...args] = argv;
   const ids = [`--reuid=${parser_uid}`, `--regid=${parser_uid}`, '--clear-groups'];
   const drop = confinesAsRoot() ? ['unshare', '--net', 'setpriv', ...ids, '--no-new-privs', '--'] : [];
   const open = ['/bin/sh', '-c', 'exec 3<"$0" && exec "$@"', input];
-  return containedArgv([...open, ...drop, 'prlimit', ...limits, await requireProgram(program), ...args]);
+  return containedArgv([
+    ...open,
+    ...drop,
+    'prlimit',
+    ...limits,
+    `--fsize=${max_file_bytes}`,
+    await requireProgram(program),
+    ...args,
+  ]);
 }

@@ -6,12 +6,8 @@
 import { dirname } from 'node:path';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { DriverError } from '../types.ts';
+import { reserveOf } from './reserve-size.ts';
 import { filesFor } from './storage-files.ts';
-
-const max_reserve_bytes = 2_048 * bytes_per_mib;
-
-/** Returns the space that must stay free: 2 GiB, or a tenth of the file system if that is less. */
-export const reserveOf = (total_bytes: number): number => Math.min(max_reserve_bytes, total_bytes / 10);
 
 /** Rejects unless the reserve would still be free after `bytes` were written to the file at `path`. */
 export async function needReserve(path: string, bytes: number): Promise<void> {

@@ -8,7 +8,7 @@ import { mkdir, readdir, rm, statfs, truncate, writeFile } from 'node:fs/promise
 import { dirname, join } from 'node:path';
 import { isConfined } from '../../../../config/hypervisors/kvm-values.ts';
 import { runCommand } from '../../../process/run-command.ts';
-import { reserveOf } from '../../../storage/space-reserve.ts';
+import { reserveOf } from '../../../storage/reserve-size.ts';
 import { DriverError } from '../../../types.ts';
 import type { CaptureExport, DiskCapture, Instant, ServeOptions, Tracking } from '../../capture-types.ts';
 import type { GuestSpec } from '../../types.ts';

@@ -1,0 +1,142 @@
+/** Copies all disks of a guest into its staging directory, and turns each into one image. */
+
+import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { bytes_per_mib } from '../../../src/text/quantities.ts';
+import { transferProgress } from '../../output/transfer-progress.ts';
+import type { Terminal } from '../../runtime/terminal.ts';
+import { type DiskContent, type GuestContent, ImportError, type Layer, type SourceHost } from '../types.ts';
+import { dataRanges, fetchFile, receive } from './fetch-file.ts';
+import { copyName, filesOf, flatten } from './flatten.ts';
+import { SparseFile } from './sparse-file.ts';
+import { mibText, readRecord, writeRecord } from './staging.ts';
+
+export interface CopyTask {
+  readonly host: SourceHost;
+  readonly terminal: Terminal;
+  /** The staging directory. */
+  readonly dir: string;
+  readonly signal: AbortSignal;
+}
+
+export interface CopiedGuest {
+  readonly disks: readonly string[];
+  /** These two are raw files. */
+  readonly uefi_variables: string | undefined;
+  readonly tpm_state: string | undefined;
+}
+
+interface Part {
+  readonly title: string;
+  readonly disk: DiskContent;
+  readonly dir: string;
+}
+
+function layersOf({ title, disk }: Part): readonly Layer[] {
+  if (disk.kind === 'chain') return disk.layers;
+  return [{ format: 'raw', file: { path: title, size_bytes: disk.size_bytes, stamp: null } }];
+}
+
+/** Returns the least and the most space that the copy and the merging of these disks can take. */
+export async function spaceFor(
+  host: SourceHost,
+  disks: readonly DiskContent[],
+): Promise<{ readonly least: number; readonly most: number }> {
+  let [least, most, merged] = [0, 0, 0];
+  for (const disk of disks) {
+    const layers = layersOf({ title: '', disk, dir: '' });
+    const before = most;
+    for (const file of layers.flatMap(filesOf)) {
+      const ranges = await dataRanges(host, file);
+      const bytes = ranges?.reduce((sum, [from, to]) => sum + (to - from) * bytes_per_mib, 0);
+      least += bytes ?? 0;
+      most += bytes ?? file.size_bytes;
+    }
+    if (layers.length > 1 || layers[0]?.format !== 'qcow2')
+      merged = Math.max(merged, Math.min(disk.size_bytes, most - before));
+  }
+  return { least, most: most + merged };
+}
+
+async function extract({ terminal }: CopyTask, content: GuestContent, parts: readonly Part[]): Promise<void> {
+  if (content.archive === undefined) return;
+  await using all = new AsyncDisposableStack();
+  const targets = new Map<string, SparseFile>();
+  for (const { disk, dir } of parts)
+    if (disk.kind === 'archived')
+      targets.set(disk.name, all.use(new SparseFile(join(dir, copyName(0, 0)), disk.size_bytes)));
+  terminal.err('Unpacking the archive\n');
+  using progress = transferProgress(terminal, 'Unpacked', 0);
+  let done_bytes = 0;
+  for await (const { name, offset, bytes } of content.archive()) {
+    await targets.get(name)?.write(bytes, offset);
+    done_bytes += bytes.length;
+    progress.show(done_bytes);
+  }
+}
+
+async function fetchLayers({ host, terminal }: CopyTask, part: Part): Promise<void> {
+  const { title, disk, dir } = part;
+  if (disk.kind === 'archived') return;
+  for (const [depth, layer] of layersOf(part).entries())
+    for (const [at, file] of filesOf(layer).entries()) {
+      const { size_bytes } = file;
+      const path = join(dir, copyName(depth, at));
+      terminal.err(
+        `Copying ${title}${disk.kind === 'chain' ? ` from ${file.path}` : ''} (${mibText(size_bytes)})\n`,
+      );
+      using progress = transferProgress(terminal, 'Copied', size_bytes);
+      const resume = (bytes: number): void =>
+        terminal.err(`Continuing after ${mibText(bytes)}, which are unchanged on the source\n`);
+      if (disk.kind === 'chain') await fetchFile(host, file, path, { advance: progress.show, resume });
+      else {
+        await using target = new SparseFile(path, size_bytes);
+        await receive(host.stream(disk.argv), target, [0, size_bytes], title, progress.show);
+      }
+    }
+}
+
+async function imageOf(task: CopyTask, part: Part, format: 'raw' | 'any'): Promise<string> {
+  const { title, dir } = part;
+  const layers = layersOf(part);
+  const [record, merged] = [join(dir, 'merged.json'), join(dir, 'merged')];
+  const has_stamps = layers.flatMap(filesOf).every(({ stamp }) => stamp !== null);
+  if (has_stamps && isDeepStrictEqual(readRecord(record), layers) && existsSync(merged)) {
+    task.terminal.err(`Using the earlier copy of ${title}, which is unchanged on the source\n`);
+    return merged;
+  }
+  await writeRecord(record, null);
+  rmSync(merged, { force: true });
+  await fetchLayers(task, part);
+  if (layers.length > 1) task.terminal.err(`Merging the ${layers.length} layers of ${title}\n`);
+  const path = join(dir, await flatten(dir, layers, format, task.signal));
+  if (path !== merged) return path;
+  await writeRecord(record, layers);
+  for (const name of readdirSync(dir)) if (!name.startsWith('merged')) rmSync(join(dir, name));
+  return merged;
+}
+
+const max_state_bytes = 64 << 20;
+
+export async function copyGuest(task: CopyTask, content: GuestContent): Promise<CopiedGuest> {
+  function partOf(title: string, name: string, disk: DiskContent): Part {
+    const dir = join(task.dir, name);
+    mkdirSync(dir, { recursive: true });
+    chmodSync(dir, 0o755);
+    return { title, disk, dir };
+  }
+  const uefi = content.uefi_variables && partOf('the UEFI variables', 'uefi', content.uefi_variables);
+  const tpm = content.tpm_state && partOf('the TPM state', 'tpm', content.tpm_state);
+  const states = [uefi, tpm].filter((each) => each !== undefined);
+  const too_large = states.find(({ disk }) => disk.size_bytes > max_state_bytes);
+  if (too_large)
+    throw new ImportError(`the disk with ${too_large.title} is above ${mibText(max_state_bytes)}`);
+  const parts = content.disks.map((disk, at) => partOf(`disk ${at}`, `disk-${at}`, disk));
+  await extract(task, content, [...states, ...parts]);
+  const uefi_variables = uefi && (await imageOf(task, uefi, 'raw'));
+  const tpm_state = tpm && (await imageOf(task, tpm, 'raw'));
+  const disks: string[] = [];
+  for (const part of parts) disks.push(await imageOf(task, part, 'any'));
+  return { disks, uefi_variables, tpm_state };
+}

@@ -1,0 +1,132 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { writeRawFile } from '../../../src/drivers/image/raw-file.ts';
+import type { Terminal } from '../../runtime/terminal.ts';
+import { imageChain, isWithin } from '../image-chain.ts';
+import { localHost } from '../source-host.ts';
+import type { SourceFile, SourceHost } from '../types.ts';
+import { copyGuest } from './copy-guest.ts';
+import { fetchFile } from './fetch-file.ts';
+import { allocatedBytes, openStaging } from './staging.ts';
+
+const mib = 1 << 20;
+const host = localHost();
+const { signal } = new AbortController();
+
+function rig(t: TestContext) {
+  const top = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'import-')));
+  t.after(() => fs.rmSync(top, { recursive: true }));
+  const cwd = join(top, `it's a "$(guest)"`);
+  fs.mkdirSync(cwd);
+  const said: string[] = [];
+  const chain = (name: string, format = 'qcow2') =>
+    imageChain(host, [{ path: join(cwd, name), format }], ({ path }) => isWithin(path, [cwd]));
+  /** Returns the disk as the agent would write it. */
+  async function imported(name: string, format?: string) {
+    using staging = openStaging(top, 'guest');
+    const terminal = { err: (text: string) => void said.push(text) } as Terminal;
+    const task = { host, terminal, dir: staging.dir, signal };
+    const { disks } = await copyGuest(task, { disks: [await chain(name, format)] });
+    fs.writeFileSync(join(top, 'out'), '');
+    await writeRawFile(disks[0]!, join(top, 'out'), top, signal);
+    return fs.readFileSync(join(top, 'out'));
+  }
+  const sh = (script: string) => execFileSync('sh', ['-ec', script], { cwd, maxBuffer: 64 * mib });
+  return { top, cwd, said, chain, imported, sh };
+}
+
+/** Counts the bytes of a copy, and breaks the connection after `limit` of them. */
+async function fetched(file: SourceFile, path: string, limit = Infinity) {
+  let bytes = 0;
+  const remote = {
+    destination: 'source',
+    attempt: (argv) => host.attempt(argv),
+    async *stream(argv) {
+      for await (const chunk of host.stream(argv)) {
+        bytes += chunk.length;
+        if (bytes > limit) throw new Error('broken');
+        yield chunk;
+      }
+    },
+  } as SourceHost;
+  await fetchFile(remote, file, path, { advance() {}, resume() {} });
+  execFileSync('cmp', [file.path, path]);
+  return bytes;
+}
+
+test('a chain arrives in its current state, and an earlier copy is used only while that lasts', async (t) => {
+  const { sh, imported, said } = rig(t);
+  sh(`head -c 3M /dev/urandom > base
+    qemu-img create -f qcow2 -F raw -b base middle; qemu-io -c 'write -P 1 0 1M' middle
+    qemu-img create -f qcow2 -F qcow2 -b middle top 4M; qemu-img snapshot -c old top
+    qemu-io -c 'write -z 64k 64k' -c 'write -P 2 3M 512' top`);
+  const current = () => sh('qemu-img convert top now; cat now');
+  for (const _ of [1, 2]) assert((await imported('top')).equals(current()));
+  assert.match(said.at(-1)!, /earlier copy/);
+  sh(`touch -r top time; qemu-io -c 'write -P 3 3M 512' top; touch -r time top`);
+  assert((await imported('top')).equals(current()));
+});
+
+test('a raw disk stays raw, whichever header its guest has written', async (t) => {
+  const { sh, imported } = rig(t);
+  for (const make of ['qemu-img create -f qcow2 disk 1M', 'echo a | gzip > disk', ': > disk']) {
+    sh(`${make}; head -c 2M /dev/urandom >> disk; truncate -s 2M disk`);
+    assert((await imported('disk', 'raw')).equals(sh('cat disk')), make);
+  }
+});
+
+test('images that lead elsewhere, or that cannot be read whole, are refused with the cause', async (t) => {
+  const { sh, imported } = rig(t);
+  sh('echo secret > ../other; ln -s ../other link');
+  const create = 'qemu-img create -f qcow2';
+  for (const [script, cause] of [
+    [`${create} -F raw -b ../other a`, /outside the guest's own storage/],
+    [`${create} -F raw -b link a`, /outside the guest's own storage/],
+    [`${create} -u -F raw -b null-co:// a 1M`, /not a file/],
+    [`${create} -u -F raw -b gone a 1M`, /does not exist/],
+    [`${create} -u -F qcow2 -b ./a a 1M`, /a loop/],
+    [`${create} -o data_file=data a 1M`, /external data file/],
+    [`${create} --object secret,id=s,data=x -o encrypt.format=aes,encrypt.key-secret=s a 1M`, /encrypted/],
+    [`${create} a 4M; qemu-io -c 'write 0 4M' a; truncate -s 2M a`, /is damaged/],
+    ['rm a; mkfifo a', /neither a regular file nor a block device/],
+  ] as const) {
+    sh(script);
+    await assert.rejects(imported('a'), cause);
+  }
+});
+
+for (const kind of ['file', 'device'])
+  test(`the copy of a ${kind} continues only where the source is unchanged`, async (t) => {
+    const { top } = rig(t);
+    const [path, copy] = [join(top, 'disk'), join(top, 'copy')];
+    const file = async () => ({ ...(await host.file(path))!, ...(kind === 'device' && { stamp: null }) });
+    fs.writeFileSync(path, randomBytes(6 * mib + 512));
+    await assert.rejects(fetched(await file(), copy, 4.5 * mib), /broken/);
+    assert.equal(await fetched(await file(), copy), 2 * mib + 512);
+    fs.writeFileSync(path, Buffer.alloc(mib), { flag: 'r+' });
+    assert.equal(await fetched(await file(), copy), 6 * mib + 512);
+    await assert.rejects(fetched({ ...(await file()), size_bytes: 7 * mib }, copy), /cannot be read beyond/);
+  });
+
+test('zeros take no space, and most of them stay off the network', async (t) => {
+  const { top, cwd, sh } = rig(t);
+  sh('for at in 3 30000 599999; do dd if=/dev/urandom of=disk bs=1k count=5 seek=$at status=none; done');
+  const file = (await host.file(join(cwd, 'disk')))!;
+  assert((await fetched(file, join(top, 'a'))) <= 3 * mib);
+  assert((await fetched({ ...file, stamp: null }, join(top, 'b'))) < 513 * mib);
+  assert(allocatedBytes(top) < mib);
+});
+
+test('a staging directory belongs to one command, and must be private', (t) => {
+  const { top } = rig(t);
+  const first = openStaging(top, 'guest');
+  assert.throws(() => openStaging(top, 'guest'), /already importing/);
+  first[Symbol.dispose]();
+  fs.mkdirSync(first.dir, { mode: 0o755 });
+  assert.throws(() => openStaging(top, 'guest'), /not private/);
+});

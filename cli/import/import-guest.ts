@@ -1,0 +1,152 @@
+/** Imports one guest that has passed the survey. After a failure, no instance remains. */
+
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { rolesInUse } from '../../src/config/hypervisors/kvm-firmware.ts';
+import { oneLine, shellWord } from '../../src/text/escape.ts';
+import { largeTempDir } from '../ovf/temporary-images.ts';
+import type { Session } from '../runtime/session.ts';
+import { type CopiedGuest, copyGuest, spaceFor } from './copy/copy-guest.ts';
+import { needQemuImg } from './copy/flatten.ts';
+import { mibText, needSpace, openStaging, type Staging, spareBytes } from './copy/staging.ts';
+import { createFromFiles, runOp } from './destination.ts';
+import { tpmStateDisk, uefiStateDisk } from './firmware-state.ts';
+import { withSwitches } from './kept-hardware.ts';
+import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest, testCopy } from './plan.ts';
+import { SourceChanged, SourceGuard } from './source-guard.ts';
+import { checkPlan } from './survey.ts';
+import type { GuestSource, SourceRequest } from './types.ts';
+
+export interface ImportRun extends SourceRequest {
+  readonly session: Session;
+  readonly source: GuestSource;
+  readonly cluster: ClusterFacts;
+  readonly options: GuestImportOptions;
+  /** Interrupts the programs on the source. It is replaced for the clean-up, which must still run. */
+  readonly interrupt: { controller: AbortController };
+}
+
+export interface Imported {
+  readonly id: string;
+  readonly instance_name: string;
+  readonly node: string;
+  readonly test_instance: string | null;
+}
+
+export function warn({ terminal }: Session, id: string, warnings: readonly string[]): void {
+  for (const text of warnings) terminal.err(`${oneLine(`WARNING: ${id}: ${text}`)}\n`);
+}
+
+async function checkStaging({ session, host }: ImportRun, plan: GuestPlan, staging: Staging): Promise<void> {
+  const { dir } = staging;
+  await needQemuImg(dir);
+  const { least, most } = await spaceFor(host, plan.guest.content.disks);
+  needSpace(dir, least - staging.usedBytes());
+  if (most - staging.usedBytes() > spareBytes(dir))
+    warn(session, plan.id, [
+      `the copy may need up to ${mibText(most)} in ${dir}, where ${mibText(spareBytes(dir))} can be spared; see --temp-dir`,
+    ]);
+}
+
+function stateFiles(
+  session: Session,
+  { id, op }: GuestPlan,
+  copied: CopiedGuest,
+): readonly (string | null)[] {
+  return rolesInUse(withSwitches(op.hvparams)).map((role) => {
+    const [path, convert, what] =
+      role === 'tpm'
+        ? [copied.tpm_state, tpmStateDisk, 'the contents of the TPM']
+        : [copied.uefi_variables, uefiStateDisk, 'the UEFI variables'];
+    if (path === undefined) return null;
+    const bytes = convert(readFileSync(path));
+    if (bytes === null) {
+      warn(session, id, [`${what} are not imported, because they are blank or have an unknown format`]);
+      return null;
+    }
+    writeFileSync(`${path}.state`, bytes);
+    chmodSync(`${path}.state`, 0o644);
+    return `${path}.state`;
+  });
+}
+
+/** @param created Gets the name of each instance as soon as it exists. */
+async function transfer(
+  run: ImportRun,
+  surveyed: GuestPlan,
+  guard: SourceGuard,
+  dir: string,
+  created: string[],
+): Promise<Imported> {
+  const { session, host, cluster, options } = run;
+  const { controller } = run.interrupt;
+  const { signal } = controller;
+  // Pending changes of the configuration take effect at a shutdown.
+  const plan = planGuest(surveyed.id, await guard.hold(), cluster, options);
+  const { id, op, guest } = plan;
+  warn(
+    session,
+    id,
+    plan.warnings.filter((text) => !surveyed.warnings.includes(text)),
+  );
+  using _watch = guard.watch((error) => controller.abort(error));
+  const copied = await copyGuest({ host, terminal: session.terminal, dir, signal }, guest.content);
+  await guard.needUnchanged(guest);
+  const files = [...copied.disks, ...stateFiles(session, plan, copied)];
+  const node = await createFromFiles(session, op, files, cluster, options, signal);
+  created.push(op.instance_name);
+  const test = options.testBoot ? testCopy(plan) : null;
+  if (test !== null) {
+    await createFromFiles(session, test, files, cluster, options, signal);
+    created.push(test.instance_name);
+  }
+  await guard.needUnchanged(guest);
+  return { id, instance_name: op.instance_name, node, test_instance: test?.instance_name ?? null };
+}
+
+async function removeInstances(session: Session, names: readonly string[]): Promise<void> {
+  for (const instance_name of names)
+    await runOp(session, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name, shutdown_timeout: 0 }).catch(
+      ({ message }: Error) =>
+        warn(session, instance_name, [`do not start this instance, which could not be removed: ${message}`]),
+    );
+}
+
+/** @param confirmed Why the guest's state is unknown, if the user has confirmed that it is stopped. */
+export async function importGuest(
+  run: ImportRun,
+  plan: GuestPlan,
+  confirmed: string | null,
+): Promise<Imported> {
+  const { session, host, source, options, interrupt } = run;
+  const { terminal } = session;
+  const parent = resolve(terminal.cwd, options.tempDir ?? largeTempDir());
+  using staging = openStaging(parent, JSON.stringify([host.destination, run.path, plan.id]));
+  await checkStaging(run, plan, staging);
+  const guard = new SourceGuard(host, source, plan.id, terminal, confirmed);
+  const created: string[] = [];
+  try {
+    if (options.shutdown) {
+      // The survey may be hours old, if other guests came first.
+      await checkPlan(session, plan, options);
+      await guard.shutDown();
+    }
+    const imported = await transfer(run, plan, guard, staging.dir, created);
+    await guard.release();
+    staging.clear();
+    return imported;
+  } catch (error) {
+    const cause = interrupt.controller.signal.reason ?? error;
+    interrupt.controller = new AbortController();
+    await removeInstances(session, created);
+    await guard.release();
+    if (cause instanceof SourceChanged || plan.guest.content.archive) staging.clear();
+    if (staging.usedBytes() > 0)
+      terminal.err(
+        `The same command continues with the ${mibText(staging.usedBytes())} that were copied. To delete them:\n  rm -r ${shellWord(staging.dir)}\n`,
+      );
+    if (guard.undo.length > 0)
+      terminal.err(`To put the source back as it was:\n${guard.undo.map((line) => `  ${line}\n`).join('')}`);
+    throw cause;
+  }
+}

@@ -1,0 +1,156 @@
+/** Checks guests against their source and the cluster without changing either, and reports the result. */
+
+import { oneLine } from '../../src/text/escape.ts';
+import { counted } from '../../src/text/quantities.ts';
+import { machineReport } from '../ovf/machine-settings.ts';
+import type { Session } from '../runtime/session.ts';
+import { mibText } from './copy/staging.ts';
+import { checkFit, runOp, warningsIn } from './destination.ts';
+import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest, testCopy } from './plan.ts';
+import { refuseObstacles } from './source-guard.ts';
+import { type GuestSource, type GuestState, ImportError } from './types.ts';
+
+export interface Finding {
+  readonly id: string;
+  plan?: GuestPlan;
+  state?: GuestState;
+  refusal?: ImportError;
+}
+
+export interface Survey {
+  readonly findings: readonly Finding[];
+  /** Whether the guests that are not refused can run together. It is null if that was not checked. */
+  readonly fits: boolean | null;
+  readonly notes: readonly string[];
+}
+
+const any_cluster: ClusterFacts = { networks: [], feature_level: Infinity };
+
+const opsOf = (plan: GuestPlan, { testBoot }: GuestImportOptions): readonly GuestPlan['op'][] =>
+  testBoot ? [plan.op, testCopy(plan)] : [plan.op];
+
+/** Returns the cluster's warnings. A guest is shut down only if its instance could also start. */
+export async function checkPlan(
+  session: Session,
+  plan: GuestPlan,
+  options: GuestImportOptions,
+): Promise<readonly string[]> {
+  const start = Boolean(options.start || options.shutdown || options.list);
+  const { log } = await runOp(session, { ...plan.op, start }, true);
+  if (options.testBoot) await runOp(session, testCopy(plan), true);
+  return warningsIn(log);
+}
+
+function refuseClash({ op }: GuestPlan, earlier: readonly Finding[]): void {
+  const claimsOf = ({ instance_name, nics }: GuestPlan['op']): readonly string[] => [
+    `name ${instance_name}`,
+    ...(nics as readonly { mac?: string }[]).flatMap(({ mac }) =>
+      mac?.includes(':') ? `MAC address ${mac}` : [],
+    ),
+  ];
+  for (const { id, plan, refusal } of earlier) {
+    const shared = plan && !refusal && claimsOf(plan.op).find((claim) => claimsOf(op).includes(claim));
+    if (shared)
+      throw new ImportError(`guest ${id} has the ${shared} too`, 'import it alone, with --name or --net');
+  }
+}
+
+/** @param cluster Null if there is none, so that only the source is examined. */
+export async function survey(
+  session: Session,
+  source: GuestSource,
+  ids: readonly string[],
+  cluster: ClusterFacts | null,
+  options: GuestImportOptions,
+): Promise<Survey> {
+  const findings: Finding[] = [];
+  for (const id of ids) {
+    const finding: Finding = { id };
+    try {
+      const plan = planGuest(id, await source.describe(id), cluster ?? any_cluster, options);
+      finding.plan = plan;
+      finding.state = await source.state(id);
+      refuseClash(plan, findings);
+      if (cluster)
+        finding.plan = {
+          ...plan,
+          warnings: [...plan.warnings, ...(await checkPlan(session, plan, options))],
+        };
+      if (!options.list) refuseObstacles(finding.state, options.shutdown);
+    } catch (error) {
+      if (!(error instanceof ImportError)) throw error;
+      finding.refusal = error;
+    }
+    findings.push(finding);
+  }
+  const ops = findings.flatMap(({ plan, refusal }) => (plan && !refusal ? opsOf(plan, options) : []));
+  if (cluster === null)
+    return { findings, fits: null, notes: ['no cluster answers, so its capacity was not checked'] };
+  if (ops.length < 2) return { findings, fits: ops.length === 0 ? null : true, notes: [] };
+  try {
+    return { findings, fits: true, notes: await checkFit(session, ops) };
+  } catch (error) {
+    if (!(error instanceof ImportError)) throw error;
+    return { findings, fits: false, notes: [error.message] };
+  }
+}
+
+function planLines({ id, guest: { machine }, op, warnings }: GuestPlan): readonly string[] {
+  const { vcpus, memory_mib, firmware, disks, nics } = machine;
+  const joined = (...parts: readonly unknown[]): string => parts.filter(Boolean).join(', ');
+  return [
+    `${id}: ${joined(`instance ${op.instance_name}`, counted(vcpus, 'vCPU'), `${memory_mib} MiB of memory`, firmware === 'efi' ? 'UEFI' : 'BIOS')}`,
+    ...disks.map(({ size_bytes, bus }, at) => `  disk ${at}: ${joined(mibText(size_bytes ?? 0), bus)}`),
+    ...nics.map(
+      ({ model, mac, network, vlan }, at) =>
+        `  NIC ${at}: ${joined(model, mac, network && `on ${network}`, vlan && `VLAN ${vlan}`)}`,
+    ),
+    ...warnings.map((text) => `  WARNING: ${text}`),
+  ];
+}
+
+function findingLines({ id, plan, state, refusal }: Finding): readonly string[] {
+  const lines = plan ? planLines(plan) : [`${id}:`];
+  if (refusal)
+    return [
+      ...lines,
+      `  Cannot be imported: ${refusal.message}`,
+      ...(refusal.hint ? [`  Try: ${refusal.hint}`] : []),
+    ];
+  return [
+    ...lines,
+    ...state!.obstacles.map(
+      ({ reason, remedy }) => `  ${remedy ? 'Needs --shutdown' : 'Not ready'}: ${reason}`,
+    ),
+    ...(state!.unknown === null ? [] : [`  Needs your confirmation: ${state!.unknown}`]),
+  ];
+}
+
+export function printSurvey(session: Session, { findings, fits, notes }: Survey): void {
+  if (session.globals.json) {
+    const guests = findings.map(({ id, plan, state, refusal }) => ({
+      id,
+      ...(plan && {
+        ...machineReport(plan.guest.machine, plan.op.instance_name),
+        hvparams: plan.op.hvparams,
+      }),
+      warnings: plan?.warnings ?? [],
+      obstacles: state?.obstacles.map(({ reason }) => reason) ?? [],
+      unknown_state: state?.unknown ?? null,
+      refusal: refusal?.message ?? null,
+    }));
+    session.printJson({ guests, fits, notes });
+    return;
+  }
+  const count = findings.filter(({ refusal }) => !refusal).length;
+  const room =
+    fits === null
+      ? ''
+      : `, ${fits ? 'and the cluster has' : 'but the cluster lacks'} the capacity to run ${count === 1 ? 'it' : 'them all'}`;
+  const lines = [
+    ...findings.flatMap((finding) => [...findingLines(finding), '']),
+    `${count} of ${counted(findings.length, 'guest')} can be imported${room}.`,
+    ...notes.map((text) => `WARNING: ${text}`),
+  ];
+  session.printLines(lines.map(oneLine));
+}
