@@ -23,6 +23,9 @@ export interface ImportOptions extends InstanceAddOptions {
   readonly tempDir?: string;
 }
 
+/** The feature level that brought SATA and PVSCSI. It is assumed if the cluster's own level is not known. */
+const sata_level = 4;
+
 interface Planned {
   readonly name: string;
   readonly machine: OvfMachine;
@@ -111,8 +114,9 @@ function packageOp(
   { name, machine }: Planned,
   networks: readonly unknown[],
   options: ImportOptions,
+  feature_level?: number,
 ): CreateOp {
-  const op = createOp(name, machine, hypervisorParams(machine, options.keepDevices), options);
+  const op = createOp(name, machine, hypervisorParams(machine, options.keepDevices, feature_level), options);
   const nics = machine.nics.map(({ network }) => (networks.includes(network) ? { network, ip: 'pool' } : {}));
   return options.net !== undefined || !options.nics ? op : { ...op, nics };
 }
@@ -136,7 +140,10 @@ async function importAll(
   options: ImportOptions,
 ): Promise<ExitStatus> {
   const networks = (await session.query('network', [], false, ['name'])).map(({ name }) => name);
-  const ops = planned.map((each) => packageOp(each, networks, options));
+  // Not every caller may read the cluster's settings.
+  const clusters = options.keepDevices ? await session.query('cluster', [], false).catch(() => []) : [];
+  const feature_level = Number(clusters[0]?.feature_level ?? sata_level);
+  const ops = planned.map((each) => packageOp(each, networks, options, feature_level));
   // Do a dry run first, so that a name conflict or a lack of memory is found before gigabytes are unpacked.
   const status = await submitJobs(
     session,

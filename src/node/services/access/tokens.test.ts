@@ -112,6 +112,14 @@ test('a token for instances has no host read a file or fetch a URL as an image',
   }
 });
 
+test('a path in skein_disk_images needs the same right as one in os-image', () => {
+  const state = stateWith(init);
+  const op = { OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'web', skein_disk_images: ['/srv/disk'] };
+  const submit = (...rights: string[]) => permitOp({ token: { name: 'a', rights } as never, state }, op);
+  assert.throws(() => submit('instance:*', 'image:*'), /lacks cluster:modify/);
+  assert.deepEqual(submit('instance:*', 'cluster:modify'), op);
+});
+
 test('a token for instances cannot adopt a volume or choose where a disk is stored', () => {
   const state = stateWith(init, instanceAdd('web'));
   const submit = (op: string, disks: unknown, ...rights: string[]) =>

@@ -146,6 +146,16 @@ export const scsiAddress = (params: Params, id: number | undefined): Options => 
 });
 
 /**
+ * A guest ignores a drive on a SAS controller unless it has a World Wide Name. The name has the usual format
+ * 5 in its first four bits. Its last twelve bits are not used, because a JSON number would round them.
+ * @param serial Hexadecimal digits that identify the drive.
+ */
+export function sasAddress(params: Params, drive_type: string, serial: string): Options {
+  const on_sas = drive_type.startsWith('scsi') && params['scsi_controller_type'] === 'mptsas1068';
+  return on_sas ? { wwn: Number(`0x5${serial.slice(0, 12).padStart(12, '0')}000`) } : {};
+}
+
+/**
  * Returns the QEMU options of one disk: its file node, the raw node on top of that, and the device that the
  * guest sees.
  */
@@ -158,6 +168,7 @@ export function diskParts(
   const type = str(hvparams, 'disk_type', 'paravirtual');
   const boot = bootIndex(hvparams, 'disk', index);
   const name = diskName(guest.disks, index);
+  const serial = (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20);
   const local = {
     'node-name': fileName(disk, index),
     driver: isBlockDevice(disk.path) ? 'host_device' : 'file',
@@ -179,7 +190,8 @@ export function diskParts(
     driver: { paravirtual: 'virtio-blk-pci', ide: 'ide-hd', sata: 'ide-hd', scsi: 'scsi-hd' }[type] ?? type,
     id: deviceId(name),
     drive: name,
-    serial: (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20),
+    serial,
+    ...sasAddress(hvparams, type, serial),
     'write-cache': str(hvparams, 'disk_cache', 'default') === 'writethrough' ? 'off' : 'on',
     ...(guest.io_threads && { iothread: ioThreadId(numberOf(disk, index) % guest.io_threads) }),
     ...(disk.pauses_on_error && { werror: 'stop', rerror: 'stop' }),

@@ -32,6 +32,7 @@ import {
   keepsHoles,
   likeGaneti,
   nicParts,
+  sasAddress,
   scsiAddress,
   scsiController,
   str,
@@ -142,6 +143,7 @@ function cdrom(params: Params, { index, path, driver }: Cdrom, position?: object
   const device = {
     driver,
     id: `dev-${node}`,
+    ...sasAddress(params, driver, String(index)),
     ...(path !== '' && { drive: node }),
     ...(boot !== null && { bootindex: boot }),
   };

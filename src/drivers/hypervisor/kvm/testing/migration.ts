@@ -40,18 +40,11 @@ export interface Rig {
  */
 export const trackedMemory = (memory_mib: number): string => `-m size=${memory_mib * 1024 + 8}K`;
 
-/**
- * Creates the rig, with the guest running on the source.
- * @param live_emulated If false, the emulated guest is paused while its memory is sent, as on a real host.
- * @param ballast_mib The amount of memory to fill with data, so that sending it takes time.
- */
-export async function setUp(
+/** Creates the two hosts without a guest, in a directory that is removed after the test. */
+export async function twoHosts(
   t: TestContext,
-  then: BootSectorThen = 'tick',
   live_emulated = true,
-  nics: GuestSpec['nics'] = [],
-  ballast_mib = 0,
-): Promise<Rig> {
+): Promise<{ dir: string; source: Side; target: Side }> {
   const dir = await mkdtemp(join(tmpdir(), 'migration-'));
   const side = (name: string): Side => {
     const keeper = createLocalProcessKeeper();
@@ -72,6 +65,22 @@ export async function setUp(
     await target.keeper.close();
     await rm(dir, { recursive: true });
   });
+  return { dir, source, target };
+}
+
+/**
+ * Creates the rig, with the guest running on the source.
+ * @param live_emulated If false, the emulated guest is paused while its memory is sent, as on a real host.
+ * @param ballast_mib The amount of memory to fill with data, so that sending it takes time.
+ */
+export async function setUp(
+  t: TestContext,
+  then: BootSectorThen = 'tick',
+  live_emulated = true,
+  nics: GuestSpec['nics'] = [],
+  ballast_mib = 0,
+): Promise<Rig> {
+  const { dir, source, target } = await twoHosts(t, live_emulated);
   const path = join(dir, 'disk.img');
   await writeFile(path, Buffer.concat([bootSector('BOOTED\r\n', then), Buffer.alloc((1 << 20) - 512)]));
   const disks = [{ path, mode: 'rw', uuid: '11111111-2222-3333-4444-555555555555' }] as const;

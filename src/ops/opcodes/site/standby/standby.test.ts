@@ -245,6 +245,18 @@ test('a rehearsal that is canceled at any moment leaves nothing behind', async (
   }
 });
 
+test('a standby has the SMBIOS UUID of its original, and the copy of a rehearsal does not', async (t) => {
+  const w = world(t, addProd);
+  w.apply({ type: 'cluster-set', time: 1, changes: { enabled_hypervisors: ['kvm'], feature_level: 6 } });
+  const smbios_uuid = randomUUID();
+  const guest = { hvparams: { smbios_uuid }, beparams: {}, project: null, nics: [] };
+  deliver(w, 1, { hypervisor: 'kvm', nics: [] }, { guest });
+  await runOp(w, receive);
+  await runOp(w, { ...rehearse, keep: true });
+  const uuids = w.state.list('instances').map(({ name, hvparams }) => [name, hvparams['smbios_uuid']]);
+  assert.deepEqual(Object.fromEntries(uuids), { web: smbios_uuid, 'rehearsal.web': undefined });
+});
+
 test('kept copies stay isolated, and a promotion removes them', async (t) => {
   const w = world(t);
   deliver(w, 2);
