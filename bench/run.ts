@@ -20,6 +20,7 @@ import { failoverCut } from './failover-cut.ts';
 import { failoverKill } from './failover-kill.ts';
 import type { Figure, Measurement } from './figure.ts';
 import { ganeti } from './ganeti.ts';
+import { guest_import } from './guest-import.ts';
 import { guestNetworks } from './guest-networks.ts';
 import { headline_figures, headlineTable } from './headline.ts';
 import { idle } from './idle.ts';
@@ -72,6 +73,7 @@ const figures: readonly Figure[] = [
   ganeti,
   lvmCreate,
   imageImport,
+  guest_import,
   backup,
   disk_move,
   sites,

@@ -1,6 +1,7 @@
 /** The cluster's part of an import: its dry runs, and the creation of an instance from local images. */
 
 import type { Job, OpInput } from '../../src/config/model.ts';
+import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { failureText } from '../../src/text/terms.ts';
 import { logText, opAdvice, opFailure } from '../output/job-text.ts';
 import { watchJob } from '../output/job-view.ts';
@@ -29,7 +30,10 @@ export async function clusterFacts(session: Session): Promise<ClusterFacts> {
  * @throws ImportError unless it succeeds
  */
 export async function runOp(session: Session, op: OpInput, dry_run = false): Promise<Job['ops'][number]> {
-  const id = (await sendJobs(session, [[op]], { dryRun: dry_run }))[0]!;
+  const [id = 0] = await sendJobs(session, [[op]], { dryRun: dry_run }).catch((error: unknown) => {
+    // An invalid setting of one guest must not hide the other guests of a list.
+    throw error instanceof ApiCallError && error.code === 'invalid' ? new ImportError(error.message) : error;
+  });
   let watched = await watchJob(session, id, !dry_run, true);
   if (watched.type === 'detached') {
     await session.callAgain('job.cancel', { job: id });
@@ -99,6 +103,6 @@ export async function createFromFiles(
   if (status === exit_status.ok) return node;
   throw new ImportError(
     'its disks could not be added to the image catalog',
-    'the same command on a node, with -n and the name of that node, which needs no space in the catalog',
+    'the same command on a node, with -n and that node as the primary, which needs no space in the catalog',
   );
 }

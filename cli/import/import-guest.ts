@@ -143,7 +143,7 @@ export async function importGuest(
     if (cause instanceof SourceChanged || plan.guest.content.archive) staging.clear();
     if (staging.usedBytes() > 0)
       terminal.err(
-        `The same command continues with the ${mibText(staging.usedBytes())} that were copied. To delete them:\n  rm -r ${shellWord(staging.dir)}\n`,
+        `The ${mibText(staging.usedBytes())} that were copied are kept for the next attempt. To delete them:\n  rm -r ${shellWord(staging.dir)}\n`,
       );
     if (guard.undo.length > 0)
       terminal.err(`To put the source back as it was:\n${guard.undo.map((line) => `  ${line}\n`).join('')}`);

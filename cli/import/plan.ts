@@ -1,6 +1,8 @@
 /** Decides which instance a guest becomes, and names what it loses. This module does no I/O. */
 
+import { limits } from '../../src/config/limits.ts';
 import type { Params } from '../../src/config/model.ts';
+import { counted } from '../../src/text/quantities.ts';
 import type { InstanceAddOptions } from '../commands/instance/instance-add.ts';
 import { parseIdentKeyValues } from '../options/key-values.ts';
 import { type CreateOp, createOp } from '../ovf/create-op.ts';
@@ -31,6 +33,8 @@ export interface GuestPlan {
   readonly id: string;
   readonly guest: SourceGuest;
   readonly op: CreateOp & { readonly instance_name: string };
+  /** For each NIC of the guest, the network or bridge that it will use, unless that is the default. */
+  readonly targets: readonly unknown[];
   readonly warnings: readonly string[];
 }
 
@@ -54,7 +58,7 @@ export const networkNames = ({ network, vlan }: OvfNic): readonly string[] =>
 
 interface NicPlan {
   /** Null if the NIC is left out. */
-  readonly params: object | null;
+  readonly params: Readonly<Record<string, unknown>> | null;
   readonly warning: string | null;
   readonly is_unmapped?: boolean;
 }
@@ -133,6 +137,11 @@ export function planGuest(
   const is_host_name = /^(?=.{1,200}$)([a-z\d]([a-z\d-]*[a-z\d])?\.)+[a-z]+$/i.test(machine.name);
   const name = options.name ?? (is_host_name ? machine.name.toLowerCase() : instanceName(machine));
   const nics = planNics(machine.nics, cluster, options);
+  const kept_nics = nics.flatMap(({ params }) => params ?? []);
+  if (machine.disks.length > limits.disks_per_instance || kept_nics.length > limits.nics_per_instance)
+    throw new ImportError(
+      `it has ${counted(machine.disks.length, 'disk')} and ${counted(kept_nics.length, 'NIC')}, but an instance can have at most ${limits.disks_per_instance} and ${limits.nics_per_instance}`,
+    );
   const opWith = (hvparams: Params): CreateOp =>
     createOp(name, machine, hvparams, { ...options, net: [], start: false });
   const { topology: _replaced, ...resized } = machine;
@@ -140,14 +149,15 @@ export function planGuest(
   const op = {
     ...opWith(keptParams(keeps_cpus ? machine : resized, cluster.feature_level)),
     instance_name: name,
-    nics: nics.flatMap(({ params }) => params ?? []),
+    nics: kept_nics,
   };
   const warnings = [
     ...hardwareLosses(options.nics ? machine : { ...machine, nics: [] }, op.hvparams, content),
     ...nics.flatMap(({ warning }) => warning ?? []),
     ...machine.left_out.map((what) => `not imported: ${what}`),
   ];
-  return { id, guest, op, warnings };
+  const targets = nics.map(({ params }) => params?.['network'] ?? params?.['link']);
+  return { id, guest, op, targets, warnings };
 }
 
 /** The throw-away copy of `--test-boot`. */

@@ -95,7 +95,7 @@ export async function survey(
   }
 }
 
-function planLines({ id, guest: { machine }, op, warnings }: GuestPlan): readonly string[] {
+function planLines({ id, guest: { machine }, op, targets, warnings }: GuestPlan): readonly string[] {
   const { vcpus, memory_mib, firmware, disks, nics } = machine;
   const joined = (...parts: readonly unknown[]): string => parts.filter(Boolean).join(', ');
   return [
@@ -103,7 +103,7 @@ function planLines({ id, guest: { machine }, op, warnings }: GuestPlan): readonl
     ...disks.map(({ size_bytes, bus }, at) => `  disk ${at}: ${joined(mibText(size_bytes ?? 0), bus)}`),
     ...nics.map(
       ({ model, mac, network, vlan }, at) =>
-        `  NIC ${at}: ${joined(model, mac, network && `on ${network}`, vlan && `VLAN ${vlan}`)}`,
+        `  NIC ${at}: ${joined(model, mac, network && `on ${network}`, vlan && `VLAN ${vlan}`, targets[at] && `moves to ${targets[at]}`)}`,
     ),
     ...warnings.map((text) => `  WARNING: ${text}`),
   ];

@@ -54,7 +54,7 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   const instances = async () =>
     (await rows(lab, 'n1', 'instance')).map(({ name, status }) => `${name} ${status}`);
   const diskOf = (dir: string, name: string) =>
-    fs.readFileSync(fs.globSync(join(dir, '**', name, '*.disk0'))[0]!);
+    fs.readFileSync(fs.globSync(join(dir, '**', name, '*-*-*-*'))[0]!);
 
   const listed = await run('--list');
   assert.match(
@@ -76,10 +76,10 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   assert.match((await changing).stderr, /changed on the source during the import/);
   assert.deepEqual([await instances(), await rows(lab, 'n1', 'image'), fs.readdirSync(temp)], [[], [], []]);
 
-  const direct = await run('web --confirm-stopped -n n1 -t mirror --test-boot');
+  const direct = await run('web --confirm-stopped -n n1:n2 -t mirror --test-boot');
   assert.match(direct.stderr, /Imported web as web on n1/);
   assert.doesNotMatch(direct.stderr, /Sending/);
-  assert(diskOf(lab.dir, 'web').equals(web));
+  assert(diskOf(join(lab.dir, 'n1'), 'web').equals(web));
   const sent = await run('db --confirm-stopped -n n2 -t sharedfile --pool bulk --start');
   assert.match(sent.stderr, /Sending.*Imported db as db on n2/s);
   assert(diskOf(pool, 'db').equals(db));

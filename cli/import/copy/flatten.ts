@@ -100,7 +100,7 @@ export async function flatten(
     const { code, stderr } = await qemuImg(dir, ['check', `json:${JSON.stringify(nodes[depth])}`], signal);
     if (!sound_statuses.includes(code))
       throw new ImportError(
-        `${filesOf(layer)[0]!.path} is damaged: ${outputTail(stderr, 1)}`,
+        `${filesOf(layer)[0]!.path} is damaged: ${stderr.split('\n', 1)[0]}`,
         'check and repair the image on the source',
       );
   }

@@ -80,14 +80,19 @@ export function openSource<T>(
     task.signal,
     (pieces, read) => withCopy(dir, pieces, task, read),
     async ({ format, unpacked, first, pieces }) => {
+      const isReadable = async (): Promise<boolean> =>
+        source.startsWith('/') &&
+        !unpacked &&
+        ((await filesFor(source).stat(source)).mode & readable_by_all) !== 0;
       if (format === undefined) {
+        if (task.prefers_speed && (await isReadable()))
+          return use(openFile(source, { format: 'raw', disk_bytes: first.size_bytes! }, most_bytes, task));
         if ((first.size_bytes ?? 0) > most_bytes) throw tooLarge(String(first.size_bytes), most_bytes);
         return use({ kind: 'stream', pieces: atMost(pieces, most_bytes) });
       }
       const useFile = async (path: string): Promise<T> =>
         use(openFile(path, await inspectImage(path, task.signal), most_bytes, task));
-      const is_file = source.startsWith('/') && !unpacked;
-      if (is_file && (await filesFor(source).stat(source)).mode & readable_by_all) return useFile(source);
+      if (await isReadable()) return useFile(source);
       return withCopy(dir, pieces, task, useFile);
     },
   );

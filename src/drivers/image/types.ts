@@ -21,6 +21,8 @@ export interface ImageTask {
    * is refused.
    */
   readonly max_bytes?: number;
+  /** If true, QEMU copies a raw file too. That is much faster than a stream, but reports no progress. */
+  readonly prefers_speed?: boolean;
   readonly signal: AbortSignal;
   /** @param total_bytes null if it is not known */
   progress(text: string, done_bytes: number, total_bytes: number | null): void;

@@ -42,7 +42,8 @@ export const writeOsImage: Actions['os.image'] = async (world, { instance: uuid,
   if (spec === undefined) throw new Error(`${instance.name} has no disk to write the OS image to`);
   const placed = { template, spec };
   await needNoGuest(world, instance);
-  const task = imageTask(ctx);
+  // The disks of an import can be far larger than an OS image.
+  const task = { ...imageTask(ctx), prefers_speed: disk !== undefined };
   const source = isImageLocation(image) ? image : await cachedImage(world, image, task);
   // Check again that the image is shared or belongs to the instance's project. The job does not lock the
   // image, so another project may have added an image under this name since the job began.
