@@ -16,7 +16,7 @@ export interface DomainDisk {
   readonly is_complete: boolean;
 }
 
-const bus_of_prefix = new Map(Object.entries({ vd: 'virtio', sd: 'scsi', hd: 'ide', xv: 'xen' }));
+const bus_of_prefix = new Map(Object.entries({ vd: 'virtio', sd: 'scsi', hd: 'ide', fd: 'fdc' }));
 const scsi_models = new Map(
   Object.entries({
     auto: 'lsi53c895a',
@@ -120,11 +120,12 @@ export function byBootOrder(devices: readonly Element[]): readonly Element[] {
 export function readDisks(domain: Element): { disks: readonly DomainDisk[]; boot_disk: number } {
   const name = (disk: Element): string => targetOf(disk).padStart(12);
   // libvirt keeps the order of the buses, sorts the disks of each by name, and boots from the first disk.
-  const buses = [...Map.groupBy(hardDisks(domain), busName).values()].map((disks) =>
-    disks.sort((a, b) => (name(a) < name(b) ? -1 : 1)),
+  // A CD-ROM drive counts for the order of the buses too.
+  const buses = [...Map.groupBy(all(domain, 'devices/disk'), busName).values()].map((disks) =>
+    disks.filter((disk) => !isRemovable(disk)).sort((a, b) => (name(a) < name(b) ? -1 : 1)),
   );
   const ordered = buses.flatMap(byAddress);
-  const boot = byBootOrder(ordered)[0] ?? buses[0]?.[0];
+  const boot = byBootOrder(ordered)[0] ?? buses.flat()[0];
   return {
     disks: ordered.map((disk) => readDisk(disk, domain)),
     boot_disk: boot === undefined ? 0 : ordered.indexOf(boot),

@@ -84,6 +84,16 @@ test("absent settings have libvirt's defaults", () => {
   );
 });
 
+test('the first bus boots, even if a CD-ROM drive has put it first', () => {
+  const drive = "<disk device='cdrom'><target dev='hdc'/></disk>";
+  const devices = ['vdaa', 'hda', 'vdz'].map((target) => diskXml('/a.raw', target)).join('');
+  const { disks, machine } = read(domainXml(drive + devices));
+  assert.deepEqual(
+    [disks.map(({ target }) => target), machine.boot_disk],
+    [['hda', 'vdz', 'vdaa'], undefined],
+  );
+});
+
 test('what cannot be imported is refused with its cause', () => {
   const withDisk = (more: string): string => domainXml(diskXml('/a.qcow2', 'vdb', more));
   const cases: readonly (readonly [string, RegExp])[] = [

@@ -156,11 +156,13 @@ export function translateDomain(
   const { disks, boot_disk } = readDisks(domain);
   const { is_efi, supports_secure_boot, has_keys } = firmwareOf(domain);
   const memory_mib = memoryOf(domain);
+  const processors = processorsOf(domain);
+  const loses_topology = has(domain, 'cpu/topology') && processors.topology === undefined;
   const clock = value(domain, 'clock@basis') ?? value(domain, 'clock@offset');
   const machine: OvfMachine = {
     name,
     description: value(domain, 'description') ?? value(domain, 'title') ?? '',
-    ...processorsOf(domain),
+    ...processors,
     memory_mib,
     firmware: is_efi ? 'efi' : 'bios',
     secure_boot: supports_secure_boot && has_keys,
@@ -175,7 +177,11 @@ export function translateDomain(
     has_guest_agent: all(domain, 'devices/channel').some(
       (each) => value(each, 'target@name') === agent_channel,
     ),
-    left_out: [...leftOut(domain, networks), ...balloonOf(domain, memory_mib)],
+    left_out: [
+      ...leftOut(domain, networks),
+      ...balloonOf(domain, memory_mib),
+      ...(loses_topology ? ['the CPU topology, which does not fit its number of vCPUs'] : []),
+    ],
   };
   return {
     machine,

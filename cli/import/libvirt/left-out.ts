@@ -106,6 +106,7 @@ function ofMachine(domain: Element): readonly Candidate[] {
     [has(domain, 'cputune') || value(domain, 'vcpu@cpuset'), 'CPU pinning and limits'],
     [has(domain, 'memtune', 'blkiotune'), 'limits of memory and I/O'],
     [has(domain, 'numatune', 'cpu/numa'), 'the NUMA layout'],
+    [has(domain, 'devices/memory'), 'the memory modules, whose full size becomes ordinary memory'],
     [has(domain, 'memoryBacking/hugepages'), 'huge pages'],
     [has(domain, 'features/hyperv'), 'the choice of Hyper-V enlightenments'],
     [has(domain, 'genid'), 'the VM generation ID'],
