@@ -42,6 +42,8 @@ export const needs = {
   htools: { packages: ['ganeti-htools', 'python3-ganeti-rapi'], seconds: 10 },
   /** The tests unpack Debian's generic kernel. */
   kernel: { packages: ['kmod', 'systemd'], seconds: 30 },
+  /** These have no system services. The tests start their own libvirtd. */
+  libvirt: { packages: ['libvirt-daemon', 'libvirt-daemon-driver-qemu', 'libvirt-clients'], seconds: 10 },
   pebble: { packages: ['pebble', 'curl'], seconds: 5 },
   postgresql: { packages: ['postgresql-client', 'debian-archive-keyring'], seconds: 60 },
   prometheus: { packages: ['prometheus', 'curl'], seconds: 15 },
@@ -55,6 +57,7 @@ export const needs = {
   s3: { packages: ['rclone', 'curl'], conda: { program: 'minio', spec: 'minio-server' }, seconds: 15 },
   smtp: { packages: ['python3-aiosmtpd'], seconds: 5 },
   socat: { packages: ['socat'], seconds: 5 },
+  sshd: { packages: ['openssh-server'], seconds: 5 },
   tofu: { packages: [], conda: { program: 'tofu', spec: 'opentofu=1.11.5' }, seconds: 15 },
   uefi: { packages: ['ovmf', 'swtpm', 'swtpm-tools'], seconds: 10 },
   uml: { packages: ['user-mode-linux', 'lvm2', 'thin-provisioning-tools', 'socat', 'kmod'], seconds: 25 },
@@ -487,6 +490,8 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/launch.test.ts': { seconds: 30, covers: ['images'], needs: ['containers'] },
   'test/hosts/launch-login.test.ts': { seconds: 195, covers: ['images'], needs: ['containers'], heavy: true },
   'test/hosts/images.test.ts': { seconds: 30, covers: ['images'] },
+  'test/hosts/import-libvirt-source.test.ts': { seconds: 25, covers: ['exports'], needs: ['libvirt', 'sshd', 'uefi'] },
+  'test/hosts/import-libvirt.test.ts': { seconds: 150, covers: ['exports'], needs: ['libvirt', 'sshd', 'uefi'], alone: true },
   'test/hosts/kvm-host.test.ts': { seconds: 110, covers: ['keeper'], needs: ['kernel'], heavy: true },
   'test/hosts/kvm-migration.test.ts': { seconds: 110, covers: ['kvm'], needs: ['kernel'], heavy: true },
   'test/hosts/live-conversion.test.ts': { seconds: 190, covers: ['disks', 'mirror'] },

@@ -1,8 +1,8 @@
 /** Installs what the rows of test/plan.ts need. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { debianMirror, qemu10Programs } from '../../test/hosts/qemu10.ts';
 import { type CondaProgram, type Need, type NeedName, needs } from '../../test/plan.ts';
 import { installPackages, notInstalled } from '../packages.ts';
@@ -34,9 +34,18 @@ function unpackQemu10(): void {
   qemu10Programs(mirror);
 }
 
+/** Debian would start an SSH server on all addresses. The tests start their own, on the loopback address. */
+function keepSshServiceOff(): void {
+  const path = '/etc/ssh/sshd_not_to_be_run';
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, "Skein's tests installed openssh-server. Remove this file to use its service.\n");
+  console.error(`Installing openssh-server. Its service stays off while ${path} exists.`);
+}
+
 /** @throws Error if something cannot be installed. */
 export function installNeeds(names: readonly NeedName[]): void {
   const missing = notInstalled(names.flatMap((name) => needs[name].packages));
+  if (missing.includes('openssh-server')) keepSshServiceOff();
   if (missing.length > 0) installPackages(missing);
   for (const { conda } of names.map((name): Need => needs[name])) if (conda) installFromConda(conda);
   if (names.includes('qemu10')) unpackQemu10();

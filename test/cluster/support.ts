@@ -208,14 +208,14 @@ export function cli(
   lab: Lab,
   name: string,
   args: readonly string[],
-  options: { readonly timeout_ms?: number; readonly input?: string } = {},
+  options: { readonly timeout_ms?: number; readonly input?: string; readonly env?: NodeJS.ProcessEnv } = {},
 ): Promise<CliResult> {
   const node = lab.node(name);
   const { timeout_ms = patience_ms, input = '' } = options;
   return new Promise((resolve, reject) => {
     const child = spawn(installed('skein'), ['--socket', node.socket, ...args], {
       stdio: ['pipe', 'pipe', 'pipe'],
-      env: hostEnvironment(node),
+      env: { ...hostEnvironment(node), ...options.env },
       cwd: lab.dir,
     });
     const out: Buffer[] = [];
