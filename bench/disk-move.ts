@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { packageRoot } from '../cli/lab/host.ts';
 import type { Lab } from '../cli/lab/lab.ts';
 import { changingGuest, uncache } from './backup.ts';
@@ -53,11 +54,14 @@ async function measure(context: BenchContext, lab: Lab, state: 'stopped' | 'runn
     uncache(source);
     // With this cache mode the copy is durable when the command ends, as Skein's is.
     peer.add(await time('qemu-img', 'convert', '-U', '-t', 'writeback', '-f', 'raw', source, copy));
-    deletion.add(await time('rm', copy));
+    const deletion_ms = await time('rm', copy);
+    deletion.add(deletion_ms);
     uncache(source);
     move.add(await skein(`disk move web 0 --pool ${target}`));
+    // The source's blocks are freed in the background, which must not slow down the peer's next round.
+    await sleep(1_000 + 2 * deletion_ms);
   }
-  const ratio = peer.emit() / move.emit('the whole command, which also deletes the source');
+  const ratio = peer.emit() / move.emit('the whole command');
   emitRatio(context, `disk-move/${state}: speed ÷ qemu-img`, ratio, { kind: 'at-least', value: 0.8 });
   deletion.emit();
 }

@@ -292,3 +292,16 @@ await inNamespaces(import.meta.url, ['mount'], () => {
     }
   });
 });
+
+test('a large image is gone at once, and its space is free before the next one is created', async (t) => {
+  const { base, driver, disk } = await setUp(t);
+  const path = String(disk.logical_id[1]);
+  const run = (...argv: string[]) => runCommand(argv, { timeout_ms: 60_000, allow_failure: true });
+  await driver.create(disk);
+  assert.equal((await run('fallocate', '-l', '1G', path)).code, 0);
+  await driver.remove(disk);
+  assert.deepEqual(await readdir(base), []);
+  await driver.create(disk);
+  const holders = await run('sh', '-c', 'find /proc/[0-9]*/fd -lname "$0 (deleted)"', path);
+  assert.equal(holders.stdout, '');
+});

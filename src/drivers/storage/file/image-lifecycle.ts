@@ -14,6 +14,7 @@ import {
   makeDirectory,
   removeDirectoryIfEmpty,
 } from './image-path.ts';
+import { spaceFreed, unlinkImage } from './unlink-image.ts';
 
 const max_size_mib = 64 << 20;
 
@@ -21,6 +22,7 @@ export const temporaryPath = ({ directory, path }: ImagePath): string =>
   join(directory, `.${basename(path)}.new`);
 
 export async function checkFreeSpace(where: ImagePath, size_bytes: number): Promise<void> {
+  await spaceFreed(where);
   const directory = dirname(where.directory);
   const { bavail, bsize } = await where.files.statfs(directory);
   const free = bavail * bsize;
@@ -87,9 +89,6 @@ export async function removeImage(where: ImagePath): Promise<void> {
   const present = await imageSize(where);
   if (!(await hasDirectory(where))) return;
   await where.files.rm(temporaryPath(where), { force: true });
-  if (present !== null) {
-    await where.files.rm(where.path);
-    await where.files.syncDirectory(where.directory);
-  }
+  if (present !== null) await unlinkImage(where);
   await removeDirectoryIfEmpty(where);
 }

@@ -20,6 +20,7 @@ import { move_filter_prefix } from './mirror-graph.ts';
 /** The timeout for QEMU commands that wait for storage. */
 export const io_timeout_ms = 60_000;
 const poll_ms = 5;
+const buffer_bytes = 16 << 20;
 
 type Options = Readonly<Record<string, unknown>>;
 
@@ -189,9 +190,7 @@ export async function startCopy(client: QmpClient, moving: MovingDisk, bytes_per
   await deleteQuorum(client, moving);
   if (!(await graphOf(client)).has(files.new))
     await client.execute('blockdev-add', newFile(moving), io_timeout_ms);
-  // A local volume fills faster with fewer writes at once, whereas shared storage needs many to hide its
-  // latency.
-  await startJob(client, job, holder, files.new, bytes_per_s, moving.target.shared ? undefined : 4 << 20);
+  await startJob(client, job, holder, files.new, bytes_per_s);
 }
 
 /** @param speed The limit in bytes per second, or 0. It does not apply to the guest's writes. */
@@ -201,7 +200,6 @@ export async function startJob(
   device: string,
   target: string,
   speed: number,
-  buffer_bytes: number = 16 << 20,
 ): Promise<void> {
   // Use write-blocking mode, because a background copy might never catch up with a busy guest.
   const how = { sync: 'full', 'copy-mode': 'write-blocking', 'auto-dismiss': false };
