@@ -10,7 +10,13 @@ import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
 import { findNetwork, needNode } from '../common/lookup.ts';
-import { namesPlace, type PoolChoice, paramsOfCopy, withoutPlace } from '../disk/copied-pool.ts';
+import {
+  checkPoolMap,
+  namesPlace,
+  type PoolChoice,
+  paramsOfCopy,
+  withoutPlace,
+} from '../disk/copied-pool.ts';
 import { restoredParams } from '../disk/own-params.ts';
 import { stateDiskRequest } from '../disk/state-disks.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
@@ -116,6 +122,7 @@ export function withBackupParams(
   template: string,
   choice: PoolChoice,
 ): readonly DiskRequest[] {
+  checkPoolMap(state, choice, backup.disks);
   return disks.map((disk, at) => {
     const { params = {}, pool } = dataDisks(backup.disks)[at] ?? {};
     // If the request names another storage provider, the parameters of the former provider are dropped,

@@ -11,7 +11,7 @@ import { fillDiskParams } from '../../../config/params.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import type { StoredBackup } from '../../verbs/backup-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
-import { type PoolChoice, paramsOfCopy, poolOfCopy } from '../disk/copied-pool.ts';
+import { checkPoolMap, type PoolChoice, paramsOfCopy, poolOfCopy } from '../disk/copied-pool.ts';
 import { carriedParams, selectsStorage } from '../disk/own-params.ts';
 import type { DiskRequest } from '../instance/instance-spec.ts';
 
@@ -48,6 +48,7 @@ export function restoredDisks(
   trust: Trust,
 ): readonly DiskRequest[] {
   const { trust_settings, default_storage } = trust;
+  checkPoolMap(state, trust, settings.disks);
   const known = knownParams(state, template, original);
   return settings.disks.flatMap(({ size, mode, name, role, pool, params = {} }, at): DiskRequest[] => {
     if (role !== undefined) return [];

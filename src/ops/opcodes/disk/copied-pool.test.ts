@@ -73,6 +73,7 @@ test('a clone keeps the pool of each disk, or takes a mapping', async (t) => {
   assert.equal(await clone('b', { pool: 'bulk', pool_map: { 'default-dir': 'fast' } }), 'bulk,fast');
   assert.equal(await clone('c', { disk_template: 'sharedfile' }), 'default-shared-dir,default-shared-dir');
   assert.match(await clone('d', { pool: 'slow' }), /there is no storage pool "?slow/);
+  assert.match(await clone('e', { pool_map: { fats: 'bulk' } }), /fats"? cannot be mapped/);
 });
 
 test('a restore keeps a pool that exists, and names the options for a missing one', async (t) => {

@@ -57,6 +57,28 @@ export function chosenPool(state: StateView, original: OriginalDisk, choice: Poo
   return new Map(Object.entries(choice.pool_map ?? {})).get(former) ?? choice.pool ?? undefined;
 }
 
+/**
+ * Refuses a mistyped name, with which a disk would stay in its pool unnoticed.
+ * @param saved The disks of a backup, whose pools this cluster need not have.
+ */
+export function checkPoolMap(
+  state: StateView,
+  { pool_map: map }: PoolChoice,
+  saved: readonly Pick<OriginalDisk, 'pool'>[] = [],
+): void {
+  const known = [
+    ...configuredPools(clusterOf(state)).map((pool) => pool.name),
+    ...saved.map(({ pool }) => pool),
+  ];
+  const unknown = Object.keys(map ?? {}).find(
+    (from) => !known.includes(from) && !from.startsWith('default-'),
+  );
+  if (unknown !== undefined)
+    throw wrongInput(
+      `the storage pool ${shorten(unknown)} cannot be mapped, because none of the disks is in it`,
+    );
+}
+
 /** The disks of a mirror may be both files and logical volumes only if they name their pools. */
 function keptDefaultPool(state: StateView, original: OriginalDisk, template: string): string | undefined {
   const cluster = clusterOf(state);

@@ -26,7 +26,13 @@ import {
   needInstance,
   refOf,
 } from '../common/lookup.ts';
-import { namedPoolOf, type PoolChoice, paramsOfCopy, pool_choice_params } from '../disk/copied-pool.ts';
+import {
+  checkPoolMap,
+  namedPoolOf,
+  type PoolChoice,
+  paramsOfCopy,
+  pool_choice_params,
+} from '../disk/copied-pool.ts';
 import { carriedParams } from '../disk/own-params.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
@@ -100,6 +106,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
   const sized = snapshot?.volumes ?? facts.disks.map(({ spec }) => ({ disk: spec.uuid, size: spec.size }));
   const { hypervisor, hvparams, beparams, osparams, osparams_private = null, tags, os } = instance;
   const disk_template = given.create.disk_template ?? instance.disk_template;
+  checkPoolMap(state, given);
   const paramsFor = (disk: Disk): Params => {
     const original = { ...disk, pool: namedPoolOf(state, disk, instance.owner.node) };
     return paramsOfCopy(state, original, disk_template, given, carriedParams(disk, disk_template));
