@@ -17,6 +17,7 @@ import { retry_pauses_ms, type Session } from '../runtime/session.ts';
 import type { Terminal } from '../runtime/terminal.ts';
 import { successLine } from './job-outcome.ts';
 import { isFinal, logText, opAdvice, opError, opFailure } from './job-text.ts';
+import { log_interval_ms } from './transfer-progress.ts';
 
 type Progress = Extract<JobEvent, { type: 'progress' }>;
 
@@ -48,6 +49,7 @@ export class JobView {
   private readonly waits = new Set<string>();
   private status: string | null = null;
   private shown = '';
+  private logged_ms: number | undefined;
 
   /** @param as_ganeti whether to print the job's log to standard output, in Ganeti's format */
   constructor(terminal: Terminal, show_log = true, as_ganeti = false) {
@@ -65,10 +67,18 @@ export class JobView {
         // line.
         this.waits.add(event.text);
         this.line(logText(event.text));
-      }
+      } else if (this.show_log && !this.as_ganeti && event.total) this.logProgress(event);
       return;
     }
     this.job(event.job);
+  }
+
+  private logProgress(event: Progress): void {
+    const now_ms = this.terminal.now_ms();
+    this.logged_ms ??= now_ms;
+    if (now_ms - this.logged_ms < log_interval_ms) return;
+    this.logged_ms = now_ms;
+    this.line(progressText(event, this.terminal.columns));
   }
 
   /** Prints the job's new log lines, and updates the status line if the job's status has changed. */

@@ -29,7 +29,7 @@ function rig(t: TestContext) {
   /** Returns the disk as the agent would write it. */
   async function imported(name: string, format?: string) {
     using staging = openStaging(top, 'guest');
-    const terminal = { err: (text: string) => void said.push(text) } as Terminal;
+    const terminal = { err: (text: string) => void said.push(text), now_ms: Date.now } as Terminal;
     const task = { host, terminal, dir: staging.dir, signal };
     const { disks } = await copyGuest(task, { disks: [await chain(name, format)] });
     fs.writeFileSync(join(top, 'out'), '');
