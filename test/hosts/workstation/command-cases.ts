@@ -160,6 +160,12 @@ export const member_work = `
   image list`;
 
 const changes = `
+  import proxmox ghost.vma !! neither an existing path nor a host
+  import vmware ghost.vmx !! neither an existing path nor a host
+  import libvirt app.xml --list
+  ~ import libvirt app.xml --confirm-stopped --temp-dir . -t sharedfile -n n2
+  instance remove -f app
+
   storage pool add fast --dir $DIR/absent !! does not exist
   storage pool modify ghost --all-nodes !! no storage pool
   storage pool mark -f ghost n1 !! storage pool

@@ -41,7 +41,7 @@ export async function onWorkstation(lab: Lab, name: string, rights: string, node
   return run;
 }
 
-/** Writes disk.img, and app.ovf, whose machine has that image on three disks. */
+/** Writes disk.img, app.ovf, whose machine has that image on three disks, and a domain of libvirt. */
 export function writeAppliance(dir: string): void {
   writeFileSync(join(dir, 'disk.img'), Buffer.alloc(1 << 20, 0xf4));
   const ids = ['a', 'b', 'c'];
@@ -51,4 +51,9 @@ export function writeAppliance(dir: string): void {
     system('app', memory(128), ...ids.map(diskItem)),
   );
   writeFileSync(join(dir, 'app.ovf'), descriptor);
+  writeFileSync(
+    join(dir, 'app.xml'),
+    `<domain type="kvm"><name>app</name><memory unit="MiB">128</memory><os><type>hvm</type></os><devices>
+      <disk type="file"><source file="${dir}/disk.img"/><target dev="vda"/></disk></devices></domain>`,
+  );
 }
