@@ -40,7 +40,6 @@ const nic_models = [
   'pcnet',
   'rtl8139',
   'ne2k_pci',
-  'i82551',
   'i82557b',
   'i82559er',
 ];

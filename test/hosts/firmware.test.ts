@@ -2,12 +2,15 @@
  * Tests that UEFI variables and the TPM's state stay with their instance, with real OVMF and swtpm in a lab
  * of three hosts.
  */
+
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { tpmStateDisk, uefiStateDisk } from '../../cli/import/firmware-state.ts';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { isAlive, type ProcessId, statOf } from '../../cli/lab/proc.ts';
+import { variableTemplate } from '../../src/drivers/hypervisor/kvm/firmware/ovmf.ts';
 import {
   allMembers,
   cli,
@@ -16,11 +19,13 @@ import {
   keeperProcess,
   killHard,
   rowOf,
+  submitAndWait,
   suiteLab,
   waitUntil,
 } from '../cluster/support.ts';
 import { consoleLog, runsOnce } from '../cluster/support-guest.ts';
 import { processOf } from '../cluster/support-mirror.ts';
+import { storeSecret } from './support/swtpm-secret.ts';
 import {
   bootVariables,
   defineTpmIndex,
@@ -99,6 +104,41 @@ describe('firmware state', () => {
     }
     await allMembers(lab(), 'n3');
     await both(remove);
+  });
+
+  test('imported state reaches both replicas, and a kept topology refuses vCPUs that do not fit', async () => {
+    await allMembers(lab(), 'n3');
+    const at = (name: string): string => join(lab().dir, name);
+    await storeSecret(lab().dir, ['--tpmstate', 'backend-uri=file://linear'], 'sesame42');
+    writeFileSync(at('tpm'), tpmStateDisk(readFileSync(at('linear')))!);
+    const variables = await variableTemplate('uefi', { uefi_loaders: '/own.efi' });
+    writeFileSync(at('variables'), uefiStateDisk(Buffer.from(variables))!);
+    const op = {
+      OP_ID: 'OP_INSTANCE_CREATE',
+      instance_name: 'imported',
+      mode: 'create',
+      disk_template: 'mirror',
+      pnode: 'n1',
+      snode: 'n2',
+      disks: [{ size: 8 }],
+      nics: [],
+      beparams: { memory: 256, vcpus: 2 },
+      hvparams: { uefi: true, tpm: true, cpu_sockets: 2 },
+      no_install: true,
+      start: false,
+      skein_disk_images: ['', at('variables'), at('tpm')],
+    };
+    assert.equal((await submitAndWait(lab(), 'n3', [op])).status, 'success');
+    const odd = await cli(lab(), 'n3', ['instance', 'modify', '-B', 'vcpus=3', 'imported']);
+    assert.match(odd.stderr, /topology.*use --force/);
+    await inSync('imported');
+    await run('instance', 'failover', '-f', 'imported');
+    await run('instance', 'startup', 'imported');
+    await inGuest('imported', async (shell) => {
+      assert.match(await shell('bcfg boot dump'), /own\.efi/);
+      assert.equal(await hasTpmIndex(shell, 1), true);
+    });
+    await remove('imported');
   });
 
   test('it survives a migration with disks, a conversion, a rename, and a backup and restore', async () => {

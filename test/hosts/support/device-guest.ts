@@ -28,8 +28,8 @@ while sleep 0.3; do
 done
 `;
 
-/** Returns the hypervisor parameters that boot it. Its initrd is written to `dir`. */
-export function deviceGuest(dir: string): string {
+/** Writes an initrd with this script and these drivers, and returns the path of the kernel. */
+export function genericKernel(initrd: string, script: string, drivers: readonly string[]): string {
   const kernel = dependency('linux-image-amd64', /(?<=Depends: )linux-image-\S+/);
   const version = kernel.slice('linux-image-'.length);
   const cache = process.env['SKEIN_TEST_CACHE'] || join(tmpdir(), 'skein-test-cache');
@@ -45,7 +45,13 @@ export function deviceGuest(dir: string): string {
       fs.rmSync(work, { recursive: true, force: true });
     }
   }
-  const needed = run(['modprobe', '-d', root, '-S', version, '--all', '--show-depends', ...modules]);
-  writeInitrd(join(dir, 'devices.initrd'), init, [...new Set(needed.match(/(?<=^insmod )\S+/gm))]);
-  return `kernel_path=${root}/boot/vmlinuz-${version},initrd_path=${dir}/devices.initrd,kernel_args=cryptomgr.notests`;
+  const needed = run(['modprobe', '-d', root, '-S', version, '--all', '--show-depends', ...drivers]);
+  writeInitrd(initrd, script, [...new Set(needed.match(/(?<=^insmod )\S+/gm))]);
+  return `${root}/boot/vmlinuz-${version}`;
+}
+
+/** Returns the hypervisor parameters that boot the guest. Its initrd is written to `dir`. */
+export function deviceGuest(dir: string): string {
+  const initrd = join(dir, 'devices.initrd');
+  return `kernel_path=${genericKernel(initrd, init, modules)},initrd_path=${initrd},kernel_args=cryptomgr.notests`;
 }

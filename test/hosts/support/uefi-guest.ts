@@ -138,3 +138,14 @@ export function writeLoaderImage(path: string): void {
   execFileSync('mmd', ['-i', path, '::EFI', '::EFI/BOOT']);
   execFileSync('mcopy', ['-i', path, `${path}.efi`, '::EFI/BOOT/BOOTX64.EFI']);
 }
+
+/** Writes a disk whose EFI partition has that loader only where Debian installs it. */
+export function writeInstalledImage(path: string): void {
+  const partition = `${path}@@1M`;
+  writeFileSync(`${path}.efi`, unsignedLoader());
+  writeFileSync(path, Buffer.alloc(6 << 20));
+  execFileSync('sfdisk', ['--quiet', '--no-tell-kernel', '--label', 'gpt', path], { input: '2048,8192,U\n' });
+  execFileSync('mformat', ['-i', partition, '-T', '8192', '-h', '2', '-s', '32', '::']);
+  execFileSync('mmd', ['-i', partition, '::EFI', '::EFI/debian']);
+  execFileSync('mcopy', ['-i', partition, `${path}.efi`, '::EFI/debian/grubx64.efi']);
+}

@@ -8,7 +8,7 @@ import { guestFiles, writeGuestRecord } from '../guest-directory.ts';
 import type { QmpClient } from '../qmp.ts';
 import { refuseHeldRequests } from './held-requests.ts';
 
-test('only a pvscsi guest with a full disk is kept from migrating', async (t) => {
+test('a full disk prevents a migration only with a controller that would lose the request', async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'held-'));
   t.after(() => rm(dir, { recursive: true }));
   const files = guestFiles(dir, 'a');
@@ -23,5 +23,7 @@ test('only a pvscsi guest with a full disk is kept from migrating', async (t) =>
   };
   await check('pvscsi', 'ok');
   await check('virtio-scsi-pci', 'nospace');
-  await assert.rejects(check('pvscsi', 'nospace'), /cannot migrate while it waits for a full disk/);
+  await check('mptsas1068', 'nospace');
+  for (const controller of ['pvscsi', 'lsi', 'megasas'])
+    await assert.rejects(check(controller, 'nospace'), /cannot migrate while it waits for a full disk/);
 });

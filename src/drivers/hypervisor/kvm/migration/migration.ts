@@ -26,7 +26,7 @@ import type { QmpClient } from '../qmp.ts';
 import { claimBlankDisks, fillBlankDisks } from './blank-disks.ts';
 import { capabilitiesFor, disksDiverge, downtimeAt, memoryDiverges, PassCounter } from './convergence.ts';
 import { dh_params } from './dh-params.ts';
-import { refuseHeldRequests, usesPvscsi } from './held-requests.ts';
+import { losesHeldRequests, refuseHeldRequests } from './held-requests.ts';
 import {
   beginMirrors,
   disksPort,
@@ -209,9 +209,10 @@ async function begin(
     .map((name) => [name, capabilitiesFor(limits).includes(name)] as const)
     .filter(([name, asked]) => asked || known.has(name));
   // Make QEMU wait after it has paused the guest and before it sends the device state. In that gap the last
-  // disk changes are sent, the TPM's export is closed, and pvscsi is checked for held requests.
+  // disk changes are sent, the TPM's export is closed, and SCSI disks are checked for held requests.
   const pause_before = {
-    'pause-before-switchover': endpoint.disks_port !== null || hasTpm(files) || (await usesPvscsi(files)),
+    'pause-before-switchover':
+      endpoint.disks_port !== null || hasTpm(files) || (await losesHeldRequests(files)),
   };
   // Follow the target's choice of multifd, because both ends must agree even if the configuration has changed
   // since.
