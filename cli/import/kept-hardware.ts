@@ -2,7 +2,6 @@
  * Chooses the hardware with which an imported guest boots, and names what changes. This module does no I/O.
  */
 
-import { disk_roles } from '../../src/config/disks/state-disks.ts';
 import { rolesInUse } from '../../src/config/hypervisors/kvm-firmware.ts';
 import { isQ35 } from '../../src/config/hypervisors/kvm-hotplug.ts';
 import { withoutNewer } from '../../src/config/hypervisors/newer-parameters.ts';
@@ -126,7 +125,10 @@ function firmwareLosses(machine: OvfMachine, hvparams: Params, content: GuestCon
 
 /** `-H` leaves the values of these switches as text, which the agent reads in the same way. */
 export function withSwitches(hvparams: Params): Params {
-  const switches = disk_roles.map((name) => [name, /^(true|yes|on|1)$/i.test(String(hvparams[name]))]);
+  const switches = ['uefi', 'secure_boot', 'tpm'].map((name) => [
+    name,
+    /^(true|yes|on|1)$/i.test(String(hvparams[name])),
+  ]);
   return { ...hvparams, ...Object.fromEntries(switches) };
 }
 

@@ -96,16 +96,20 @@ function guestOf(dir: string, { bus, disks, nic, modules, machine: given }: Case
 async function migrate(from: Side, to: Side, { name }: GuestSpec, signal: AbortSignal): Promise<void> {
   const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: true, capabilities: [] };
   await to.driver.migration.receive(await from.driver.describe(name), false, '127.0.0.1', 0);
-  await from.driver.migration.send(name, await to.driver.migration.endpoint(name), limits, () => {}, signal);
+  const endpoint = await to.driver.migration.endpoint(name);
+  await from.driver.migration.send(name, endpoint, limits, () => undefined, signal);
   await to.driver.migration.arrive(name, timeout_ms, new Map());
   await from.driver.stop(name, 0);
   await from.driver.cleanup(name);
   await to.driver.resume(name);
 }
 
-/**
- * A limit on the size of QEMU's files makes a write fail, which QEMU then holds as it does on a full disk.
- */
+async function limitFiles(side: Side, size_bytes: number | 'unlimited'): Promise<void> {
+  const [running] = await side.driver.list();
+  run(['prlimit', `--pid=${running!.pid}`, `--fsize=${size_bytes}:`]);
+}
+
+/** Makes a write fail, which QEMU then holds as it does on a full disk. */
 async function holdWrite(side: Side, { name }: GuestSpec): Promise<void> {
   await limitFiles(side, scratch_mib << 20);
   const status = () => askMonitor(guestFiles(side.dir, name).qmp, 'query-status');
