@@ -15,6 +15,8 @@ const exceptions: readonly { readonly path: RegExp; readonly names?: readonly st
   { path: /^src\/ganeti\/(disks|export-document)\.ts$/ },
   { path: /^cli\/(ganeti\/describe|htools\/show-policy)\.ts$/ },
   { path: /^src\/placement\/model\/(cluster|default-policy)\.ts$/ },
+  // Proxmox has a storage type of this name, and Ceph has a program.
+  { path: /^cli\/import\/proxmox\/storage\.ts$/, names: ['rbd'] },
   // Ganeti has a data collector of this name.
   {
     path: /^src\/(config\/cluster\/data-collectors|node\/services\/monitor\/mond\/collectors)\.ts$/,

@@ -37,7 +37,8 @@ const scsi_buses = new Map([
   ['pvscsi', 'pvscsi'],
 ]);
 
-const storage_argument = /(?<![\w-])--?(drive|blockdev|hd[a-d]|fd[ab]|pflash|kernel|readconfig|set drive)\b/;
+const storage_argument =
+  /(?<![\w-])--?(drive|blockdev|hd[a-d]|fd[ab]|pflash|kernel|readconfig|set\s+drive)\b/;
 const host_device_argument = /\b(vfio-pci|usb-host|vhost-scsi|vhost-user-(blk|scsi)|nvdimm|virtio-pmem)\b/;
 
 function checkSupported(settings: Settings, vmid: string): void {
