@@ -53,7 +53,7 @@ const has_7_2 = own_qemu !== null && /version 7\.2\./.test(String(execFileSync(o
 /**
  * Returns a script that starts one of the two QEMU versions and logs which. It recognises a host by its run
  * directory among the arguments. In a mixed cluster, the lab's n3 and the target "b" of the driver tests have
- * QEMU 10. Every guest then gets the machine type of 7.2, as docs/guide/maintenance.md advises.
+ * QEMU 10. Every guest then gets the machine type of 7.2, as docs/guide/upgrade.md advises.
  */
 function chooser(hosts: Hosts, old_program: string, new_program: string, log: string): string {
   if (hosts === 'QEMU 10') return `#!/bin/sh\necho 10 >>'${log}'\nexec '${new_program}' "$@"\n`;

@@ -1,6 +1,6 @@
 /**
  * Prepares a host for a clean shutdown. Its guests are moved away or shut down, according to the cluster
- * parameter `host_shutdown` (docs/guide/maintenance.md). When the host is back, the moved guests return and
+ * parameter `host_shutdown` (docs/guide/shutdown.md). When the host is back, the moved guests return and
  * the stopped ones are started again (node/cluster/ha/back-home.ts).
  *
  * The job has a time limit, because the host shuts down regardless of its outcome. After the limit, no more
