@@ -54,18 +54,22 @@ export function createLeaderAlerts(
   async function look(): Promise<void> {
     const facts = collector.now(true);
     const scale = timeScale(facts.cluster);
+    const findings = findProblems(facts);
     const { raised, resolved, ...next } = review(memory, {
       now_ms: env.now_ms(),
       wall_s: facts.wall_s,
       scale,
-      findings: findProblems(facts),
+      findings,
       alerts: state.list('alerts'),
       isUndecided: (alert) => isUndecided(facts, alert),
     });
     memory = next.memory;
     if (raised.length + resolved.length > 0)
       await propose({ type: 'alerts-change', time: facts.wall_s, raised, resolved });
-    courier.look(state.list('alert_targets'), state.list('alerts'), scale);
+    // The reason chooses the runbook. It is not stored, because earlier releases would refuse it.
+    const reasons = new Map(findings.map(({ id, reason }) => [id, reason && { reason }]));
+    const alerts = state.list('alerts').map((alert) => ({ ...alert, ...reasons.get(alert.id) }));
+    courier.look(state.list('alert_targets'), alerts, scale);
   }
 
   return { term, courier, look };

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Alert } from '../../../config/alerts/alert-schemas.ts';
+import { type Alert, newAlert } from '../../../config/alerts/alert-schemas.ts';
 import { limits } from '../../../config/limits.ts';
 import { anInstance } from '../../../ops/testing/placement-state.ts';
 import type { Finding } from '../health/facts.ts';
 import { factsOf, leaderless, type Scene } from '../health/testing/facts.ts';
 import { nextOutage } from './outage.ts';
-import { no_memory, review } from './review.ts';
+import { no_memory, review, toAlert } from './review.ts';
 import { anAlert } from './testing/alerts.ts';
 import { isUndecided } from './undecided.ts';
 
@@ -152,4 +152,9 @@ test('a node without a quorum says only what it knows, once, and resolves it whe
     facts: leaderless,
   });
   assert.equal(nextOutage(shutting_down, 600_000, null), null);
+});
+
+test('the log accepts the alert of any finding, because one invalid alert would block all others', () => {
+  const long = 'x'.repeat(limits.alert_chars + 1);
+  newAlert.parse(toAlert({ ...critical, reason: 'node-down', causes: ['y'], next: long, command: long }, 1));
 });

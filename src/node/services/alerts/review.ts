@@ -64,8 +64,10 @@ const clip = (text: string): string =>
 
 /** @param found_s When the problem was first seen. It is used if the finding has no start time of its own. */
 export function toAlert(finding: Finding, found_s: number): NewAlert {
-  const problem = toProblem(finding, true);
-  return { ...problem, id: clip(problem.id), text: clip(problem.text), since: problem.since ?? found_s };
+  // The fields are listed, because the Raft log refuses a whole change for one that it does not know.
+  const { id, kind, severity, subject, text, next, command, since } = toProblem(finding, true);
+  const texts = { id: clip(id), text: clip(text), next: clip(next), command: command && clip(command) };
+  return { ...texts, kind, severity, subject, since: since ?? found_s };
 }
 
 /** An active alert is sent again only if its problem has become worse. */
