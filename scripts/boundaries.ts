@@ -107,6 +107,19 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/drivers/host/host-check.ts'),
       all('src/config/networks/addresses.ts'),
       all('src/drivers/image/raw-file.ts'),
+      // An import from another hypervisor prepares images and the firmware's state in the command.
+      ...[
+        'image/unprivileged',
+        'process/progress',
+        'process/run-command',
+        'storage/data-extents',
+        'storage/reserve-size',
+        'types',
+      ].map((name) => all(`src/drivers/${name}.ts`)),
+      ...['boot-entries', 'tpm-store', 'variable-store'].map((name) =>
+        all(`src/drivers/hypervisor/kvm/firmware/${name}.ts`),
+      ),
+      all('src/config/limits.ts'),
       all('src/drivers/outbound/request.ts'),
       ...['confinement', 'privileges', 'program-path'].map((name) => all(`src/drivers/process/${name}.ts`)),
       all('src/config/cluster/cluster-parameters.ts'),

@@ -21,7 +21,7 @@ function rig(...obstacles: Obstacle[]) {
   const host = { destination: 'root@old', run, attempt: run } as unknown as SourceHost;
   const activations = [{ argv: ['activate'], undo: ['deactivate'] }];
   const source = { state: async () => ({ ...state }), describe: async () => ({ activations }) };
-  const terminal = { err() {} } as unknown as Terminal;
+  const terminal = { err: () => undefined } as unknown as Terminal;
   return { state, ran, guard: new SourceGuard(host, source as unknown as GuestSource, '1', terminal, null) };
 }
 

@@ -54,7 +54,7 @@ async function fetched(file: SourceFile, path: string, limit = Infinity) {
       }
     },
   } as SourceHost;
-  await fetchFile(remote, file, path, { advance() {}, resume() {} });
+  await fetchFile(remote, file, path, { advance: () => undefined, resume: () => undefined });
   execFileSync('cmp', [file.path, path]);
   return bytes;
 }

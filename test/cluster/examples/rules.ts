@@ -6,6 +6,7 @@ import type { Lab } from '../support.ts';
 const exclusions: readonly (readonly [reason: string, pattern: RegExp])[] = [
   ['the test of the tutorial runs it', /\/tutorial\.md:|: skein (cluster init|join|setup)\b/],
   ['it needs a cluster of Ganeti', /\/migrating-from-ganeti\.md:|\/var\/lib\/ganeti/],
+  ['it needs another hypervisor', /\/import(-\w+)?\.md:|: skein import (proxmox|libvirt|vmware) /],
   ['it needs a second cluster', /\/(second-site|site-lost|cluster-lost)\.md:|: skein (site|replication) /],
   [
     'it needs storage, a switch or a hypervisor that a lab lacks',
