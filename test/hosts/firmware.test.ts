@@ -131,9 +131,9 @@ describe('firmware state', () => {
     assert.equal((await submitAndWait(lab(), 'n3', [op])).status, 'success');
     const odd = await cli(lab(), 'n3', ['instance', 'modify', '-B', 'vcpus=3', 'imported']);
     assert.match(odd.stderr, /topology.*use --force/);
-    await inSync('imported');
-    await run('instance', 'failover', '-f', 'imported');
     await run('instance', 'startup', 'imported');
+    await inSync('imported');
+    await run('instance', 'failover', '-f', '--shutdown-timeout', '0', 'imported');
     await inGuest('imported', async (shell) => {
       assert.match(await shell('bcfg boot dump'), /own\.efi/);
       assert.equal(await hasTpmIndex(shell, 1), true);

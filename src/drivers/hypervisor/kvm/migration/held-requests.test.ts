@@ -13,14 +13,24 @@ test('a full disk prevents a migration only with a controller that would lose th
   t.after(() => rm(dir, { recursive: true }));
   const files = guestFiles(dir, 'a');
   await mkdir(files.directory);
-  const check = async (scsi_controller_type: string, status: string) => {
+  const check = async (
+    scsi_controller_type: string,
+    status: string,
+    state = 'io-error',
+    failed_before?: number,
+  ) => {
     const guest = guestSpec({ hvparams: { disk_type: 'scsi', scsi_controller_type } });
     await writeGuestRecord(files, { version: 1, guest, paused: false, accel: 'tcg' });
-    await refuseHeldRequests(
-      { execute: async () => [{}, { 'io-status': status }] } as unknown as QmpClient,
-      files,
-    );
+    const answers: Record<string, unknown> = {
+      'query-block': [{}, { 'io-status': status }],
+      'query-blockstats': [{ stats: { failed_wr_operations: 2, wr_operations: 9 } }],
+      'query-status': { status: state },
+    };
+    const client = { execute: async (command: string) => answers[command] } as unknown as QmpClient;
+    return refuseHeldRequests(client, files, failed_before);
   };
+  await check('lsi', 'nospace', 'finish-migrate', await check('lsi', 'nospace', 'running'));
+  await assert.rejects(check('lsi', 'nospace', 'finish-migrate', 1), /full disk/);
   await check('pvscsi', 'ok');
   await check('virtio-scsi-pci', 'nospace');
   await check('mptsas1068', 'nospace');

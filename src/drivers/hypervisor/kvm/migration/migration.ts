@@ -331,6 +331,7 @@ async function sendAll(
   const same = (await readKey(files)) === endpoint.key;
   if (!same) await abort(talk, files);
   const first = await talk(snapshot);
+  let failed_requests: number | undefined;
   if (!same || !(isUnderWay(first.info) || isSent(first))) {
     const return_path = [postcopy_capability, 'return-path'].some((name) =>
       limits.capabilities.includes(name),
@@ -339,7 +340,7 @@ async function sendAll(
     const ports = endpoint.disks_port === null ? [endpoint.port] : [endpoint.port, endpoint.disks_port];
     await writeFile(sentToFile(files), JSON.stringify({ host: endpoint.host, ports }));
     await sendDisks(talk, files, disks, endpoint, limits, onProgress, signal);
-    await talk((client) => refuseHeldRequests(client, files));
+    failed_requests = await talk((client) => refuseHeldRequests(client, files));
     await talk((client) => begin(client, files, endpoint, limits));
   }
   const progress = new ProgressWatch('memory', onProgress);
@@ -376,7 +377,7 @@ async function sendAll(
     if (now.info.status === 'pre-switchover' && !continued) {
       continued = true;
       await talk(async (client) => {
-        await refuseHeldRequests(client, files);
+        await refuseHeldRequests(client, files, failed_requests);
         await unexportTpmDisk(client, files);
         await finishMirrors(client);
         await client.execute('migrate-continue', { state: 'pre-switchover' }, command_timeout_ms);
