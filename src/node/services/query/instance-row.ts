@@ -111,8 +111,8 @@ export class InstanceRow {
    * mirrored disks.
    */
   get mirror(): string | null {
-    const { context, disks } = this;
-    const mirrors = disks.flatMap(({ mirror }) => mirror ?? []);
+    const { context, all_disks } = this;
+    const mirrors = all_disks.flatMap(({ mirror }) => mirror ?? []);
     if (mirrors.length === 0) return null;
     if (mirrors.some(({ nodes }) => nodes.length < 2)) return 'no second copy';
     const behind = new Set(
@@ -132,7 +132,7 @@ export class InstanceRow {
 
   get resyncs(): NonNullable<LiveNode['mirrors']> {
     const reported = this.context.live.get(this.instance.primary_node)?.mirrors ?? [];
-    return reported.filter(({ disk }) => this.disks.some(({ uuid }) => uuid === disk));
+    return reported.filter(({ disk }) => this.all_disks.some(({ uuid }) => uuid === disk));
   }
 
   /**
