@@ -218,7 +218,7 @@ async function main(): Promise<void> {
   if (key === null) {
     if (existsSync(repositoryIn(out)))
       console.error(
-        `${repositoryIn(out)} was not updated, because that needs --sign-key. See docs/guide/install.md.`,
+        `${repositoryIn(out)} was not updated, because that needs --sign-key. See docs/guide/packages.md.`,
       );
   } else {
     const packages = writeRepository(out, key, notices);

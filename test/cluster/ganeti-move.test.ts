@@ -1,6 +1,6 @@
 /**
  * Moves an instance from a real Ganeti to Skein with Ganeti's tool `move-instance`, using the exact commands
- * of docs/guide/migrating-from-ganeti.md, and compares its disks byte by byte. Then the instance is moved
+ * of docs/guide/move-instance.md, and compares its disks byte by byte. Then the instance is moved
  * back. Finally the whole configuration makes the same round trip.
  */
 

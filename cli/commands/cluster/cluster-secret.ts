@@ -1,6 +1,6 @@
 /**
  * `skein cluster renew-crypto`: replaces the certificates of the remote API, or the cluster domain secret.
- * Clusters must share that secret to move instances between them (docs/guide/migrating-from-ganeti.md).
+ * Clusters must share that secret to move instances between them (docs/guide/move-instance.md).
  */
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';

@@ -5,7 +5,10 @@ import type { Lab } from '../support.ts';
 /** Each pattern is matched against `PAGE: COMMAND`. The first match gives the reason. */
 const exclusions: readonly (readonly [reason: string, pattern: RegExp])[] = [
   ['the test of the tutorial runs it', /\/tutorial\.md:|: skein (cluster init|join|setup)\b/],
-  ['it needs a cluster of Ganeti', /\/migrating-from-ganeti\.md:|\/var\/lib\/ganeti/],
+  [
+    'it needs a cluster of Ganeti',
+    /\/(migrating-from-ganeti|ganeti-in-place|move-instance)\.md:|\/var\/lib\/ganeti/,
+  ],
   ['it needs another hypervisor', /\/import(-\w+)?\.md:|: skein import (proxmox|libvirt|vmware) /],
   ['it needs a second cluster', /\/(second-site|site-lost|cluster-lost)\.md:|: skein (site|replication) /],
   [

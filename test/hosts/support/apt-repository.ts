@@ -63,8 +63,8 @@ export function dependenciesOf(deb: string): readonly string[] {
  * Debian's mirror.
  */
 export function addRepositoryScript(): string {
-  const page = readFileSync(join(checkout, 'docs/guide/install.md'), 'utf8');
+  const page = readFileSync(join(checkout, 'docs/guide/packages.md'), 'utf8');
   const [, commands] = /^```sh\n([^`]*)^apt install skein$/m.exec(page) ?? [];
-  assert.ok(commands, 'the installation guide no longer installs from a repository');
+  assert.ok(commands, 'the guide to packages no longer installs from a repository');
   return `exec 2>&1; rm /etc/apt/sources.list; cp -r /share/skein-repository /srv/\n${commands}`;
 }
