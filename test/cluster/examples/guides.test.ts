@@ -1,4 +1,5 @@
 /** The examples of the README and the guides work under a real cluster's defaults. */
+import { mkdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { guides } from '../../../scripts/docs/examples.ts';
 import { countOnConsole } from '../support-guest.ts';
@@ -19,8 +20,13 @@ const situations: Situations = {
       'backup schedule add nightly --target backups --at 02:30 --all',
     ),
   'security-groups.md': (lab) => prepare(lab, addInstance('db1', '-t sharedfile')),
-  'projects.md': (lab) =>
-    prepare(lab, require_login, ...addNetwork('blog-net'), 'project add blog --networks blog-net'),
+  async 'projects.md'(lab) {
+    await prepare(lab, require_login, ...addNetwork('blog-net'), 'project add blog --networks blog-net');
+    for (const pool of ['fast', 'bulk']) {
+      mkdirSync(`${lab.dir}/${pool}`);
+      await prepare(lab, `storage pool add ${pool} --dir ${lab.dir}/${pool} --nodes n1`);
+    }
+  },
 };
 
 standInForDebian();
