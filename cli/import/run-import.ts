@@ -145,6 +145,8 @@ export async function runImport(
   const { terminal } = session;
   const { destination, path } = parseSource(from, terminal.cwd);
   const only_looks = options.list || options.dryRun;
+  if (destination === from && existsSync(resolve(terminal.cwd, from)))
+    warn(session, from, [`this is taken as a host; for the path of that name, write ./${from}`]);
   const cluster = await (only_looks ? clusterIfAny(session) : clusterFacts(session));
   const interrupt = { controller: new AbortController() };
   const signal = (): AbortSignal => interrupt.controller.signal;

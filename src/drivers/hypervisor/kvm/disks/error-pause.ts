@@ -13,7 +13,7 @@ const paused_states = [io_error, 'paused', 'postmigrate'];
 
 /**
  * Returns the UUIDs of the disks whose errors have paused the guest. QEMU keeps the failed requests, and
- * marks their devices until the next `cont`.
+ * marks their devices. A mark can outlast the retry, so it counts only while the guest is paused.
  * @param status the guest's run state, if the caller has just queried it
  */
 export async function pausingDisks(
