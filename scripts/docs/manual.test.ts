@@ -46,8 +46,8 @@ test('every link leads to an existing page and heading', () => {
   assert.deepEqual(broken, []);
 });
 
-test('the README links to every page', () => {
-  const linked = linksOf('README.md').map(({ target }) => target);
+test('the index links to every page', () => {
+  const linked = linksOf('docs/README.md').map(({ target }) => target);
   assert.deepEqual(
     pages.filter((page) => page !== 'README.md' && !linked.includes(page)),
     [],

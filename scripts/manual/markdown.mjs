@@ -72,14 +72,12 @@ export function renderMarkdown(source, urlOf) {
 /** @typedef {{ name: string, links: { text: string, url: string }[] }} Group */
 
 /**
- * Reads the table of the README's section "Documentation", whose rows have a group and its links.
- * @type {(readme: string, urlOf: (target: string) => string) => Group[]}
+ * Reads the table of the manual's index, whose rows have a group and its links.
+ * @type {(index: string, urlOf: (target: string) => string) => Group[]}
  */
-export function readNavigation(readme, urlOf) {
-  const [, section = ''] = readme.split(/^## Documentation$/m);
-  const table = new Marked().lexer(section).find(({ type }) => type === 'table');
-  if (!table)
-    throw new Error('README.md has no table under "Documentation", so the manual has no navigation');
+export function readNavigation(index, urlOf) {
+  const table = new Marked().lexer(index).find(({ type }) => type === 'table');
+  if (!table) throw new Error('docs/README.md has no table, so the manual has no navigation');
   return table.rows.map(([name, { tokens }]) => ({
     name: plainText(name),
     links: tokens

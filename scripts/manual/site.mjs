@@ -8,6 +8,7 @@ import { framed } from './frame.mjs';
 import { readNavigation, renderMarkdown } from './markdown.mjs';
 
 const base = '/ui/manual/';
+const index_page = 'docs/README.md';
 
 /**
  * The name below /ui/manual/ of a file of the repository. What is neither a page nor an image is served as
@@ -70,7 +71,7 @@ export function buildManual(root, version, assets, addAsset) {
   );
   const site = {
     version,
-    groups: readNavigation(readFileSync(join(root, 'README.md'), 'utf8'), linkFrom('README.md')),
+    groups: readNavigation(readFileSync(join(root, index_page), 'utf8'), linkFrom(index_page)),
     assets: { ...assets, sections: addAsset('sections.json', JSON.stringify(searched)) },
   };
   for (const [name, page] of pages) files.set(name, framed(site, page, base + name));
