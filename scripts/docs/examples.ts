@@ -9,9 +9,12 @@ const fenced = /^ *```(\w*)\n([\s\S]*?)^ *```/gm;
 export const withoutBlocks = (page: string): string => read(page).replace(fenced, '');
 
 /** The pages whose examples a user is meant to type. */
-export const guides: readonly string[] = globSync(['README.md', 'docs/{guide,runbooks}/*.md'], {
-  cwd: root,
-}).sort();
+export const guides: readonly string[] = globSync(
+  ['README.md', 'docs/{guide,runbooks}/*.md', 'docs/reference/backups.md'],
+  {
+    cwd: root,
+  },
+).sort();
 
 /**
  * The placeholder for a value that is interpolated into a message, and for an argument that a sentence omits.

@@ -39,7 +39,7 @@ export function hypervisorParametersPage(): string {
   return page('Hypervisor parameters', [
     'Set them with `-H` of `skein instance add`, `skein instance modify`, `skein os modify` or `skein cluster modify`. ' +
       '`skein instance list-parameters` prints the same list, and [KVM](kvm.md) and [Xen](../guide/xen.md) explain their effects. ' +
-      'Only those that concern the guest are replicated to a [second site](../guide/second-site.md#standby-instances).',
+      'Only those that concern the guest are replicated to a [second site](sites.md#standby-instances).',
     ...Object.entries(hypervisors).flatMap(([hypervisor, { params }]) => [
       `## ${hypervisor}`,
       table(
