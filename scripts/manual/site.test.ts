@@ -167,7 +167,7 @@ test('the search finds topics, commands, flags, parameters and pasted errors', a
     ['host died', 'runbooks/host-died.html', ''],
     ['quorom lost', 'runbooks/quorum-lost.html', ''],
     ['instance migrate', 'reference/commands.html#skein-instance-migrate', 'skein instance migrate'],
-    ['--no-conflicts-check', 'reference/commands.html#skein-instance-add', '--no-conflicts-check'],
+    ['--no-install', 'reference/commands.html#skein-instance-add', '--no-install'],
     ['machine_version', 'reference/hypervisor-parameters.html', 'machine_version'],
     [
       'the primary IP 198.51.100.77 is not an address of this host',
