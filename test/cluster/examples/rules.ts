@@ -4,7 +4,7 @@ import type { Lab } from '../support.ts';
 
 /** Each pattern is matched against `PAGE: COMMAND`. The first match gives the reason. */
 const exclusions: readonly (readonly [reason: string, pattern: RegExp])[] = [
-  ['the test of the tutorial runs it', /\/tutorial\.md:|: skein (cluster init|join|setup)\b/],
+  ['the test of the tutorial runs it', /\/tutorial\.md:|: skein (cluster init|join|setup|launch)\b/],
   [
     'it needs a cluster of Ganeti',
     /\/(migrating-from-ganeti|ganeti-in-place|move-instance)\.md:|\/var\/lib\/ganeti/,
