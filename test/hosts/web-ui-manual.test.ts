@@ -91,6 +91,17 @@ describe('the manual on a node', { skip: no_browser }, () => {
     await page.close();
   });
 
+  test('the guides show their drawings, which fit a phone', async () => {
+    const page = await newPage({ dark: true, phone: true });
+    for (const name of ['concepts', 'what-happens-when', 'storage', 'second-site', 'private-networks']) {
+      await page.goto(`${origin}/ui/manual/guide/${name}.html`);
+      assert.ok(await page.evaluate('document.querySelector("article img")?.naturalWidth > 0'), name);
+      await page.locator('article img').scrollIntoViewIfNeeded();
+      await checkPage(page, name);
+    }
+    await page.close();
+  });
+
   test('a lost node and a job that fails because of it link to the runbook', async () => {
     await labPowerOff(theLab(), 'n3');
     const link = /Runbook: https:\S+:5080\/ui\/manual\/runbooks\/host-died\.html\n/;
