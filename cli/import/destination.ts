@@ -4,7 +4,7 @@ import type { Job, OpInput } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { failureText } from '../../src/text/terms.ts';
 import { logText, opAdvice, opFailure } from '../output/job-text.ts';
-import { watchJob } from '../output/job-view.ts';
+import { watchOrCancel } from '../output/job-view.ts';
 import { withTemporaryImages } from '../ovf/temporary-images.ts';
 import { exit_status } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
@@ -34,11 +34,7 @@ export async function runOp(session: Session, op: OpInput, dry_run = false): Pro
     // An invalid setting of one guest must not hide the other guests of a list.
     throw error instanceof ApiCallError && error.code === 'invalid' ? new ImportError(error.message) : error;
   });
-  let watched = await watchJob(session, id, !dry_run, true);
-  if (watched.type === 'detached') {
-    await session.callAgain('job.cancel', { job: id });
-    watched = await watchJob(session, id, false, true);
-  }
+  const watched = await watchOrCancel(session, id, !dry_run);
   if (watched.type === 'detached')
     throw new ImportError(`job ${id} is still running`, `skein job watch ${id}`);
   const { status, ops } = watched.job;

@@ -1,18 +1,16 @@
 /** Imports one guest that has passed the survey. After a failure, no instance remains. */
 
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { rolesInUse } from '../../src/config/hypervisors/kvm-firmware.ts';
 import { oneLine, shellWord } from '../../src/text/escape.ts';
-import { largeTempDir } from '../ovf/temporary-images.ts';
 import type { Session } from '../runtime/session.ts';
-import { type CopiedGuest, copyGuest, spaceFor } from './copy/copy-guest.ts';
-import { needQemuImg } from './copy/flatten.ts';
-import { mibText, needSpace, openStaging, type Staging, spareBytes } from './copy/staging.ts';
+import { type CopiedGuest, copyGuest } from './copy/copy-guest.ts';
+import { mibText } from './copy/staging.ts';
 import { createFromFiles, runOp } from './destination.ts';
 import { tpmStateDisk, uefiStateDisk } from './firmware-state.ts';
 import { withSwitches } from './kept-hardware.ts';
 import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest, testCopy } from './plan.ts';
+import { checkStaging, stagingFor } from './prepare-staging.ts';
 import { SourceChanged, SourceGuard } from './source-guard.ts';
 import { checkPlan } from './survey.ts';
 import type { GuestSource, SourceRequest } from './types.ts';
@@ -35,17 +33,6 @@ export interface Imported {
 
 export function warn({ terminal }: Session, id: string, warnings: readonly string[]): void {
   for (const text of warnings) terminal.err(`${oneLine(`WARNING: ${id}: ${text}`)}\n`);
-}
-
-async function checkStaging({ session, host }: ImportRun, plan: GuestPlan, staging: Staging): Promise<void> {
-  const { dir } = staging;
-  await needQemuImg(dir);
-  const { least, most } = await spaceFor(host, plan.guest.content.disks);
-  needSpace(dir, least - staging.usedBytes());
-  if (most - staging.usedBytes() > spareBytes(dir))
-    warn(session, plan.id, [
-      `the copy may need up to ${mibText(most)} in ${dir}, where ${mibText(spareBytes(dir))} can be spared; see --temp-dir`,
-    ]);
 }
 
 function stateFiles(
@@ -120,15 +107,14 @@ export async function importGuest(
 ): Promise<Imported> {
   const { session, host, source, options, interrupt } = run;
   const { terminal } = session;
-  const parent = resolve(terminal.cwd, options.tempDir ?? largeTempDir());
-  using staging = openStaging(parent, JSON.stringify([host.destination, run.path, plan.id]));
-  await checkStaging(run, plan, staging);
+  using staging = stagingFor(run, plan.id, terminal.cwd, options);
   const guard = new SourceGuard(host, source, plan.id, terminal, confirmed);
   const created: string[] = [];
   try {
     if (options.shutdown) {
       // The survey may be hours old, if other guests came first.
       await checkPlan(session, plan, options);
+      await checkStaging(host, plan, staging);
       await guard.shutDown();
     }
     const imported = await transfer(run, plan, guard, staging.dir, created);
@@ -143,7 +129,7 @@ export async function importGuest(
     if (cause instanceof SourceChanged || plan.guest.content.archive) staging.clear();
     if (staging.usedBytes() > 0)
       terminal.err(
-        `The ${mibText(staging.usedBytes())} that were copied are kept for the next attempt. To delete them:\n  rm -r ${shellWord(staging.dir)}\n`,
+        `The copy is kept for the next attempt, and takes ${mibText(staging.usedBytes())}. To delete it:\n  rm -r ${shellWord(staging.dir)}\n`,
       );
     if (guard.undo.length > 0)
       terminal.err(`To put the source back as it was:\n${guard.undo.map((line) => `  ${line}\n`).join('')}`);

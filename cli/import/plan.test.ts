@@ -57,5 +57,5 @@ test('a source is a host, a path on a host, or a local path, and never an option
   ] as const)
     assert.deepEqual(parseSource(text, '/'), { destination, path });
   for (const text of ['', '-oProxyCommand=true', 'missing.vma.zst', 'qemu+ssh://kvm1/system', 'a;b'])
-    assert.throws(() => parseSource(text, '/'), /neither an existing path nor a host/);
+    assert.throws(() => parseSource(text, '/'), /does not exist, and is not the name/);
 });

@@ -28,7 +28,7 @@ export function parseSource(text: string, cwd: string): { destination: string | 
   if (destination !== undefined && (path !== null || !file_name.test(text))) return { destination, path };
   if (text !== '' && existsSync(local.path)) return local;
   throw usageError(
-    `${JSON.stringify(text)} is neither an existing path nor a host`,
+    `${JSON.stringify(text)} does not exist, and is not the name of a host`,
     'USER@HOST, USER@HOST:/PATH, a path, or local',
   );
 }
@@ -48,7 +48,9 @@ async function allowedPaths(
   const paths: string[] = [];
   for (const each of given) {
     const path = host.destination === null && each !== '' ? resolve(cwd, each) : each;
-    const real = path.startsWith('/') ? await host.attempt(['readlink', '-f', path]) : null;
+    const real = path.startsWith('/')
+      ? await host.attempt(['sh', '-c', '[ -e "$1" ] && readlink -f "$1"', 'sh', path])
+      : null;
     if (!real?.startsWith('/'))
       throw usageError(`--allow-path ${each}: expected an absolute path that exists on the source`, '');
     paths.push(real.slice(0, -1));
@@ -80,11 +82,15 @@ async function clusterIfAny(session: Session): Promise<ClusterFacts | null> {
   }
 }
 
-function unusedMappings({ findings }: Survey, options: GuestImportOptions): readonly string[] {
+/** A mistyped name would leave a NIC on the default link, where its guest must not start unnoticed. */
+function checkMappings(session: Session, { findings }: Survey, options: GuestImportOptions): void {
   const used = findings.flatMap(({ plan }) => plan?.guest.machine.nics.flatMap(networkNames) ?? []);
-  return [...networkMap(options).keys()]
+  const unused = [...networkMap(options).keys()]
     .filter((name) => !used.includes(name))
     .map((name) => `no NIC is on "${name}"`);
+  if (unused.length > 0 && options.start && findings.some(({ plan }) => plan?.targets.includes(undefined)))
+    throw usageError(`--network: ${unused.join('; ')}`, `one of: ${[...new Set(used)].join(', ')}`);
+  warn(session, '--network', unused);
 }
 
 function announce(
@@ -152,7 +158,7 @@ export async function runImport(
   const signal = (): AbortSignal => interrupt.controller.signal;
   const stop = (): void => interrupt.controller.abort(new CliError('the import was interrupted', ''));
   using cleanup = new DisposableStack();
-  cleanup.defer(terminal.onInterrupt(stop, 'SIGTERM'));
+  for (const also of ['SIGTERM', 'SIGHUP'] as const) cleanup.defer(terminal.onInterrupt(stop, also));
   try {
     const host =
       destination === null
@@ -162,16 +168,17 @@ export async function runImport(
     const source = await openSource(request);
     const found = await survey(
       session,
+      request,
       source,
       await chooseGuests(source, guests, options),
       cluster,
       options,
     );
     const is_refused = found.fits === false || found.findings.some(({ refusal }) => refusal);
-    if (!is_refused) warn(session, '--network', unusedMappings(found, options));
+    if (!is_refused) checkMappings(session, found, options);
     if (!only_looks)
       return await importAll({ ...request, session, source, cluster: cluster!, options, interrupt }, found);
-    printSurvey(session, found);
+    printSurvey(session, found, options);
     return is_refused && !options.list ? exit_status.failure : exit_status.ok;
   } catch (error) {
     throw asCliError(`from ${from}`, error);

@@ -17,7 +17,7 @@ import {
 const remedy_timeout_ms = 660_000;
 const remedy_poll_ms = 1_000;
 const max_remedies = 8;
-/** A block device does not show that a guest has run in between, so the state is watched during the copy. */
+/** Shared storage may not show that a guest has run in between, so the state is watched during the copy. */
 const watch_ms = 10_000;
 
 /** The copied data may mix two states of the guest. */

@@ -30,7 +30,8 @@ const runner =
 
 const describe_file = [
   '[ -e "$1" ] || exit 0',
-  'if [ -b "$1" ]; then echo device; blockdev --getsize64 "$1" && echo',
+  'if [ -b "$1" ]; then echo device; number=$(printf %d:%d $(stat -L -c "0x%t 0x%T" "$1"))',
+  'blockdev --getsize64 "$1" && echo $(cat "/sys/dev/block/$number/stat")',
   'elif [ -f "$1" ]; then echo file; stat -L -c %s "$1" && stat -L -c "%i %y %z" "$1"',
   'else echo other; fi && readlink -f "$1"',
 ].join('; ');
@@ -127,9 +128,12 @@ class Host implements SourceHost {
     if (!path.startsWith('/')) throw new ImportError(`${JSON.stringify(path)} is not an absolute path`);
     const answer = await this.run(['sh', '-c', describe_file, 'sh', path]);
     if (answer === '') return null;
-    const [, kind, size, stamp, real] = /^(file|device)\n(\d+)\n(.*)\n(\/.*)\n$/.exec(answer) ?? [];
+    const [, kind, size, stamp = '', real] = /^(file|device)\n(\d+)\n(.*)\n(\/.*)\n$/.exec(answer) ?? [];
     if (real === undefined) throw new ImportError(`${path} is neither a regular file nor a block device`);
-    return { path: real, size_bytes: Number(size), stamp: kind === 'file' ? stamp! : null };
+    const found = { path: real, size_bytes: Number(size) };
+    if (kind === 'file') return { ...found, stamp };
+    const { 6: written, 13: discarded } = stamp.split(' ');
+    return { ...found, stamp: null, writes: `${written} ${discarded}` };
   }
 
   async head({ path }: SourceFile, length: number): Promise<Buffer> {

@@ -7,8 +7,9 @@ import type { Session } from '../runtime/session.ts';
 import { mibText } from './copy/staging.ts';
 import { checkFit, runOp, warningsIn } from './destination.ts';
 import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest, testCopy } from './plan.ts';
+import { checkStaging, stagingFor } from './prepare-staging.ts';
 import { refuseObstacles } from './source-guard.ts';
-import { type GuestSource, type GuestState, ImportError } from './types.ts';
+import { type GuestSource, type GuestState, ImportError, type SourceRequest } from './types.ts';
 
 export interface Finding {
   readonly id: string;
@@ -58,6 +59,7 @@ function refuseClash({ op }: GuestPlan, earlier: readonly Finding[]): void {
 /** @param cluster Null if there is none, so that only the source is examined. */
 export async function survey(
   session: Session,
+  request: SourceRequest,
   source: GuestSource,
   ids: readonly string[],
   cluster: ClusterFacts | null,
@@ -71,12 +73,13 @@ export async function survey(
       finding.plan = plan;
       finding.state = await source.state(id);
       refuseClash(plan, findings);
-      if (cluster)
-        finding.plan = {
-          ...plan,
-          warnings: [...plan.warnings, ...(await checkPlan(session, plan, options))],
-        };
-      if (!options.list) refuseObstacles(finding.state, options.shutdown);
+      const warnings = [...plan.warnings, ...(cluster ? await checkPlan(session, plan, options) : [])];
+      if (!options.list) {
+        refuseObstacles(finding.state, options.shutdown);
+        using staging = stagingFor(request, id, session.terminal.cwd, options);
+        warnings.push(...(await checkStaging(request.host, plan, staging)));
+      }
+      finding.plan = { ...plan, warnings };
     } catch (error) {
       if (!(error instanceof ImportError)) throw error;
       finding.refusal = error;
@@ -96,10 +99,11 @@ export async function survey(
 }
 
 function planLines({ id, guest: { machine }, op, targets, warnings }: GuestPlan): readonly string[] {
-  const { vcpus, memory_mib, firmware, disks, nics } = machine;
+  const { firmware, disks, nics } = machine;
+  const { vcpus, memory, maxmem: memory_mib = memory } = op.beparams;
   const joined = (...parts: readonly unknown[]): string => parts.filter(Boolean).join(', ');
   return [
-    `${id}: ${joined(`instance ${op.instance_name}`, counted(vcpus, 'vCPU'), `${memory_mib} MiB of memory`, firmware === 'efi' ? 'UEFI' : 'BIOS')}`,
+    `${id}: ${joined(`instance ${op.instance_name}`, counted(Number(vcpus), 'vCPU'), `${memory_mib} MiB of memory`, firmware === 'efi' ? 'UEFI' : 'BIOS')}`,
     ...disks.map(({ size_bytes, bus }, at) => `  disk ${at}: ${joined(mibText(size_bytes ?? 0), bus)}`),
     ...nics.map(
       ({ model, mac, network, vlan }, at) =>
@@ -109,7 +113,7 @@ function planLines({ id, guest: { machine }, op, targets, warnings }: GuestPlan)
   ];
 }
 
-function findingLines({ id, plan, state, refusal }: Finding): readonly string[] {
+function findingLines({ id, plan, state, refusal }: Finding, options: GuestImportOptions): readonly string[] {
   const lines = plan ? planLines(plan) : [`${id}:`];
   if (refusal)
     return [
@@ -122,11 +126,17 @@ function findingLines({ id, plan, state, refusal }: Finding): readonly string[] 
     ...state!.obstacles.map(
       ({ reason, remedy }) => `  ${remedy ? 'Needs --shutdown' : 'Not ready'}: ${reason}`,
     ),
-    ...(state!.unknown === null ? [] : [`  Needs your confirmation: ${state!.unknown}`]),
+    ...(state!.unknown === null || options.confirmStopped
+      ? []
+      : [`  Needs your confirmation: ${state!.unknown}`]),
   ];
 }
 
-export function printSurvey(session: Session, { findings, fits, notes }: Survey): void {
+export function printSurvey(
+  session: Session,
+  { findings, fits, notes }: Survey,
+  options: GuestImportOptions,
+): void {
   if (session.globals.json) {
     const guests = findings.map(({ id, plan, state, refusal }) => ({
       id,
@@ -148,7 +158,7 @@ export function printSurvey(session: Session, { findings, fits, notes }: Survey)
       ? ''
       : `, ${fits ? 'and the cluster has' : 'but the cluster lacks'} the capacity to run ${count === 1 ? 'it' : 'them all'}`;
   const lines = [
-    ...findings.flatMap((finding) => [...findingLines(finding), '']),
+    ...findings.flatMap((finding) => [...findingLines(finding, options), '']),
     `${count} of ${counted(findings.length, 'guest')} can be imported${room}.`,
     ...notes.map((text) => `WARNING: ${text}`),
   ];

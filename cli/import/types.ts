@@ -21,6 +21,8 @@ export interface SourceFile {
   readonly size_bytes: number;
   /** Changes whenever the file does. It is null for a block device, which does not record its changes. */
   readonly stamp: string | null;
+  /** For a block device, the kernel's counts of written and discarded sectors. A reboot resets them. */
+  readonly writes?: string;
 }
 
 /** The machine that has the guests: this one, or one that is reached by SSH. */

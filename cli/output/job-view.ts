@@ -151,6 +151,14 @@ export async function watchJob(
   }
 }
 
+/** Like {@link watchJob}, but the first Ctrl-C cancels the job, and its rollback is waited for. */
+export async function watchOrCancel(session: Session, id: number, show_log: boolean): Promise<Watched> {
+  const watched = await watchJob(session, id, show_log, true);
+  if (watched.type === 'ended') return watched;
+  await session.callAgain('job.cancel', { job: id });
+  return watchJob(session, id, false, true);
+}
+
 /**
  * Follows a job until it ends or the caller sets `state.detached`. It reconnects a limited number of times if
  * the connection breaks.

@@ -30,6 +30,7 @@ export async function withTemporaryImages(
   // of copies.
   const how = {
     quiet: true,
+    is_temporary: true,
     ...(project !== undefined && { project }),
     ...(!session.remote && { copies: '1' }),
   };

@@ -8,7 +8,7 @@ import { user_data_params } from '../../src/config/instances/os-parameters.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import type { JobLines } from '../ganeti/job-lines.ts';
 import { jobsWithOwnTemplates } from '../options/own-templates.ts';
-import { reportEnd, watchJob } from '../output/job-view.ts';
+import { reportEnd, watchJob, watchOrCancel } from '../output/job-view.ts';
 import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import { localUserReason } from './local-user.ts';
 import type { Session } from './session.ts';
@@ -24,6 +24,8 @@ export interface SubmitOptions {
    * another job.
    */
   readonly quiet?: boolean;
+  /** With `quiet`: Ctrl-C cancels the job, because nobody would use or remove its result. */
+  readonly is_temporary?: boolean;
   /**
    * Whether to print `JobID: 17` on standard error with `--submit`. Ganeti does that, and scripts search for
    * it.
@@ -147,7 +149,7 @@ export async function submitJobs(
     if (options.sayJobId) for (const id of ids) terminal.err(`JobID: ${id}\n`);
     return exit_status.ok;
   }
-  if (options.quiet) return waitQuietly(session, ids);
+  if (options.quiet) return waitQuietly(session, ids, options);
   const status = await (options.dryRun
     ? waitForJobs(session, ids, {}, {})
     : waitForJobs(session, ids, following, lines));
@@ -155,9 +157,15 @@ export async function submitJobs(
   return status;
 }
 
-async function waitQuietly(session: Session, ids: readonly number[]): Promise<ExitStatus> {
+async function waitQuietly(
+  session: Session,
+  ids: readonly number[],
+  { is_temporary }: SubmitOptions,
+): Promise<ExitStatus> {
   for (const id of ids) {
-    const watched = await watchJob(session, id, false, true);
+    const watched = await (is_temporary
+      ? watchOrCancel(session, id, false)
+      : watchJob(session, id, false, true));
     if (watched.type === 'detached') return exit_status.failure;
     if (watched.job.status !== 'success') return reportEnd(session, watched.job, true);
   }

@@ -32,7 +32,7 @@ export interface Terminal {
    * Calls `handler` on Ctrl-C, and on the signal `also`, instead of ending the process. Returns a function
    * that removes the handler.
    */
-  onInterrupt(handler: () => void, also?: 'SIGTERM'): () => void;
+  onInterrupt(handler: () => void, also?: 'SIGTERM' | 'SIGHUP'): () => void;
 }
 
 /**

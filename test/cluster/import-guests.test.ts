@@ -1,9 +1,12 @@
 /** Tests what all imports from other hypervisors share, with a VMware guest at a mounted path. */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { installed } from './installation.ts';
 import { cli, cliOk, rows, waitUntil, withLab } from './support.ts';
 
 function writeGuest(dir: string, name: string, last_octet: string, memory_mib = 128): Buffer {
@@ -66,13 +69,41 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   assert.match((await run('web xxl --confirm-stopped --start')).stderr, /cannot import xxl/);
   assert.deepEqual(await instances(), []);
 
+  assert.match((await run('web --dry-run --allow-path absent')).stderr, /--allow-path absent/);
+  assert.match((await run('web --start --network VMNetwork=br0')).stderr, /no NIC is on.*VM Network/s);
+
+  const unpause = async () =>
+    cliOk(lab, 'n1', ['filter', 'delete', String((await rows(lab, 'n1', 'filter'))[0]!['uuid'])]);
+  const adding = '[["opcode", ["=", "OP_ID", "OP_IMAGE_ADD"]]]';
+  await cliOk(lab, 'n1', ['filter', 'add', '--predicates', adding, '--action', 'PAUSE']);
+  const args = [
+    'import',
+    'vmware',
+    store,
+    'web',
+    '--temp-dir',
+    temp,
+    '--confirm-stopped',
+    '-n',
+    'n2',
+    '-t',
+    'file',
+  ];
+  const child = spawn(installed('skein'), ['--socket', lab.node('n1').socket, ...args], { stdio: 'ignore' });
+  const lastJob = async () => (await cli(lab, 'n1', ['job', 'list'])).stdout.trim().split('\n').at(-1)!;
+  await waitUntil(async () => (await lastJob()).includes('IMAGE_ADD'), 'the job for the image');
+  child.kill('SIGINT');
+  await once(child, 'exit');
+  assert.match(await lastJob(), /canceled +IMAGE_ADD/);
+  await unpause();
+
   // The filter pauses the creation after the copy, but not its dry runs.
   const paused = '[["opcode", ["&", ["=", "OP_ID", "OP_INSTANCE_CREATE"], ["!", ["?", "dry_run"]]]]]';
   await cliOk(lab, 'n1', ['filter', 'add', '--predicates', paused, '--action', 'PAUSE']);
   const changing = run('web --confirm-stopped -n n2 -t file');
   await waitUntil(async () => (await rows(lab, 'n1', 'image')).length > 0, 'the disk is in the catalog');
   fs.writeFileSync(join(store, 'web', 'a disk-flat.vmdk'), web.fill(7, 0, 512));
-  await cliOk(lab, 'n1', ['filter', 'delete', String((await rows(lab, 'n1', 'filter'))[0]!['uuid'])]);
+  await unpause();
   assert.match((await changing).stderr, /changed on the source during the import/);
   assert.deepEqual([await instances(), await rows(lab, 'n1', 'image'), fs.readdirSync(temp)], [[], [], []]);
 
@@ -88,5 +119,4 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   assert.deepEqual(macs, [['00:50:56:00:00:02'], ['00:50:56:00:00:01'], []]);
   assert.deepEqual([await rows(lab, 'n1', 'image'), fs.readdirSync(temp)], [[], []]);
   assert.match((await run('web --confirm-stopped')).stderr, /already exists/);
-  t.diagnostic(listed.stdout + direct.stderr + sent.stderr);
 });

@@ -100,6 +100,10 @@ describe('libvirt as the source of an import', { skip: why_no_libvirt }, () => {
     await assert.rejects(read('over'), /outside the guest's own storage/);
     await define('block', `<disk type='block'><source dev='${device}'/><target dev='vda'/></disk>`);
     assert.equal((await read('block')).machine.disks[0]!.size_bytes, 3 << 20);
+    const { content } = await read('block');
+    assert.deepEqual((await read('block')).content, content);
+    await kvm().sh(`echo changed | dd of=${device} conv=fsync status=none`);
+    assert.notDeepEqual((await read('block')).content, content);
   });
 
   test('it refuses a disk that a shutdown would detach', async () => {

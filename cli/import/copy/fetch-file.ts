@@ -74,9 +74,9 @@ async function unchangedMib(
   events: FetchEvents,
 ): Promise<number> {
   const before = readRecord<Progress>(`${path}.json`);
-  if (before === null || !isDeepStrictEqual(before.file, file)) return 0;
+  if (before === null) return 0;
   if (statSync(path, { throwIfNoEntry: false })?.size !== file.size_bytes) return 0;
-  if (file.stamp !== null) return before.done_mib;
+  if (file.stamp !== null) return isDeepStrictEqual(before.file, file) ? before.done_mib : 0;
   for (const range of segments([[0, before.done_mib]], 0)) {
     events.advance(range[0] * bytes_per_mib);
     const [there, here] = await Promise.all([

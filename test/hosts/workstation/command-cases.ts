@@ -160,8 +160,8 @@ export const member_work = `
   image list`;
 
 const changes = `
-  import proxmox ghost.vma !! neither an existing path nor a host
-  import vmware ghost.vmx !! neither an existing path nor a host
+  import proxmox ghost.vma !! does not exist, and is not the name
+  import vmware ghost.vmx !! does not exist, and is not the name
   import libvirt app.xml --list
   ~ import libvirt app.xml --confirm-stopped --temp-dir . -t sharedfile -n n2
   instance remove -f app

@@ -1,0 +1,43 @@
+/** Finds a guest's staging directory, and checks that the copy can succeed there. */
+
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { largeTempDir } from '../ovf/temporary-images.ts';
+import { usageError } from '../runtime/exit-status.ts';
+import { spaceFor } from './copy/copy-guest.ts';
+import { needQemuImg } from './copy/flatten.ts';
+import { mibText, needSpace, openStaging, type Staging, spareBytes } from './copy/staging.ts';
+import type { GuestImportOptions, GuestPlan } from './plan.ts';
+import type { SourceHost, SourceRequest } from './types.ts';
+
+export function stagingFor(
+  { host, path }: SourceRequest,
+  id: string,
+  cwd: string,
+  options: GuestImportOptions,
+): Staging {
+  const parent = resolve(cwd, options.tempDir ?? largeTempDir());
+  if (!statSync(parent, { throwIfNoEntry: false })?.isDirectory())
+    throw usageError(`--temp-dir: ${parent} is not a directory`, 'create it first');
+  return openStaging(parent, JSON.stringify([host.destination, path, id]));
+}
+
+/**
+ * Returns a warning if the space depends on how full the disks turn out to be.
+ * @throws ImportError if it cannot be enough
+ */
+export async function checkStaging(
+  host: SourceHost,
+  { guest }: GuestPlan,
+  staging: Staging,
+): Promise<readonly string[]> {
+  const { dir } = staging;
+  await needQemuImg(dir);
+  const { least, most } = await spaceFor(host, guest.content.disks);
+  needSpace(dir, least - staging.usedBytes());
+  const spare = spareBytes(dir);
+  if (most - staging.usedBytes() <= spare) return [];
+  return [
+    `the copy may need up to ${mibText(most)} in ${dir}, where ${mibText(spare)} can be spared; see --temp-dir`,
+  ];
+}
