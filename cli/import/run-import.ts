@@ -77,7 +77,8 @@ async function clusterIfAny(session: Session): Promise<ClusterFacts | null> {
     return await clusterFacts(session);
   } catch (error) {
     const is_absent = error instanceof ApiCallError && ['unavailable', 'no-cluster'].includes(error.code);
-    if (is_absent && session.remote === null) return null;
+    const is_named = session.remote !== null || (session.globals.socket ?? session.globals.on) !== undefined;
+    if (is_absent && !is_named) return null;
     throw error;
   }
 }
