@@ -29,10 +29,18 @@ export interface Imported {
   readonly instance_name: string;
   readonly node: string;
   readonly test_instance: string | null;
+  /** The commands that put the source back as it was. */
+  readonly undo: readonly string[];
 }
 
 export function warn({ terminal }: Session, id: string, warnings: readonly string[]): void {
   for (const text of warnings) terminal.err(`${oneLine(`WARNING: ${id}: ${text}`)}\n`);
+}
+
+export function printUndo({ terminal }: Session, undo: readonly string[]): void {
+  if (undo.length === 0) return;
+  const lines = undo.map((line) => `  ${line}\n`).join('');
+  terminal.err(`To put the source back as it was, unless the guest runs in this cluster:\n${lines}`);
 }
 
 function stateFiles(
@@ -64,7 +72,7 @@ async function transfer(
   guard: SourceGuard,
   dir: string,
   created: string[],
-): Promise<Imported> {
+): Promise<Omit<Imported, 'undo'>> {
   const { session, host, cluster, options } = run;
   const { controller } = run.interrupt;
   const { signal } = controller;
@@ -114,13 +122,13 @@ export async function importGuest(
     if (options.shutdown) {
       // The survey may be hours old, if other guests came first.
       await checkPlan(session, plan, options);
-      await checkStaging(host, plan, staging);
+      await checkStaging(host, plan, staging, (await source.state(plan.id)).obstacles.length > 0);
       await guard.shutDown();
     }
     const imported = await transfer(run, plan, guard, staging.dir, created);
     await guard.release();
     staging.clear();
-    return imported;
+    return { ...imported, undo: guard.undo };
   } catch (error) {
     const cause = interrupt.controller.signal.reason ?? error;
     interrupt.controller = new AbortController();
@@ -131,8 +139,7 @@ export async function importGuest(
       terminal.err(
         `The copy is kept for the next attempt, and takes ${mibText(staging.usedBytes())}. To delete it:\n  rm -r ${shellWord(staging.dir)}\n`,
       );
-    if (guard.undo.length > 0)
-      terminal.err(`To put the source back as it was:\n${guard.undo.map((line) => `  ${line}\n`).join('')}`);
+    printUndo(session, guard.undo);
     throw cause;
   }
 }

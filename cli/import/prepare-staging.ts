@@ -8,7 +8,7 @@ import { spaceFor } from './copy/copy-guest.ts';
 import { needQemuImg } from './copy/flatten.ts';
 import { mibText, needSpace, openStaging, type Staging, spareBytes } from './copy/staging.ts';
 import type { GuestImportOptions, GuestPlan } from './plan.ts';
-import type { SourceHost, SourceRequest } from './types.ts';
+import { ImportError, type SourceHost, type SourceRequest } from './types.ts';
 
 export function stagingFor(
   { host, path }: SourceRequest,
@@ -24,12 +24,14 @@ export function stagingFor(
 
 /**
  * Returns a warning if the space depends on how full the disks turn out to be.
- * @throws ImportError if it cannot be enough
+ * @param shuts_down Whether the import will stop the guest, which it does only if the space is certain.
+ * @throws ImportError if there is not enough
  */
 export async function checkStaging(
   host: SourceHost,
   { guest }: GuestPlan,
   staging: Staging,
+  shuts_down: boolean,
 ): Promise<readonly string[]> {
   const { dir } = staging;
   await needQemuImg(dir);
@@ -37,7 +39,10 @@ export async function checkStaging(
   needSpace(dir, least - staging.usedBytes());
   const spare = spareBytes(dir);
   if (most - staging.usedBytes() <= spare) return [];
-  return [
-    `the copy may need up to ${mibText(most)} in ${dir}, where ${mibText(spare)} can be spared; see --temp-dir`,
-  ];
+  const doubt = `the copy may need up to ${mibText(most)} in ${dir}, where ${mibText(spare)} can be spared`;
+  if (!shuts_down) return [`${doubt}; see --temp-dir`];
+  throw new ImportError(
+    doubt,
+    'a larger --temp-dir, or stop the guest yourself if its disks are mostly empty',
+  );
 }

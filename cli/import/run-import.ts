@@ -7,9 +7,8 @@ import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { confirm } from '../runtime/confirm.ts';
 import { CliError, type ExitStatus, errorText, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
-import { submitJobs } from '../runtime/submit.ts';
-import { clusterFacts } from './destination.ts';
-import { type Imported, type ImportRun, importGuest, warn } from './import-guest.ts';
+import { clusterFacts, runOp } from './destination.ts';
+import { type Imported, type ImportRun, importGuest, printUndo, warn } from './import-guest.ts';
 import { type ClusterFacts, type GuestImportOptions, networkMap, networkNames } from './plan.ts';
 import { localHost, sshHost } from './source-host.ts';
 import { printSurvey, type Survey, survey } from './survey.ts';
@@ -108,6 +107,20 @@ function announce(
     terminal.err(`To start it, while the original stays off:\n  skein instance start ${instance_name}\n`);
 }
 
+/** The instance is complete, so it stays even if it does not start. */
+async function start(session: Session, { instance_name, undo }: Imported): Promise<void> {
+  try {
+    await runOp(session, { OP_ID: 'OP_INSTANCE_STARTUP', instance_name });
+    session.terminal.err(`Started ${instance_name}\n`);
+  } catch (error) {
+    printUndo(session, undo);
+    throw new CliError(
+      `cannot start ${instance_name}: ${(error as Error).message}`,
+      `skein instance why ${instance_name}`,
+    );
+  }
+}
+
 async function importAll(run: ImportRun, { findings, fits, notes }: Survey): Promise<ExitStatus> {
   const { session, options } = run;
   const refused = findings.filter(({ refusal }) => refusal !== undefined);
@@ -129,10 +142,7 @@ async function importAll(run: ImportRun, { findings, fits, notes }: Survey): Pro
       );
       done.push(imported);
       announce(session, imported, options.start);
-      if (!options.start) continue;
-      const start = { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: imported.instance_name };
-      const status = await submitJobs(session, [[start]], { quiet: session.globals.json === true });
-      if (status !== exit_status.ok) return status;
+      if (options.start) await start(session, imported);
     }
     return exit_status.ok;
   } finally {

@@ -72,12 +72,16 @@ export async function survey(
       const plan = planGuest(id, await source.describe(id), cluster ?? any_cluster, options);
       finding.plan = plan;
       finding.state = await source.state(id);
+      if (plan.guest.content.archive && (options.start || options.shutdown))
+        finding.state = { obstacles: [], unknown: 'a backup gives no access to the original guest' };
       refuseClash(plan, findings);
       const warnings = [...plan.warnings, ...(cluster ? await checkPlan(session, plan, options) : [])];
       if (!options.list) {
         refuseObstacles(finding.state, options.shutdown);
         using staging = stagingFor(request, id, session.terminal.cwd, options);
-        warnings.push(...(await checkStaging(request.host, plan, staging)));
+        warnings.push(
+          ...(await checkStaging(request.host, plan, staging, finding.state.obstacles.length > 0)),
+        );
       }
       finding.plan = { ...plan, warnings };
     } catch (error) {

@@ -45,7 +45,12 @@ export async function withTemporaryImages(
       images.map((image) => Number(added.find(({ name }) => name === image)?.disk_size ?? 0)),
     );
   } finally {
-    const ops = (await catalog()).map(({ name }) => ({ OP_ID: 'OP_IMAGE_REMOVE', image_name: name }));
-    if (ops.length > 0) await submitJobs(session, [ops], { quiet: true });
+    try {
+      const ops = (await catalog()).map(({ name }) => ({ OP_ID: 'OP_IMAGE_REMOVE', image_name: name }));
+      if (ops.length > 0) await submitJobs(session, [ops], { quiet: true });
+    } catch (error) {
+      // This failure must not hide whether the instance was created.
+      session.terminal.err(`WARNING: remove the images ${prefix}-* later: ${(error as Error).message}\n`);
+    }
   }
 }

@@ -50,7 +50,8 @@ export async function spaceFor(
     for (const file of layers.flatMap(filesOf)) {
       const ranges = await dataRanges(host, file);
       const bytes = ranges?.reduce((sum, [from, to]) => sum + (to - from) * bytes_per_mib, 0);
-      least += bytes ?? 0;
+      // A file without holes may be full of zeros, or on a mount that does not report its holes.
+      if (bytes !== undefined && bytes < file.size_bytes) least += bytes;
       most += bytes ?? file.size_bytes;
     }
     if (layers.length > 1 || layers[0]?.format !== 'qcow2')

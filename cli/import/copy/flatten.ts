@@ -101,7 +101,7 @@ export async function flatten(
     if (!sound_statuses.includes(code))
       throw new ImportError(
         `${filesOf(layer)[0]!.path} is damaged: ${stderr.split('\n', 1)[0]}`,
-        'check and repair the image on the source',
+        'repair the image on the source, as with qemu-img check -r all',
       );
   }
   const top = copyName(0, 0);

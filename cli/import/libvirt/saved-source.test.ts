@@ -41,6 +41,7 @@ test('a moved chain is found by its base names, and a doubtful one is refused', 
   await assert.rejects(read(diskXml(top) + diskXml(`${dir}/top.qcow2`, 'vdb')), /could be either/);
   await assert.rejects(read(diskXml(top) + diskXml(top, 'vdb')), /are the same file/);
   sh('cp base.raw ../other');
+  await assert.rejects(read(diskXml(`${dir}/other/base.raw`)), /could be either/);
   await assert.rejects(read(diskXml(top), bios, [`${dir}/other`]), /could be either/);
 });
 

@@ -18,7 +18,7 @@ import { isBelow, isDevice, isSystemPath } from './own-paths.ts';
 const movedName = (path: string): string =>
   /[^/]{36}\/tpm2\/tpm2-00\.permall$/.exec(path)?.[0] ?? posix.basename(path);
 
-/** Returns a host that looks in `roots` for each file that is missing or foreign at its recorded path. */
+/** Returns a host that looks in `roots` for each file that is missing at its recorded path. */
 function withMovedFiles(
   host: SourceHost,
   roots: readonly string[],
@@ -34,8 +34,10 @@ function withMovedFiles(
       const each = await host.file(posix.join(root, name));
       if (each !== null) found.set(each.path, each);
     }
-    const [moved, second] = found.values();
-    if (moved === undefined) return recorded;
+    if (found.size === 0) return recorded;
+    // If the file is still at its recorded path, the one with the same name may be an old copy.
+    if (recorded !== null) found.set(recorded.path, recorded);
+    const [moved, second] = [...found.values()] as [SourceFile, SourceFile?];
     const hint = 'write the present paths into the XML';
     if (second) throw new ImportError(`${path} could be either ${moved.path} or ${second.path}`, hint);
     const origin = origins.get(moved.path) ?? path;

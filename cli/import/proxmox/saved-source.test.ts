@@ -35,6 +35,7 @@ test('a volume is never guessed, nor taken from a neighbour', async (t) => {
   scratch.image('saved/c.qcow2', 'vm-102-disk-0.raw');
   for (const [text, cause] of [
     ['ide0: x:101/a.raw\nide1: y:101/a.raw', /ide0 and ide1 lead to the same volume/],
+    ['ide0: x:101/a.raw\nunused0: y:101/a.raw', /unused0 has the same name/],
     ['ide0: x:101/b.raw', /both .* could be its volume/],
     ['ide0: x:101/c.qcow2', /outside the guest's own storage/],
     ['ide0: x:101/d.raw', /d.raw is in none of/],

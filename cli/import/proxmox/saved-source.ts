@@ -38,6 +38,19 @@ async function locate(request: SourceRequest, dir: string, vmid: string, drive: 
   );
 }
 
+/** A file does not show from which storage it came. */
+function refuseNamesake({ settings }: GuestConfig, drive: Drive): void {
+  const nameOf = (volume = ''): string | undefined => volume.split(/[:/]/).at(-1);
+  const key = numberedKeys(settings, 'unused').find(
+    (each) => nameOf(settings.get(each)) === nameOf(drive.file),
+  );
+  if (key !== undefined)
+    throw new ImportError(
+      `the old volume ${key} has the same name, so it could be mistaken for this one`,
+      `make sure that you have the file of ${drive.file}, and remove ${key} from the saved configuration`,
+    );
+}
+
 /** @param path The resolved path of the configuration. */
 export function openSaved(request: SourceRequest, path: string, vmid: string): GuestSource {
   const read = async (): Promise<GuestConfig> => parseGuestConfig(await request.host.text(path));
@@ -54,7 +67,10 @@ export function openSaved(request: SourceRequest, path: string, vmid: string): G
       );
       return guestOf(
         translate(config, vmid),
-        (drive) => locate(request, posix.dirname(path), vmid, drive),
+        async (drive) => {
+          refuseNamesake(config, drive);
+          return await locate(request, posix.dirname(path), vmid, drive);
+        },
         is_filtered ? [`${lost_firewall}, if it has any`] : [],
       );
     },

@@ -104,6 +104,24 @@ async function unusedImages(
   return unused;
 }
 
+/** A disk that has moved to another datastore may have left an old copy in the guest's directory. */
+async function locateDisk(
+  host: SourceHost,
+  guest: GuestFiles,
+  disk: VmxDisk,
+  allowed: readonly string[],
+): Promise<string> {
+  const name = posixName(localName(guest, disk.file_name));
+  const path = await locate(host, guest.path, name, allowed);
+  const is_elsewhere = name.startsWith('/') && guest.vmx.keys(/^sched\.swap\.derivedname$/i).length > 0;
+  if (is_elsewhere && path !== name && posix.dirname(path) === posix.dirname(guest.path))
+    throw new ImportError(
+      `its disk ${quoted(disk.file_name)} is outside the guest's directory, so ${path} may be an old copy`,
+      '--allow-path with only the datastore of that disk',
+    );
+  return path;
+}
+
 export async function readDisks(
   { host, allowed }: SourceRequest,
   guest: GuestFiles,
@@ -115,7 +133,7 @@ export async function readDisks(
   const users = new Map<string, string>();
   for (const disk of disks) {
     refuseFrozen(vmsd, guest.vmx, disk);
-    const path = await locate(host, guest.path, localName(guest, disk.file_name), allowed);
+    const path = await locateDisk(host, guest, disk, allowed);
     const chain = await vmdkImages(host, path, isOwn, allowed);
     for (const { file } of chain) {
       if (users.has(file.path))

@@ -66,7 +66,12 @@ test("an absolute path into the guest's own directory is found, and a neighbour'
   const root = directoryWith(t, {
     ...guest('web', { 'ide0:0.fileName': `${home}/web.vmdk`, 'sched.swap.derivedName': `${home}/w.vswp` }),
     ...guest('other', { 'ide0:0.fileName': '../web/web.vmdk' }),
+    ...guest('old', {
+      'ide0:0.fileName': '/vmfs/volumes/2-b/old/web.vmdk',
+      'sched.swap.derivedName': `${home}/w.vswp`,
+    }),
   });
+  await assert.rejects(dataFiles(`${root}/old/web.vmx`, root), /may be an old copy/);
   assert.deepEqual(await dataFiles(`${root}/web/web.vmx`), [`${root}/web/web-flat.vmdk`]);
   await assert.rejects(dataFiles(`${root}/other/web.vmx`), /outside/);
 });
