@@ -19,6 +19,7 @@ const situations: Situations = {
       `backup target add backups ${lab.dir}/backups --node n1`,
       'backup schedule add nightly --target backups --at 02:30 --all',
     ),
+  'disk-parameters.md': (lab) => prepare(lab, addInstance('db1', '-t mirror')),
   'security-groups.md': (lab) => prepare(lab, addInstance('db1', '-t sharedfile')),
   async 'projects.md'(lab) {
     await prepare(lab, require_login, ...addNetwork('blog-net'), 'project add blog --networks blog-net');
