@@ -122,7 +122,8 @@ function checkRequest({ method, params }: FakeAgent['requests'][number]): void {
  * These commands are not run, because their actions would affect this machine or another one, and not only
  * the fake agent.
  */
-const acts_without_agent = /^(skein (lab|sim|remote|inventory|host)|gnt-cluster init)\b/;
+const acts_without_agent =
+  /^(skein (lab|sim|remote|inventory|host|import (proxmox|libvirt|vmware))|gnt-cluster init)\b/;
 
 async function checkValues(words: Words, command: Command, agent: FakeAgent): Promise<void> {
   const { socket, remote, on } = command.optsWithGlobals();
