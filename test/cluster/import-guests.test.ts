@@ -112,7 +112,7 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   assert.doesNotMatch(direct.stderr, /Sending/);
   assert(diskOf(join(lab.dir, 'n1'), 'web').equals(web));
   const sent = await run('db --confirm-stopped -n n2 -t sharedfile --pool bulk --start');
-  assert.match(sent.stderr, /Sending.*Imported db as db on n2/s);
+  assert.match(sent.stderr, /Sending.*Imported db as db on n2.*Started db/s);
   assert(diskOf(pool, 'db').equals(db));
   assert.deepEqual(await instances(), ['db running', 'web ADMIN_down', 'web-test running']);
   const macs = (await rows(lab, 'n1', 'instance')).map((row) => row['nic.macs']);

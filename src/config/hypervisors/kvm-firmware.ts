@@ -9,7 +9,7 @@ import type { Conflict } from './traits.ts';
 export type { DiskRole };
 
 const loaders = textRule(
-  'paths, separated by colons',
+  'files in the guest, separated by colons',
   'up to 8 paths such as /EFI/debian/shimx64.efi, separated by colons',
   (value) => /^(\/[\w./+-]{1,120}(:\/[\w./+-]{1,120}){0,7})?$/.test(value),
 );
