@@ -106,6 +106,15 @@ export async function receive(
   if (at < end) throw new ImportError(`${what} cannot be read beyond byte ${at}`);
 }
 
+/** Without this, the garbage collector would take more CPU time than the copy. */
+async function* freedAfterUse(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+  for await (const chunk of chunks) {
+    yield chunk;
+    if (chunk.buffer instanceof ArrayBuffer && chunk.length === chunk.buffer.byteLength)
+      chunk.buffer.transfer(0);
+  }
+}
+
 export async function fetchFile(
   host: SourceHost,
   file: SourceFile,
@@ -131,7 +140,7 @@ export async function fetchFile(
             host.stream(readThrough(' | zstd -1', file, range)),
             createZstdDecompress({ chunkSize: 1 << 20 }),
           )
-        : host.stream(readThrough('', file, range));
+        : freedAfterUse(host.stream(readThrough('', file, range)));
     const [start, end, written_before] = [byteAt(range[0]), byteAt(range[1]), target.written_bytes];
     await receive(chunks, target, [start, end], file.path, events.advance);
     was_empty = target.written_bytes - written_before < (end - start) / 2;
