@@ -46,7 +46,7 @@ import type { CpuModels } from './host/cpu-support.ts';
 import type { QemuChoice } from './host/qemu-choice.ts';
 import { forgetKey } from './migration/migration.ts';
 import type { createPoolUsers } from './pool-users.ts';
-import { lacksNativeAio } from './profile/disk-access.ts';
+import { directIoVariables, lacksNativeAio } from './profile/disk-access.ts';
 import type { HardwareChoice } from './profile/hardware-choice.ts';
 import type { QmpClient } from './qmp.ts';
 import { sendTarget } from './resources/balloon.ts';
@@ -216,6 +216,7 @@ export class GuestStarter {
         LC_ALL: 'C',
         ...(user && { TMPDIR: helper_scratch }),
         ...cdromVariables(guest),
+        ...directIoVariables(guest),
       },
       cwd: isConfined(guest.hvparams) || isSandboxed(guest.hvparams) ? files.jail : '/',
       log_file: files.qemu_log,

@@ -58,3 +58,10 @@ export function withAccessIn({ hvparams, disks }: GuestSpec, disk: GuestDisk): P
 /** Whether QEMU did not start for want of Linux AIO, as when the host has reached `fs.aio-max-nr`. */
 export const lacksNativeAio = (error: unknown): boolean =>
   error instanceof Error && /Unable to use (native|Linux) AIO|aio=native was specified/.test(error.message);
+
+/**
+ * Direct I/O from scattered pages needs one segment for each page, which can halve the speed of a disk's
+ * move. This gives QEMU's own buffers huge pages also on hosts that grant those only on request.
+ */
+export const directIoVariables = ({ disks }: GuestSpec): Readonly<Record<string, string>> =>
+  disks.some(({ access }) => access !== undefined) ? { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' } : {};
