@@ -114,6 +114,7 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   const sent = await run('db --confirm-stopped -n n2 -t sharedfile --pool bulk --start');
   assert.match(sent.stderr, /Sending.*Imported db as db on n2.*Started db/s);
   assert(diskOf(pool, 'db').equals(db));
+  await waitUntil(async () => (await instances()).includes('db running'), "n2's report of the started guest");
   assert.deepEqual(await instances(), ['db running', 'web ADMIN_down', 'web-test running']);
   const macs = (await rows(lab, 'n1', 'instance')).map((row) => row['nic.macs']);
   assert.deepEqual(macs, [['00:50:56:00:00:02'], ['00:50:56:00:00:01'], []]);
