@@ -88,13 +88,14 @@ async function transfer(
   const copied = await copyGuest({ host, terminal: session.terminal, dir, signal }, guest.content);
   await guard.needUnchanged(guest);
   const files = [...copied.disks, ...stateFiles(session, plan, copied)];
-  const node = await createFromFiles(session, op, files, cluster, options, signal);
-  created.push(op.instance_name);
   const test = options.testBoot ? testCopy(plan) : null;
   if (test !== null) {
     await createFromFiles(session, test, files, cluster, options, signal);
     created.push(test.instance_name);
   }
+  // The real instance comes last, because a failure removes it, and someone could start it in the meantime.
+  const node = await createFromFiles(session, op, files, cluster, options, signal);
+  created.push(op.instance_name);
   await guard.needUnchanged(guest);
   return { id, instance_name: op.instance_name, node, test_instance: test?.instance_name ?? null };
 }
@@ -126,6 +127,8 @@ export async function importGuest(
       await guard.shutDown();
     }
     const imported = await transfer(run, plan, guard, staging.dir, created);
+    // The import has succeeded, so a failure of the clean-up must not remove its instances.
+    created.length = 0;
     await guard.release();
     staging.clear();
     return { ...imported, undo: guard.undo };
