@@ -93,6 +93,8 @@ export interface GuestRecord {
 }
 
 export const record_name = 'spec.json';
+/** The list that disks/later-errors.ts keeps for one QEMU process. */
+export const failed_devices_name = 'failed-devices';
 const max_socket_path_bytes = 107;
 const max_console_log_bytes = 4 << 20;
 
@@ -187,6 +189,7 @@ export async function readGuestRecord(files: Pick<GuestFiles, 'record'>): Promis
 export async function removeSockets(files: GuestFiles): Promise<void> {
   await removeSandbox(files);
   forgetLeftRunning(files.qmp);
+  await rm(join(files.directory, failed_devices_name), { force: true });
   // Besides sockets, the TPM's directory holds a working copy of the TPM's keys.
   await rm(tpmFiles(files.directory).directory, { recursive: true, force: true });
   await Promise.all(

@@ -16,6 +16,8 @@ export interface QmpEvent {
 }
 
 export interface QmpClient {
+  /** The monitor's socket. */
+  readonly path: string;
   /** The contents of QEMU's greeting message. */
   readonly greeting: Readonly<Record<string, unknown>>;
   /**
@@ -178,6 +180,7 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
   }
 
   return {
+    path,
     greeting,
     execute,
     executeAs: (id, command, timeout_ms) => send('execute', command, undefined, timeout_ms, id),

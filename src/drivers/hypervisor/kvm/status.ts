@@ -9,6 +9,7 @@ import { DriverError } from '../../types.ts';
 import type { GuestInfo, GuestSpec } from '../types.ts';
 import { pausingDisks } from './disks/error-pause.ts';
 import { fullDisks, io_error } from './disks/full-disks.ts';
+import { retryFullDisks } from './disks/later-errors.ts';
 import { failedDisks } from './disks/replica-disks.ts';
 import { exportTpmDisk, hasTpm } from './firmware/tpm.ts';
 import { boundConsoleLog, type GuestFiles, type GuestRecord, needMirrors } from './guest-directory.ts';
@@ -421,7 +422,7 @@ export class GuestStatus {
         (await queryStatus(client, command_timeout_ms)) === io_error &&
         !(await this.#hasFailed(name, client))
       )
-        await client.execute('cont', undefined, command_timeout_ms);
+        await retryFullDisks(client);
     });
   }
 }

@@ -5,18 +5,12 @@
  */
 
 import type { GuestSpec } from '../../types.ts';
-import { command_timeout_ms } from '../guest-monitor.ts';
 import { deviceId, diskNames } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
+import { blockDevices } from './later-errors.ts';
 
 /** QEMU's run state for a guest that was paused by a disk error. */
 export const io_error = 'io-error';
-
-interface BlockDevice {
-  /** The device's path in QEMU, which has its id in it. */
-  readonly qdev?: string;
-  readonly 'io-status'?: string;
-}
 
 /** Returns the indexes of the disks that ran out of space, for a guest in the state {@link io_error}. */
 export function fullDisks(client: QmpClient, disks: GuestSpec['disks']): Promise<readonly number[]> {
@@ -28,8 +22,7 @@ export async function disksWithStatus(
   disks: GuestSpec['disks'],
   status: 'nospace' | 'failed',
 ): Promise<readonly number[]> {
-  const devices = (await client.execute('query-block', undefined, command_timeout_ms)) as BlockDevice[];
-  const found = devices.filter((device) => device['io-status'] === status);
+  const found = (await blockDevices(client)).filter((device) => device['io-status'] === status);
   const ids = new Set(found.flatMap(({ qdev = '' }) => qdev.split('/')));
   return diskNames(disks).flatMap((name, index) => (ids.has(deviceId(name)) ? [index] : []));
 }

@@ -41,7 +41,7 @@ interface Rig {
 /** The guest has two data disks, and its CPUs have not run yet. */
 async function rig(
   t: TestContext,
-  error: object,
+  errors: object | readonly object[],
   hvparams: GuestSpec['hvparams'],
   roles: readonly DiskRole[] = [],
 ): Promise<Rig> {
@@ -75,7 +75,10 @@ async function rig(
     const mirror = { socket, size_bytes, epoch: 1, even: true };
     disks.push({ uuid, path, mode: 'rw', mirror, pauses_on_error: true, ...(role && { role }) });
   }
-  const kvm_path = await faultyQemu(dir, [{ errno: 5, ...error }]);
+  const kvm_path = await faultyQemu(
+    dir,
+    [errors].flat().map((error) => ({ errno: 5, ...error })),
+  );
   const guest = guestSpec({ disks, hvparams: { ...hvparams, kvm_path }, memory_mib: 128 });
   const newDriver = () =>
     createKvmDriver({ run_dir: join(dir, 'run'), keeper, network: new Map(), accel: 'tcg' });
@@ -143,6 +146,25 @@ test('only a retry resumes the guest on its primary replica', { skip }, async (t
   await driver.mirror.retry(guest.name);
   await waitFor('the write', 20_000, () => made.hasWrite('primary'));
 });
+
+for (const disk_type of ['paravirtual', 'ide'])
+  test(`a ${disk_type} disk that fails after it was full is switched too`, { skip }, async (t) => {
+    const made = await rig(t, [{ ...failing('write'), errno: 28, once: true }, failing('write')], {
+      disk_type,
+    });
+    const { driver, guest } = made;
+    await driver.resume(guest.name);
+    await waitFor('the full disk', 60_000, async () => (await driver.list())[0]?.full_disks?.[0] === 0);
+    await waitFor('the error', 20_000, async () => {
+      await driver.retryWrites(guest.name);
+      return (await driver.list())[0]?.paused_by_disks !== undefined;
+    });
+    const next = made.newDriver();
+    await runUntilError({ ...made, driver: next });
+    await next.mirror.switchTo(guest.name, 'n2');
+    await next.mirror.retry(guest.name);
+    await waitFor('the write', 20_000, () => made.hasWrite('secondary'));
+  });
 
 test('a switch ends a running backup, so that the guest can migrate', { skip }, async (t) => {
   const made = await rig(t, failing('write'), {});
