@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
-import { writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import test from 'node:test';
 import { setUp } from '../hypervisor/kvm/testing/migration.ts';
 import { nicSpec } from '../testing/guest-spec.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
+import { GuestNetworks } from './guest-networks.ts';
 import { createRoutedNetworkDriver } from './routed.ts';
 import { tapName } from './tap.ts';
 import { guest_programs, reached, said, startGuest } from './testing/guest.ts';
@@ -42,6 +45,29 @@ await inNamespaces(import.meta.url, guest_programs, () => {
     for (const what of ['link', 'rule', '-6 rule'])
       assert.ok(!(await said(`ip ${what}`)).includes(tapName(nic.uuid)), what);
   });
+
+  for (const by of ['Skein', 'a script'])
+    test(`routes that ${by} could not set after a migration are set later`, async (t) => {
+      const run_dir = await mkdtemp(join(tmpdir(), 'routes-'));
+      t.after(() => rm(run_dir, { recursive: true }));
+      const script = join(run_dir, 'kvm-vif-bridge');
+      const writeScript = (text: string) => writeFile(script, `#!/bin/sh -e\n${text}\n`, { mode: 0o755 });
+      const modes = [createRoutedNetworkDriver({ script })];
+      const networks = new GuestNetworks({ run_dir, modes, services: [], onWarning: () => undefined });
+      const routed = networks.modes.get('routed')!;
+      const late = { ...nic, uuid: 'late', link: '', ip: '192.0.2.8', more_ips: [] };
+      const restore = () =>
+        networks.restoreNics(async () => [{ instance_name: 'web1', nic: late, tags: [], incoming: false }]);
+      await routed.prepare!('web1', late);
+      await writeScript('exit 1');
+      await assert.rejects(routed.up('web1', late, []));
+      await restore();
+      if (by === 'Skein') await rm(script);
+      else await writeScript('ip link set "$INTERFACE" up\nip route add "$IP" dev "$INTERFACE"');
+      await restore();
+      assert.match(await said('ip route show 192.0.2.8'), /dev sk/);
+      await routed.down('web1', late);
+    });
 
   test('a guest that migrates here is routed here only once it runs here; a NIC that cannot be is a warning', async (t) => {
     await said('ip link set lo up');

@@ -118,16 +118,20 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
   const ownScript = async () => (options.script === undefined ? null : findProgram(options.script));
   /** The state of each interface right after it was connected, or when this agent first saw it. */
   const connected = new Map<string, Device>();
+  /** The interfaces whose last connection has failed, so that their state says nothing about a script. */
+  const unfinished = new Set<string>();
   const readDevice = async (ifname: string): Promise<Device> =>
     (await listed<Device>('ip', 'address', 'show', 'dev', ifname))[0]!;
 
   async function connect(ifname: string, instance_name: string, nic: NicSpec, tags: readonly string[]) {
     connected.delete(ifname);
+    unfinished.add(ifname);
     const script = await ownScript();
     if (script === null) await wiring.attach(ifname, nic);
     else await runVifScript(script, ifname, instance_name, nic, tags);
     await limitInterface(ifname, nic.rates);
     connected.set(ifname, await readDevice(ifname));
+    unfinished.delete(ifname);
   }
 
   /**
@@ -181,6 +185,8 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
     const script = await host.once(`script of ${wiring.mode}`, ownScript);
     if (script === null)
       return [...limits, ...(await mtuFaults(tap, nic, host)), ...(await wiring.inspect(tap, nic, host))];
+    if (unfinished.has(ifname))
+      return [{ text: `${script} had failed`, restore: () => connect(ifname, instance_name, nic, tags) }];
     const rerun = async (): Promise<void> => {
       await runVifScript(script, ifname, instance_name, nic, tags);
       await limitInterface(ifname, nic.rates);
@@ -190,6 +196,7 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
 
   async function disconnect(ifname: string): Promise<void> {
     connected.delete(ifname);
+    unfinished.delete(ifname);
     // Only warn if the clean-up fails. The leftovers carry no traffic without their interface, so they must
     // not make a stop fail.
     for (const forget of [wiring.forget, forgetLimits])

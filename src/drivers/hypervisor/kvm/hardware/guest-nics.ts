@@ -61,7 +61,7 @@ export async function nicsArrived(
       .up(name, nic, tags)
       .catch((error: Error) =>
         onWarning(
-          `${name} is running, but may be unreachable on NIC ${nic.index}: ${error.message}; its routes are set up again when it is restarted or migrated: skein instance migrate ${name}`,
+          `${name} is running, but may be unreachable on NIC ${nic.index}: ${error.message}; its node keeps trying to set up the routes; see skein instance why ${name}`,
         ),
       );
   }
