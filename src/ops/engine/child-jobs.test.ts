@@ -39,3 +39,35 @@ test('a job goes on when the one that it made has ended, with no timer', async (
     ['success', 'success', 'success'],
   );
 });
+
+const evacuate = { OP_ID: 'OP_NODE_EVACUATE', node_name: 'n1', mode: 'all' };
+const start = (instance_name: string) => ({ OP_ID: 'OP_INSTANCE_STARTUP', instance_name });
+
+for (const ops of [
+  [evacuate, start('web')],
+  [{ OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n1', drained: true }, evacuate],
+])
+  test(`a job that begins with ${ops[0]!.OP_ID} does not wait for its own lock`, async () => {
+    const world = createFakeWorld();
+    world.addInstance('web');
+    lead(world, 1);
+    world.submit(ops);
+    await settle(world, () => ended(world, 1));
+    assert.equal(world.job(1).status, 'error');
+    assert.match(JSON.stringify(world.job(1).ops), /submit OP_NODE_EVACUATE as a job of its own/);
+  });
+
+for (const has_third of [false, true])
+  test(`an evacuation beside an unrelated operation ends (a job queued in between: ${has_third})`, async () => {
+    const world = createFakeWorld();
+    world.addInstance('web');
+    world.addInstance('db', { node: 'node-2' });
+    world.submit([evacuate, start('db')]);
+    if (has_third) world.submit([start('web'), start('db')]);
+    lead(world, 1);
+    await settle(world, () => ended(world, 1) && ended(world, 2));
+    assert.deepEqual(
+      [world.job(1).status, world.job(2).status],
+      [has_third ? 'error' : 'success', 'success'],
+    );
+  });

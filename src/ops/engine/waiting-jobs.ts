@@ -6,6 +6,7 @@ import { checkOps, dependencyGate, jobLocks } from './job-gate.ts';
 import { isFinal } from './job-runner.ts';
 import { type LockWish, repair_priority } from './locks.ts';
 import { EngineStopped } from './op-result.ts';
+import { ownLockError } from './own-lock.ts';
 import type { Passage } from './queue-rules.ts';
 import type { RunningJobs, SchedulerParts } from './running-jobs.ts';
 import { messageOf, type Session } from './session.ts';
@@ -208,6 +209,10 @@ export function createWaitingJobs(
     waiting.place = 'queue';
     waiting.locks = locksOf(waiting, job);
     locks.request(waiting.id, waiting.priority, waiting.locks);
+    const error = ownLockError({ session, opcodes, locks }, job, running.runners.keys());
+    if (error === null) return;
+    locks.release(waiting.id);
+    fail(waiting, job, error);
   }
 
   function reject(job: number, why: string): void {
