@@ -17,6 +17,7 @@ import {
   ask_again_max_ms,
   ask_again_min_ms,
   type DiskMemory,
+  noteRelapse,
   rest_max_ms,
   rest_min_ms,
 } from './disk-memory.ts';
@@ -75,6 +76,7 @@ export async function carryOut(
         ...(memory.problem === '' ? {} : { problem: memory.problem }),
       });
       if (memory.problem !== '') {
+        if (mirror.in_sync.length > 1) noteRelapse(mirrored, memory, env.now_ms());
         memory.ask_at_ms = env.now_ms() + memory.rest_ms;
         memory.rest_ms = backoffDelay(memory.rest_ms, rest_max_ms, 1);
       }
@@ -105,7 +107,6 @@ export async function carryOut(
         if_disk_epoch: mirror.epoch,
       });
       memory.problem = '';
-      memory.failing = null;
       memory.rest_ms = rest_min_ms;
       env.log('info', 'a mirrored disk is in sync', { instance: instance.name, disk: uuid });
   }

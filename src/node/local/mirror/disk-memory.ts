@@ -19,6 +19,8 @@ export const ask_again_max_ms = 4_000;
  */
 export const rest_min_ms = 2_000;
 export const rest_max_ms = 300_000;
+/** This is long enough for the leader to get the report of a failing replica and to begin its replacement. */
+const relapse_rest_ms = 30_000;
 
 /** The progress of giving a running guest a disk's new size (growth.ts). */
 export interface Growth {
@@ -50,8 +52,8 @@ export interface DiskMemory {
    */
   problem: string;
   /**
-   * The secondary replica's last series of storage errors while it was out of sync, or null. A completed
-   * resync or a replacement of the replica clears it.
+   * The secondary replica's last series of storage errors, or null. A replacement of the replica clears it. A
+   * completed resync does not, because a dying disk often works between its errors.
    */
   failing: Failing | null;
   /** How long to wait before a retry after the next failure to write the secondary replica. */
@@ -124,6 +126,15 @@ export function noteProblem(
   if (problem === '') return;
   memory.problem = problem;
   if (mirror.in_sync.length < 2) memory.failing = failedAgain(memory.failing, mirror.since, now_ms);
+}
+
+/**
+ * Records that a storage error takes the secondary replica out of sync. If that has gone on for minutes, the
+ * next attempt waits longer, because repair replaces a replica only while it is out of sync.
+ */
+export function noteRelapse({ mirror }: MirroredDisk, memory: DiskMemory, now_ms: number): void {
+  memory.failing = failedAgain(memory.failing, mirror.since, now_ms);
+  if (keepsFailing(memory.failing, mirror.since, now_ms, rest_max_ms)) memory.rest_ms = relapse_rest_ms;
 }
 
 /**

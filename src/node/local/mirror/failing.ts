@@ -1,6 +1,6 @@
 /**
- * Pure functions that track for how long the resync of a secondary replica has kept failing with storage
- * errors. Other failures, such as a lost connection, are not recorded here.
+ * Pure functions that track for how long a secondary replica has kept failing with storage errors.
+ * Other failures, such as a lost connection, are not recorded here.
  */
 
 export interface Failing {

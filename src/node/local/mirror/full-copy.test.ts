@@ -138,3 +138,23 @@ test('only an error that the copy’s host has answered is a problem of the copy
   assert.equal(writeProblem('replica: the export answered error 77'), 'error 77');
   assert.equal(writeProblem('the peer hung up'), '');
 });
+
+test('a replica keeps failing although it gets back in sync between its failures', async () => {
+  const { env, state, world, loop } = fullSecond();
+  async function failAfter(healthy_ms: number): Promise<number | undefined> {
+    world.full = false;
+    await env.advance(healthy_ms);
+    assert.equal(state.get('disks', disk)?.mirror?.in_sync.length, 2);
+    assert.deepEqual(loop.progress(), []);
+    world.full = true;
+    await env.advance(3_500);
+    return loop.progress()[0]!.keeps_failing;
+  }
+  for (let round = 0; round < 5; round++) assert.equal(await failAfter(120_000), undefined);
+  assert.equal(await failAfter(120_000), 1);
+  world.full = false;
+  await env.advance(20_000);
+  assert.equal(loop.progress()[0]?.keeps_failing, 1, 'repair has time to act');
+  assert.equal(await failAfter(480_000), undefined, 'a long time without errors ends the series');
+  loop.stop();
+});
