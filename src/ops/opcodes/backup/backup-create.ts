@@ -100,6 +100,13 @@ export const backupCreate: Opcode<CreateParams> = {
     await ctx.log(
       `wrote ${mebibytes(created.size_bytes)} to target ${target}${changeDetectionNote(created)}`,
     );
+    // The backup is not refused, because this replica is the best data that is left.
+    const disks = ctx.state.get('instances', instance)?.disks ?? [];
+    if (disks.some((disk) => ctx.state.get('disks', disk)?.mirror?.own_failed))
+      await ctx.log(
+        `this backup was read from a replica that has returned I/O errors, so it may lack writes; keep an earlier backup, and see skein instance why ${name}`,
+        'warning',
+      );
     for (const other of duplicateTargets(ctx.state, target))
       await ctx.log(duplicateWarning(target, other), 'warning');
     return created;

@@ -161,3 +161,18 @@ test('a restore of an instance that was created from an image writes only the ba
   const writes = world.calls.map(({ verb }) => verb).filter((verb) => /^(backup\.load|os\.)/.test(verb));
   assert.deepEqual(writes, ['backup.load']);
 });
+
+test('a backup of a failed replica warns if no other one is in sync', async () => {
+  const world = createFakeWorld();
+  addVault(world);
+  world.addInstance('web', { template: 'mirror' });
+  const about = { time: 1, uuid: 'inst-web', if_epoch: 1 };
+  const { epoch } = world.state.get('disks', 'disk-web')!.mirror!;
+  const warnings = (job: number) => world.job(job).ops[0]!.log.filter(([, , kind]) => kind === 'warning');
+  world.apply({ type: 'mirror-alone', ...about, disks: [{ uuid: 'disk-web', if_epoch: epoch }] });
+  await run(world, create);
+  assert.deepEqual(warnings(1), []);
+  world.apply({ type: 'mirror-failed', ...about, disk: 'disk-web' });
+  assert.match(await run(world, create), /^success/);
+  assert.match(String(warnings(2)), /has returned I\/O errors/);
+});
