@@ -58,25 +58,13 @@ const onSecondary =
     return `the guest wrote alone after ${await during(cluster, fault, secondary, alone)}`;
   };
 
-/** Whether the last migration failed with a QEMU process that could not be killed. */
-async function wasTargetBlocked(cluster: DrbdCluster): Promise<boolean> {
-  const jobs = await cluster.skein('job list --no-headers -o summary,opresult');
-  return jobs.slice(jobs.lastIndexOf('INSTANCE_MIGRATE')).includes('blocked on I/O');
-}
-
 async function continuesWithout(cluster: DrbdCluster, lost: UmlHost): Promise<void> {
   const settled = async () => {
     const jobs = await cluster.skein('job list --no-headers -o status');
     const { primary } = await cluster.place();
     return !/running|waiting|queued/.test(jobs) && primary !== lost && primary;
   };
-  const primary = await cluster.until(settled, 'the jobs to end').catch(async (error: unknown) => {
-    // The wait may time out only if the target's QEMU was blocked. The failover then waits until both its
-    // start and its kill have timed out.
-    const late = await cluster.until(settled, 'the jobs to end, after the first wait timed out');
-    if (!(await wasTargetBlocked(cluster))) throw error;
-    return late;
-  });
+  const primary = await cluster.until(settled, 'the jobs to end');
   await cluster.writesOn(primary);
 }
 
@@ -106,11 +94,19 @@ const withBlockedTarget: Round = async (cluster, { primary, secondary }) => {
   const qemu = '-f "^[^ ]*qemu-system.* -incoming"';
   await cluster.skein(`instance migrate -f --submit ${guest}`);
   await awaitOnTarget(`pkill -STOP ${qemu}`);
+  const pid = (await ok(secondary.sh(`pgrep -o ${qemu}`))).trim();
   const outcome = async () => {
-    await awaitOnTarget('grep -q " C s" /proc/drbd');
-    await awaitOnTarget(`pkill -CONT ${qemu}`);
-    await continuesWithout(cluster, primary);
-    assert.ok(await wasTargetBlocked(cluster), "the target's QEMU was never blocked");
+    await awaitOnTarget(`grep -q " C s" /proc/drbd && pkill -CONT ${qemu}`);
+    // QEMU must really be blocked: it still exists a second after it was sent SIGKILL.
+    const is_killed = `grep -q "^ShdPnd:.*1..$" /proc/${pid}/status`;
+    await Promise.all([
+      awaitOnTarget(`${is_killed} && sleep 1 && ${is_killed}`),
+      continuesWithout(cluster, primary),
+    ]);
+    const jobs = await cluster.skein('job list --no-headers -o summary,status,opresult');
+    const [migration = '', ...repairs] = jobs.slice(jobs.lastIndexOf('INSTANCE_MIGRATE')).split('\n');
+    assert.match(migration, /lost its connection to the source node/);
+    assert.doesNotMatch(repairs.join('\n'), /INSTANCE_FAILOVER\S* +error/);
   };
   return `the guest wrote on ${secondary.name} after ${await during(cluster, powerLoss, primary, outcome)}`;
 };

@@ -771,6 +771,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * seconds. The default is true unless the timeout is 0.
    * @param stop_token If given, the guest's dirty bitmaps are kept on any kind of storage. A backup that
    * later presents the same token may use them to find the changed blocks.
+   * @param max_epoch With a timeout of 0, the driver may spare a guest of a later epoch. A blocked process
+   * can take so long to exit that its successor has started before this call notices.
    * @returns the final state of its mirrored disks if it could be paused first, and otherwise only the disks
    * known to have failed
    */
@@ -779,6 +781,7 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
     timeout_ms: number,
     pause_first?: boolean,
     stop_token?: string,
+    max_epoch?: number,
   ): Promise<readonly MirrorJob[]>;
   /** A hard reset that keeps the process. @param key ASCII; a repeated call with the last key does nothing */
   reset(name: string, key: string): Promise<void>;

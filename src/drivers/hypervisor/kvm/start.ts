@@ -101,6 +101,7 @@ export class GuestStarter {
   boot(given: GuestSpec, paused: boolean, here: boolean, opened?: DisksOpened): Promise<void> {
     const { guests, models, hardware } = this.#deps;
     return guests.turns.take(given.name, async () => {
+      await this.#endAbandoned(given);
       if (here && !(await guests.exists(given.name))) throw stoppedMeanwhile(given.name);
       const guest = withSlots(withHardware(await models.decide(await hardware.forBoot(asBooted(given)))));
       await this.#start({ guest, paused }, async (client, files) => {
@@ -118,6 +119,16 @@ export class GuestStarter {
     return this.#deps.guests.turns.take(guest.name, () =>
       this.#start({ guest, paused: true, incoming: true }, listen),
     );
+  }
+
+  /**
+   * Ends the process that a failed migration of an earlier epoch has left here. It may have been blocked on a
+   * disk until this start activated that disk.
+   */
+  async #endAbandoned({ name, uuid, epoch }: GuestSpec): Promise<void> {
+    const { guests } = this.#deps;
+    const record = await guests.record(name);
+    if (record?.incoming && record.guest.uuid === uuid && record.guest.epoch < epoch) await guests.kill(name);
   }
 
   async #start<T>(wanted: Wanted, finish: Finish<T>, has = { quorum: true, native_aio: true }): Promise<T> {

@@ -54,3 +54,16 @@ test('a shutdown waits for a guest that a migration has paused', {
   await stopGuest({ guests, ...others }, 'vm', 30_000);
   assert.equal(kills, 0);
 });
+
+test('a slow kill of one epoch spares the guest that has started meanwhile', async () => {
+  let epoch = 2;
+  const guests = {
+    find: async () => ({ pid: epoch, tag: `uuid:${epoch}` }),
+    exists: async () => true,
+    record: async () => null,
+    turns: { take: (_name, act) => act() },
+    kill: async () => assert.equal(epoch++, 2),
+  };
+  await stopGuest({ guests, changes: { isTracked: () => false } }, 'vm', 0, false, undefined, 2);
+  assert.equal(epoch, 3);
+});

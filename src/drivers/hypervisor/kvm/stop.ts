@@ -7,6 +7,7 @@
 import { rm } from 'node:fs/promises';
 import type { MirrorJob } from '../../mirror/types.ts';
 import { steadyMs } from '../../process/steady-clock.ts';
+import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import { stillRunning } from '../errors.ts';
 import type { GuestSpec } from '../types.ts';
@@ -15,7 +16,7 @@ import { pauseAndReport } from './disks/replica-disks.ts';
 import type { GuestAgents } from './guest-agent/guest-agents.ts';
 import { removeSockets } from './guest-directory.ts';
 import { command_timeout_ms, pause, queryStatus, withMonitor } from './guest-monitor.ts';
-import type { GuestProcesses } from './guest-processes.ts';
+import { type GuestProcesses, guestIdentity } from './guest-processes.ts';
 import { type Networks, nicsDown } from './hardware/guest-nics.ts';
 import type { QmpClient } from './qmp.ts';
 import type { GuestStatus } from './status.ts';
@@ -189,6 +190,7 @@ export async function stopGuest(
   timeout_ms: number,
   pause_first: boolean = timeout_ms > 0,
   stop_token?: string,
+  max_epoch?: number,
 ): Promise<readonly MirrorJob[]> {
   const { guests, status, networks } = deps;
   const before = await guests.find(name);
@@ -205,13 +207,16 @@ export async function stopGuest(
           pause(report_limit_ms).then(() => []),
         ])
       : [];
+  const isSuccessor = (process: KeptProcess | undefined): boolean =>
+    process !== undefined && max_epoch !== undefined && guestIdentity(process).epoch > max_epoch;
   // Kill without taking the guest's lock, because its holder may be waiting for a guest that does not answer.
   const now = await guests.find(name);
+  if (isSuccessor(now)) return jobs;
   if (now !== undefined && (timeout_ms === 0 || now.pid === before?.pid)) await guests.kill(name);
   await guests.turns.take(name, async () => {
     if (await guests.exists(name)) {
       // It was started again in the meantime, so only a forced stop applies to it.
-      if (timeout_ms !== 0) return;
+      if (timeout_ms !== 0 || isSuccessor(await guests.find(name))) return;
       await guests.kill(name);
     }
     status.forget(name);

@@ -114,7 +114,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     if (!same || same.uuid !== guest.uuid || same.epoch !== guest.epoch) return;
     if (spares_held && same.held) return;
     env.log('warn', 'killing a guest', { guest: guest.name, epoch: guest.epoch, why });
-    await limited(driver.stop(guest.name, 0), driver_timeout_ms, 'killing the guest');
+    const killed = driver.stop(guest.name, 0, false, undefined, guest.epoch);
+    await limited(killed, driver_timeout_ms, 'killing the guest');
     paused.delete(guest.name);
     await limited(driver.cleanup(guest.name), driver_timeout_ms, 'cleaning up after the guest');
     // Storage that hangs must not hold up fencing.

@@ -16,6 +16,7 @@ import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { secondaryLeaves } from '../../../config/ha/planned-shutdown.ts';
 import type { ReplicationStatus } from '../../../drivers/storage/replication.ts';
 import type { DiskSpec, DiskUse } from '../../../drivers/storage/types.ts';
+import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { createQueue } from '../../../runtime/turns.ts';
@@ -108,7 +109,9 @@ export class DrbdDevice {
       const may_use = this.#replica()?.record.part === (use === 'migration' ? 'target' : 'owner');
       const reason = may_use ? await this.inTurn(() => this.#pass(use)) : 'this is not its primary node';
       if (reason === null) return;
-      if (!may_use || env.now_ms() >= end_ms || this.#deps.isStopped())
+      // The failover of a lost source waits for the migration to fail.
+      const source = use === 'migration' && state.get('nodes', this.#replica()?.peer_node ?? '');
+      if (!may_use || (source && isLost(source)) || env.now_ms() >= end_ms || this.#deps.isStopped())
         throw new Error(`cannot activate disk ${spec.index} of ${spec.instance_name}: ${reason}`);
       await sleep(this.#deps.env, poll_ms);
     }

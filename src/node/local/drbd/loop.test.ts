@@ -79,6 +79,7 @@ async function start(node: number, { is_woken = true } = {}) {
   if (is_woken) loop.wake();
   await setImmediate();
   return {
+    world,
     host,
     loop,
     replication,
@@ -155,4 +156,17 @@ test('a disk counts as replicating if its status cannot be read', async () => {
   assert.deepEqual(await loop.replicating(), []);
   replication.status = () => Promise.reject(new Error('drbdsetup timed out'));
   assert.deepEqual(await loop.replicating(), ['disk-web']);
+});
+
+test('the target of a migration stops waiting for its disk when the source is lost', async () => {
+  const { world, host, loop, tick, disk } = await start(2);
+  const uuid = disk().instance;
+  world.apply({ type: 'migration-begin', time: 1, uuid, if_epoch: 1, node: node_uuid(2), boot: 1, job: 1 });
+  host.status = { ...frozen, role: 'secondary', frozen: false };
+  const activation = loop.storage.get('drbd')!.activate(volumeSpec(disk(), 'web', 0), 'migration');
+  const ended = activation.catch(String);
+  assert.equal(await Promise.race([ended, setImmediate('waiting')]), 'waiting');
+  world.apply({ type: 'node-health', time: 1, uuid: node_uuid(1), health: 'lost', reason: '', if_boot: 1 });
+  await tick();
+  assert.match(String(await Promise.race([ended, setImmediate('waiting')])), /not connected and in sync/);
 });

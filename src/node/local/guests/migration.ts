@@ -12,9 +12,10 @@ import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { pausesOnError } from '../../../config/disks/switched.ts';
 import type { Instance, Migration } from '../../../config/model.ts';
 import { featureOf, mirrorJobs } from '../../../drivers/hypervisor/features.ts';
-import type { HypervisorDriver, MigrationEndpoint } from '../../../drivers/hypervisor/types.ts';
+import type { GuestInfo, HypervisorDriver, MigrationEndpoint } from '../../../drivers/hypervisor/types.ts';
 import type { NicSpec } from '../../../drivers/network/types.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
+import { hasReason } from '../../../errors/error-info.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../../ops/opcodes/instance/retired-devices.ts';
@@ -34,6 +35,7 @@ import { mirrorAfterMigration } from '../mirror/migration-handover.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { sendConnections } from '../networks/migrate-connections.ts';
 import { activateDisk, deactivateInstance, heldDisks } from './disk-activation.ts';
+import { unlessFrozen } from './frozen-disks.ts';
 import { diskSpecs, nicSpecs } from './guest-spec.ts';
 import { checkOwner } from './instance.ts';
 
@@ -133,9 +135,19 @@ export const receiveInstance: Actions['instance.receive'] = async (
   // Check the migration again, because copying an ISO can take minutes.
   if (guest.media) migrationHere(world, guest.uuid, guest.epoch);
   const driver = hypervisorOf(world.drivers, hypervisor);
-  const refusal = await world.memory.launch(driver, copy, least_mib ?? guest.memory_mib, signal, (sized) =>
-    featureOf(driver, 'migration').receive(sized, with_disks, address, port, postcopy, blank_disks),
-  );
+  const refusal = await world.memory.launch(driver, copy, least_mib ?? guest.memory_mib, signal, (sized) => {
+    const start = featureOf(driver, 'migration').receive(
+      sized,
+      with_disks,
+      address,
+      port,
+      postcopy,
+      blank_disks,
+    );
+    return unlessFrozen(world, guest.uuid, start, () => {
+      throw new Error(`a disk of ${guest.name} has lost its connection to the source node`);
+    });
+  });
   // The clients of storage such as Ceph must be recorded before they write, so that they can be fenced later.
   // It is safe to record them this late, because the incoming guest stays paused until after this step.
   const opened = heldDisks(world.state, instance).filter(({ spec }) => paths.has(spec.uuid));
@@ -165,6 +177,12 @@ function nicsHere(world: ActionWorld, instance: Instance, nics: readonly NicSpec
   });
 }
 
+async function endCopy(driver: HypervisorDriver, name: string, copy: GuestInfo | undefined): Promise<true> {
+  if (copy) await driver.stop(name, 0, false, undefined, copy.epoch);
+  await driver.cleanup(name);
+  return true;
+}
+
 export const unreceiveInstance: Actions['instance.unreceive'] = async (
   world,
   { instance, name, epoch, disks },
@@ -177,8 +195,16 @@ export const unreceiveInstance: Actions['instance.unreceive'] = async (
     const guest = (await driver.list()).find((candidate) => candidate.name === name);
     is_in_use ||= guest?.uuid === instance && guest.epoch !== epoch;
     if (guest && (guest.uuid !== instance || guest.epoch !== epoch)) continue;
-    if (guest) await driver.stop(name, 0);
-    await driver.cleanup(name);
+    const ending = endCopy(driver, name, guest).catch((error: unknown) => {
+      if (disks.length > 0 || !hasReason(error, 'killed-but-blocked')) throw error;
+      return false;
+    });
+    // A copy that has started may have received much memory, which a failover to this node needs.
+    const has_started = guest !== undefined && guest.state !== 'starting';
+    const is_gone = await (has_started ? ending : unlessFrozen(world, instance, ending, () => false));
+    // A blocked copy never runs, because its epoch is not used again. This host's fencing code (the lease
+    // guard) removes it when the migration has ended.
+    if (!is_gone) return null;
   }
   if (!is_in_use) await deactivateInstance(world, instance);
   for (const disk of disks) await world.volumes.delete(disk, () => !signal.aborted && !isOwner());

@@ -301,3 +301,14 @@ test('an emulated guest stands still from the beginning, and runs on when it is 
   await careful.resume(guest.name);
   await ticks(source, guest);
 });
+
+test('a failover replaces the process of an abandoned migration, and outlives its late kill', {
+  skip,
+}, async (t) => {
+  const { source, target, guest, copy } = await setUp(t);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  await source.driver.stop(guest.name, 0);
+  await target.driver.start({ ...guest, epoch: 3 }, { paused: false });
+  await target.driver.stop(guest.name, 0, false, undefined, copy.epoch);
+  await ticks(target, guest);
+});
