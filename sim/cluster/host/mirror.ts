@@ -668,12 +668,12 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
         });
       }),
     close: (disk, epoch) => turns.take(disk, () => close(disk, epoch)),
-    forget: (disk) =>
+    forget: (disk, epochOf) =>
       turns.take(disk, async () => {
-        await close(disk, Number.MAX_SAFE_INTEGER);
+        await close(disk, (epochOf?.(disk) ?? 1) - 1);
         await tell(() => {
           kernel.gate.primaries.delete(disk);
-          store.promises.delete(disk);
+          if (epochOf?.(disk) === undefined) store.promises.delete(disk);
         });
       }),
     status: () =>

@@ -223,6 +223,13 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
     assert.equal(await isWritten(), true);
   });
 
+  await t.test('a replica that is deleted and created again still refuses its former primary', async () => {
+    await two.driver.forget(disk, () => 4);
+    two.again();
+    await assert.rejects(pair.follow(3), /fenced up to epoch 3/);
+    await pair.follow(4);
+  });
+
   await t.test('a copy of another size is refused; a disk that is gone is forgotten', async () => {
     const wrong = { ...pair.spec(4, two), size_bytes: size_bytes / 2 };
     await assert.rejects(two.driver.follow(wrong, '0'.repeat(64)), /has 1048576 bytes, expected 524288/);

@@ -159,9 +159,10 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
 
     close: (disk, epoch) => turns.take(disk, () => fenceReplica(disk, epoch)),
 
-    forget: (disk) =>
+    forget: (disk, epochOf) =>
       turns.take(disk, async () => {
-        await fenceReplica(disk, Number.MAX_SAFE_INTEGER);
+        // The current epoch stays open, because the replica may be created again within it.
+        await fenceReplica(disk, (epochOf?.(disk) ?? 1) - 1);
         if (await isRunning())
           await withGate(async (gate) => {
             if ((await gateEntry(gate, 'primary', disk)) !== undefined)
@@ -172,7 +173,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
         const socket = socketPath(disk);
         for (const path of [socket, flushSocketOf(socket), unsyncedFileOf(socket)])
           if (path !== null) await rm(path, { force: true });
-        await promises.forget(disk);
+        await promises.forget(disk, epochOf);
       }),
 
     async status() {

@@ -45,3 +45,39 @@ test('that cannot be read are no reason to release anything', async (t) => {
     await assert.rejects(openPromises(dir).of('d'), /promises\.json is (corrupt|not JSON)/, text);
   }
 });
+
+test('outlast a deleted replica until its disk is gone', async (t) => {
+  const dir = directory(t);
+  const first = openPromises(dir);
+  const promised = { withdrawn_epoch: 4, closed_epoch: 2 };
+  for (const disk of ['deleted', 'present']) await first.raise(disk, promised);
+  await first.forget('deleted', () => 5);
+  const next = openPromises(dir);
+  assert.deepEqual(await next.of('deleted'), promised);
+  await next.forget('another', () => undefined);
+  assert.deepEqual(await next.of('deleted'), { withdrawn_epoch: 0, closed_epoch: 0 });
+  assert.deepEqual(await next.of('present'), promised);
+});
+
+test('of deleted replicas make room in a full file', async (t) => {
+  const dir = directory(t);
+  const entries = Array.from({ length: 10_000 }, (_, n) => [
+    `d${n}`,
+    { withdrawn_epoch: 0, closed_epoch: 1 },
+  ]);
+  writeFileSync(
+    join(dir, 'promises.json'),
+    JSON.stringify({ version: 1, disks: Object.fromEntries(entries) }),
+  );
+  const promises = openPromises(dir);
+  await promises.forget('d7', () => 2);
+  await promises.raise('new', { closed_epoch: 1 });
+  await assert.rejects(promises.raise('newer', { closed_epoch: 1 }), /too many disks/);
+});
+
+test('from an interrupted deletion of an earlier release do not fence a disk for good', async (t) => {
+  const promises = openPromises(directory(t));
+  await promises.raise('d', { closed_epoch: Number.MAX_SAFE_INTEGER });
+  await promises.forget('d', () => 5);
+  assert.equal((await promises.of('d')).closed_epoch, 4);
+});

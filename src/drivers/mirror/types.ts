@@ -143,16 +143,16 @@ export interface MirrorDriver {
     copy?: { readonly failed?: boolean; readonly behind?: boolean },
   ): Promise<void>;
   /**
-   * Fences this host's replica against this epoch and all lower ones, until {@link forget}. It resolves when
+   * Fences this host's replica against this epoch and all lower ones. It resolves when
    * no earlier write can reach the replica any more, and neither the gate nor an export has it open. For a
    * disk that the gate does not know, it only records the epoch.
    */
   close(disk: string, epoch: number): Promise<void>;
   /**
-   * Fences a disk that is removed from this host, and then deletes it from the gate and from the recorded
-   * epochs.
+   * Fences a disk that is removed from this host, and then deletes it from the gate. Its earlier epochs
+   * stay fenced for as long as `epochOf` knows the disk.
    */
-  forget(disk: string): Promise<void>;
+  forget(disk: string, epochOf?: EpochOf): Promise<void>;
   status(): Promise<readonly MirrorStatus[]>;
   /** Rejects while this host's replica has direct writes in flight. Simulated hosts have none. */
   awaitDirectWrites?(path: string): Promise<void>;
@@ -221,3 +221,6 @@ export interface MirrorJob {
   /** True if an error of the primary replica pauses the guest. */
   readonly pauses_on_error?: true;
 }
+
+/** Returns a disk's current epoch, or undefined if the cluster has no such mirrored disk. */
+export type EpochOf = (disk: string) => number | undefined;

@@ -117,7 +117,10 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     mayStart: () => leaseRefusal(),
     propose,
   });
-  const volumes = guardVolumes({ ...deps.drivers, storage: drbd.storage });
+  const volumes = guardVolumes(
+    { ...deps.drivers, storage: drbd.storage },
+    (disk) => state.get('disks', disk)?.mirror?.epoch,
+  );
   const drivers = { ...deps.drivers, storage: volumes.storage };
   const node = { env, state, drivers, volumes, node_uuid, boot: keeper.boot };
   // These are assigned later. The lease starts first and uses them at once, so they need initial values.

@@ -6,6 +6,7 @@
  */
 
 import { usesDiskGate } from '../../../config/disk-templates.ts';
+import type { EpochOf } from '../../../drivers/mirror/types.ts';
 import type { StorageDriver } from '../../../drivers/storage/types.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
 import { createTurns } from '../../../runtime/turns.ts';
@@ -29,7 +30,7 @@ export interface VolumeGuard {
   inTurn<T>(uuid: string, use: () => Promise<T>): Promise<T>;
 }
 
-export function guardVolumes(drivers: Pick<Drivers, 'storage' | 'mirror'>): VolumeGuard {
+export function guardVolumes(drivers: Pick<Drivers, 'storage' | 'mirror'>, epochOf?: EpochOf): VolumeGuard {
   const turns = createTurns();
 
   function guarded(template: string, driver: StorageDriver): StorageDriver {
@@ -60,7 +61,7 @@ export function guardVolumes(drivers: Pick<Drivers, 'storage' | 'mirror'>): Volu
     storage: new Map([...drivers.storage].map(([template, driver]) => [template, guarded(template, driver)])),
     delete: ({ template, spec }, isUnwanted, remove = () => storageOf(drivers, template).remove(spec)) =>
       turns.take(spec.uuid, async () => {
-        if (usesDiskGate(template) && isUnwanted()) await drivers.mirror.forget(spec.uuid);
+        if (usesDiskGate(template) && isUnwanted()) await drivers.mirror.forget(spec.uuid, epochOf);
         if (!isUnwanted()) return false;
         await remove();
         return true;
