@@ -84,9 +84,12 @@ export const replica_verbs = {
   /**
    * Deletes these recovery points, and the files of abandoned transfers. It refuses to delete the applied and
    * the newest point. `removed` means that the points have expired because their instance was removed, which
-   * must still be the case.
+   * must still be the case. If that changes after some deletions, `kept` has the remaining points.
    */
-  'replica.prune': verb<{ instance: string; ids: readonly string[]; removed?: true }>({
+  'replica.prune': verb<
+    { instance: string; ids: readonly string[]; removed?: true },
+    { kept: readonly string[] } | null
+  >({
     lease: false,
     abortable: true,
   }),

@@ -165,9 +165,14 @@ function deletePoints(
   instance: string,
   ids: readonly string[],
   why: { readonly removed?: true } = {},
-): Promise<null> {
-  const commit = () => [{ type: 'replica-points-remove', time: ctx.wall(), instance, ids } as const];
-  return ctx.step('prune', node, 'replica.prune', { instance, ids, ...why }, { commit });
+): Promise<unknown> {
+  const args = { instance, ids, ...why };
+  return ctx.step('prune', node, 'replica.prune', args, {
+    commit(result) {
+      const deleted = ids.filter((id) => !result?.kept.includes(id));
+      return [{ type: 'replica-points-remove', time: ctx.wall(), instance, ids: deleted }];
+    },
+  });
 }
 
 async function expire(ctx: RunContext, instance: string, ids: readonly string[]): Promise<void> {

@@ -6,7 +6,8 @@
 
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import { secondsToExpiry } from '../../../../config/sites/standby.ts';
-import type { Actions } from '../../../base/steps/types.ts';
+import type { Series } from '../../../../drivers/backup-store/types.ts';
+import type { Actions, ActionWorld } from '../../../base/steps/types.ts';
 import { type Catalog, entriesOf, readCatalog } from '../../backups/catalog.ts';
 import { removeGarbage } from '../../backups/garbage.ts';
 import { manifestName } from '../../backups/manifest.ts';
@@ -26,6 +27,29 @@ function unrecorded(catalog: Catalog, { instance, points, incoming }: SiteReplic
 }
 
 /**
+ * Deletes the manifests of a removed instance's points one by one, and returns the IDs of those that it
+ * keeps. No lock keeps the instance from returning, or `--keep-removed` from changing.
+ */
+async function removeWhileExpired(
+  { state, mayStart }: ActionWorld,
+  { store, folder }: Series,
+  instance: string,
+  ids: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  for (const [at, id] of ids.entries()) {
+    signal.throwIfAborted();
+    const replica = state.get('site_replicas', instance);
+    // A node without a lease may have an outdated state.
+    const refusal = mayStart();
+    if (refusal !== null && at === 0) throw new Error(`the recovery points are kept for now: ${refusal}`);
+    if (refusal !== null || !replica || secondsToExpiry(state, replica) !== 0) return ids.slice(at);
+    await store.remove(folder, [manifestName(id)]);
+  }
+  return [];
+}
+
+/**
  * The manifests are deleted first, so an interruption leaves only unused files, which the next call removes.
  */
 export const prunePoints: Actions['replica.prune'] = async (world, { instance, ids, removed }, ctx) => {
@@ -42,11 +66,13 @@ export const prunePoints: Actions['replica.prune'] = async (world, { instance, i
     throw new Error(
       'the recovery points are kept, because the instance has returned or --keep-removed has changed',
     );
-  const unwanted = [...ids, ...unrecorded(catalog, replica)];
+  const kept = removed ? await removeWhileExpired(world, series, instance, ids, ctx.signal) : [];
+  const strays = unrecorded(catalog, replica);
+  const unwanted = [...ids.filter((id) => !kept.includes(id)), ...strays];
   ctx.signal.throwIfAborted();
-  await store.remove(folder, unwanted.map(manifestName));
+  await store.remove(folder, (removed ? strays : unwanted).map(manifestName));
   const manifests = new Map([...catalog.manifests].filter(([id]) => !unwanted.includes(id)));
   await removeGarbage(world, series, { ...catalog, manifests }, started_s, ctx.signal);
   await store.remove(folder, abandonedParts(state, [...catalog.files.keys()]));
-  return null;
+  return kept.length > 0 ? { kept } : null;
 };
