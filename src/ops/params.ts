@@ -155,6 +155,8 @@ export function idle(why: string, ...values: readonly unknown[]): Param<null> {
 const base: Table = {
   /** The job runner handles this parameter, not the opcode (dry-run.ts). */
   dry_run: { ...nullable(flag), unused: true },
+  /** The opcode fails if its instance is a standby or has diverged (opcodes/site/standby/guard.ts). */
+  skein_if_primary: { ...nullable(flag), unused: true },
   debug_level: { ...nullable(integer(0, 100)), unused: true },
   priority: { ...optional(integer(-20, 19), 0), unused: true },
   depends: {

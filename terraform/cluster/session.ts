@@ -11,6 +11,8 @@ export interface Caller {
   readonly rights: readonly string[];
   readonly projects?: readonly { readonly name: string; readonly role: Role }[];
   readonly cluster_name: string;
+  /** Releases up to 0.2.0 lack it. */
+  readonly feature_level?: number;
 }
 
 export interface Session {

@@ -98,3 +98,26 @@ test('a changed pool moves the disk, and one that is left out changes nothing', 
     assert.deepEqual(plan(state, released), { planned: state, replace: [] });
   assert.equal(plan(vm(present), vm({ disk_template: 'plain' })).planned.disk[0].pool, undefined);
 });
+
+test('each job checks the role of its instance, if all nodes know the parameter', async () => {
+  // Release 0.2.0 does not report its feature level.
+  for (const [feature_level, expected] of [
+    [undefined, undefined],
+    [5, undefined],
+    [6, true],
+  ]) {
+    const conditions = [];
+    async function request(_method, _path, { ops }) {
+      conditions.push(...ops.map((op) => op.skein_if_primary));
+      throw new Error('submitted');
+    }
+    const context = { session: { caller: { feature_level }, request } };
+    const present = { ...vm({ disk: [] }), slots: { nic: [], disk: [] } };
+    await assert.rejects(
+      instance.update(context, present, { ...present, vcpus: 3, tags: ['a'] }),
+      /submitted/,
+    );
+    await assert.rejects(instance.remove(context, present), /submitted/);
+    assert.deepEqual(conditions, [expected, expected, expected]);
+  }
+});

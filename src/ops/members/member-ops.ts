@@ -244,7 +244,7 @@ export function confine(opcode: Opcode<unknown>, scope: Scope): OpInput {
   ownProject(project ?? scope.project.name, scope);
   const rules = {
     ...allowed.params,
-    ...all(['dry_run', 'comment'].filter((key) => !(key in allowed.params))),
+    ...all(['dry_run', 'comment', 'skein_if_primary'].filter((key) => !(key in allowed.params))),
   };
   const confined: Record<string, unknown> = {};
   for (const [at, [key, rule]] of Object.entries(rules).entries())

@@ -5,6 +5,7 @@ import { refuseLostNicFilters } from '../lost-filter.ts';
 import { byJobs, type Resource } from '../resource.ts';
 import { attributes, type Instance, status } from './attributes.ts';
 import { checkCreate, checkUpdate } from './checks.ts';
+import { runIfPrimary } from './if-primary.ts';
 import { changes, creation, removal } from './opcodes.ts';
 import { readInstance } from './read.ts';
 import { remove } from './remove.ts';
@@ -23,6 +24,7 @@ export const instance: Resource<Instance> = {
     update: changes,
     remove: (present) => [removal(present)],
   }),
+  update: (context, present, wanted) => runIfPrimary(context, changes(present, wanted)),
   remove,
   whyInactive({ name, site_role }) {
     if (site_role === 'standby') return `${name} is a standby at this site`;

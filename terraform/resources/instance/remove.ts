@@ -4,18 +4,18 @@
  */
 
 import { hasReason } from '../../../src/errors/error-info.ts';
-import { runJob } from '../../cluster/jobs.ts';
 import { type Context, mayAll } from '../../cluster/session.ts';
 import type { Instance } from './attributes.ts';
+import { runIfPrimary } from './if-primary.ts';
 import { removal } from './opcodes.ts';
 
 export async function remove(context: Context, present: Instance): Promise<void> {
   try {
-    await runJob(context, [removal(present)]);
+    await runIfPrimary(context, [removal(present)]);
   } catch (error) {
     // This failure comes only after the guest has been stopped, so ignoring it leaves nothing running.
     const lacks_replica = hasReason(error, 'replicas-not-removed');
     if (!lacks_replica || !mayAll(context.session, 'cluster', 'modify')) throw error;
-    await runJob(context, [{ ...removal(present), ignore_failures: true }]);
+    await runIfPrimary(context, [{ ...removal(present), ignore_failures: true }]);
   }
 }

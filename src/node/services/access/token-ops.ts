@@ -19,7 +19,15 @@ import type { RightsCheck } from '../../../ops/rights.ts';
 import { type Bearer, lacks, mayAll, needAll, needName, pinned } from '../../base/api/bearer.ts';
 import { HttpError, shortened } from '../../base/api/http-error.ts';
 
-const everywhere = ['OP_ID', 'dry_run', 'comment', 'iallocator', 'opportunistic_locking', 'shutdown_timeout'];
+const everywhere = [
+  'OP_ID',
+  'dry_run',
+  'comment',
+  'iallocator',
+  'opportunistic_locking',
+  'shutdown_timeout',
+  'skein_if_primary',
+];
 
 const isEmpty = (value: unknown): boolean =>
   value === undefined || value === null || (typeof value === 'object' && Object.keys(value).length === 0);

@@ -17,6 +17,7 @@ import { factsOfAny, type InstanceFacts, instance_ref, isLost, refOf } from '../
 import { announceRemoval } from '../disk/former-disks.ts';
 import { failOverIfStranded, handlesDeadHosts, locksToLeave } from '../move/dead-host.ts';
 import { commitOnLoss } from '../move/instance-failover.ts';
+import { guardStandbyAgain } from '../site/standby/guard.ts';
 import { removeSnapshots } from '../snapshot/snapshot-remove.ts';
 import { commitAdminState } from './instance-steps.ts';
 import { releaseRetired } from './retired-devices.ts';
@@ -66,6 +67,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
     // Stopping and cleaning up are one step, because each additional step makes the user wait longer.
     const stop = { ...guest, timeout_ms: given.shutdown_timeout * 1000, cleanup: true };
     const stopped = await ctx.step('stop', owner.node, 'instance.stop', stop, { tolerate_lost: true });
+    guardStandbyAgain(ctx);
     if (stopped === null) {
       if (!given.ignore_failures && mayAbandonDisks(ctx, facts)) return abandonDisks(ctx, facts);
       const text = `node ${facts.node_name} is down, so nothing was removed from it`;

@@ -98,7 +98,8 @@ test('all other opcodes and parameters are refused, whatever they name', async (
     // The parser of this opcode refuses every input, so it has no table of parameters.
     if (op.OP_ID === 'OP_NODE_ADD') continue;
     for (const [key, param] of Object.entries(paramsOf(opcodes.get(op.OP_ID)!))) {
-      if (allowed && (key in allowed || ['dry_run', 'comment', 'project'].includes(key))) continue;
+      if (allowed && (key in allowed || ['dry_run', 'comment', 'skein_if_primary', 'project'].includes(key)))
+        continue;
       const values = ['missing', 'own-vm', ...foreign_words].flatMap((word) => [word, [word]]);
       const valid = [...values, true, false, 7, { key: 'value' }].filter(
         (value) => !allowed || ![undefined, param.fallback].includes(param.read(value)),

@@ -1,13 +1,16 @@
 /**
  * Keeps jobs from writing to the disks of an instance whose primary is in a paired cluster. Such an instance
  * is either a standby (a stopped copy) or diverged (a former original whose standby has taken over by force).
- * Any opcode that is not listed here is refused for it.
+ * Any opcode that is not listed here is refused for it, and so is any opcode with `skein_if_primary`.
  */
 
 import type { StateView } from '../../../../config/api.ts';
+import { jobKey } from '../../../../config/keys.ts';
 import type { OpInput } from '../../../../config/model.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import { inactiveReason } from '../../../../config/sites/standby.ts';
+import type { RunContext } from '../../../engine/op-context.ts';
+import { flag } from '../../../params.ts';
 import { OpError } from '../../../types.ts';
 import { findInstance } from '../../common/lookup.ts';
 
@@ -43,11 +46,25 @@ const conditional: Readonly<Record<string, Rule>> = {
  * @throws OpError if the opcode is not allowed for a standby or diverged instance.
  */
 export function guardStandby(state: StateView, input: OpInput): void {
-  if (state.count('site_replicas') === 0 || harmless.includes(input.OP_ID)) return;
-  for (const ref of [input['instance_uuid'], input['instance_name']]) {
+  const needs_primary = flag.read(input['skein_if_primary']) === true;
+  if (state.count('site_replicas') === 0 || (!needs_primary && harmless.includes(input.OP_ID))) return;
+  const tagged = needs_primary && input['kind'] === 'instance' ? input['name'] : undefined;
+  for (const ref of [input['instance_uuid'], input['instance_name'], tagged]) {
     const instance = typeof ref === 'string' ? findInstance(state, ref) : undefined;
     const reason = instance && inactiveReason(state, instance);
-    if (reason && !conditional[input.OP_ID]?.(input, state.get('site_replicas', instance.uuid)!))
+    if (
+      reason &&
+      (needs_primary || !conditional[input.OP_ID]?.(input, state.get('site_replicas', instance.uuid)!))
+    )
       throw new OpError('OpPrereqError', reason, 'wrong_state');
   }
+}
+
+/**
+ * Repeats the check before a step that cannot be undone, unless that step is already recorded. No lock keeps
+ * an instance from diverging, because the other cluster decides that.
+ */
+export function guardStandbyAgain({ state, job, op, upcoming }: RunContext): void {
+  const input = state.get('jobs', jobKey(job))?.ops[op]?.input;
+  if (input && upcoming() === null) guardStandby(state, input);
 }

@@ -15,6 +15,7 @@ import {
   leftovers,
 } from '../../../testing/fake-world.ts';
 import { lead, runOp, settle } from '../../../testing/harness.ts';
+import { addPrimaries, hearFrom } from '../../../testing/role-scenarios.ts';
 import { web } from '../../../testing/scenario.ts';
 import {
   addProd,
@@ -475,4 +476,29 @@ test("a standby has the hardware profile of its original, and not that of its si
     assert.equal(web(w)!.hvparams['hardware_profile'], expected);
     assert.equal(web(w)!.hvparams['virtio_net_queues'], undefined);
   }
+});
+
+test('skein_if_primary refuses the changes that a standby otherwise allows', async (t) => {
+  const w = world(t);
+  const instance_name = 'inst-web';
+  for (const op of [
+    { OP_ID: 'OP_INSTANCE_REMOVE', instance_name },
+    { OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name },
+    { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, beparams: { vcpus: 2 } },
+    { OP_ID: 'OP_TAGS_SET', kind: 'instance', name: instance_name, tags: ['a'] },
+  ])
+    await refuses(w, { ...op, skein_if_primary: true }, advice);
+  assert.deepEqual(w.calls, []);
+});
+
+test('skein_if_primary removes a primary, but not one that diverges while its guest shuts down', async (t) => {
+  const remove = { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'web', skein_if_primary: true };
+  assert.equal(await runOp(world(t, addPrimaries), remove), null);
+  const w: FakeWorld = world(t, addPrimaries, {
+    call({ verb }) {
+      if (verb === 'instance.stop') hearFrom(w, 'dr');
+    },
+  });
+  await refuses(w, remove, /has diverged/);
+  assert.ok(web(w) && !w.calls.some(({ verb }) => verb === 'disk.remove'));
 });
