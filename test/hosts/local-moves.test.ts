@@ -1,6 +1,6 @@
 /** Instances with local disks leave their node by a move or a drain, and their snapshots go with them. */
 import assert from 'node:assert/strict';
-import { renameSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import {
@@ -27,6 +27,12 @@ test('local disks move with their snapshots', async (t) => {
   const first = await s.during('web1', home, () => s.run('snapshot create web1 first'));
   const files_of_first = s.filesOn(home, 'web1');
   const second = await s.during('web1', home, () => s.run('snapshot create web1 second'));
+  const move = {
+    OP_ID: 'OP_INSTANCE_MOVE',
+    instance_name: 'web1',
+    target_node: other,
+    shutdown_timeout: 0,
+  };
 
   async function assertOnlyOn(owner: string): Promise<void> {
     assert.equal(await field('pnode'), owner);
@@ -64,6 +70,18 @@ test('local disks move with their snapshots', async (t) => {
     },
   );
 
+  await t.test('a move goes back if QEMU does not start on the target', async () => {
+    // No check before the start notices that QEMU's log cannot be opened.
+    const directory = join(lab.node(other).run_dir, 'kvm', 'web1');
+    mkdirSync(join(directory, 'qemu.log'), { recursive: true });
+    const [job = 0] = await submit(lab, s.via, [{ ops: [move] }]);
+    const { ops } = await waitForJob(lab, s.via, job);
+    rmSync(directory, { recursive: true, force: true });
+    assert.match(String(ops[0]!.result), new RegExp(`is back on node ${home}`));
+    await assertOnlyOn(home);
+    await s.writes('web1', home);
+  });
+
   await t.test(
     'a drain migrates the running guest, and an undrain brings the stopped instance back',
     async () => {
@@ -83,12 +101,6 @@ test('local disks move with their snapshots', async (t) => {
   await t.test('a move survives the death of the leader while a snapshot is copied', async () => {
     const leader = await leaderOf(lab);
     s.via = othersThan(lab, leader)[0]!;
-    const move = {
-      OP_ID: 'OP_INSTANCE_MOVE',
-      instance_name: 'web1',
-      target_node: other,
-      shutdown_timeout: 0,
-    };
     const [job = 0] = await submit(lab, s.via, [{ ops: [move] }]);
     await waitUntil(() => s.filesOn(other, 'web1').length > 0, 'the copy', undefined, 2);
     await killAgent(lab, leader);

@@ -128,7 +128,7 @@ export async function startSomewhere(ctx: RunContext, arrival: Arrival): Promise
   );
 }
 
-function asOpError(error: unknown): OpError {
+export function asOpError(error: unknown): OpError {
   if (error instanceof OpError) return error;
   throw error;
 }

@@ -5,10 +5,12 @@
  * The move is recorded as a migration. Until the copies are complete, the source node owns the instance, and
  * any failure rolls everything back and restarts the guest there. From the Raft log entry that changes the
  * owner, the target's disks are the valid ones and the source's disks are deleted. If the source is lost at
- * that time, it deletes them by itself later (src/node/local/disks/leftovers.ts).
+ * that time, it deletes them by itself later (src/node/local/disks/leftovers.ts). The exception is a guest
+ * that the target cannot start (move-back.ts).
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Migration, Owner } from '../../../config/model.ts';
 import { infoOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -20,6 +22,7 @@ import { type Opcode, OpError } from '../../types.ts';
 import { compression } from '../backup/transfer-params.ts';
 import {
   chosenLocks,
+  clusterOf,
   type InstanceFacts,
   instance_ref,
   instanceFacts,
@@ -31,6 +34,7 @@ import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { startGuest, stopGuest } from '../instance/instance-steps.ts';
 import { awaitDown } from '../instance/need-down.ts';
 import { checkMoveInProject } from '../project/project-limits.ts';
+import { asOpError } from './failover-start.ts';
 import { policyOfMove } from './instance-failover.ts';
 import {
   awaitOldCopies,
@@ -39,6 +43,7 @@ import {
   type OldCopy,
   sendSnapshots,
 } from './local-snapshots.ts';
+import { killOn, type Return, startPausedOrReturn } from './move-back.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 import { cannotTake, needsOn, problemsOn } from './target-check.ts';
 
@@ -66,6 +71,8 @@ interface Plan {
   readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
   readonly warning: string;
   readonly ignored: string | null;
+  /** The instance goes back if it does not start. Earlier releases cannot resume those steps. */
+  readonly may_return?: true;
 }
 
 export const instanceMove: Opcode<MoveParams> = {
@@ -103,16 +110,14 @@ export const instanceMove: Opcode<MoveParams> = {
     // guest must not be stopped in vain.
     if (old_copies.length > 0) await checkTarget(ctx, plan);
     await endGuest(ctx, facts, given.shutdown_timeout);
-    const epoch = await copyDisks(ctx, plan, given.compress, old_copies);
-    // The new owner is recorded now. Going back would need another move, so there is no rollback.
+    const epoch = await copyDisks(ctx, plan, given.compress, plan.may_return ? [] : old_copies);
+    // The new owner is recorded now, which a rollback cannot undo.
     ctx.pointOfNoReturn();
     await ctx.log(`instance ${facts.name} now belongs to node ${target.name} (epoch ${epoch})`);
+    const back = plan.may_return ? await startPausedOrReturn(ctx, facts, target, epoch) : null;
+    if (back !== null) throw await finishReturn(ctx, plan, back, old_copies);
     const failure = await startThere(ctx, plan, epoch);
-    await awaitOldCopies(ctx, old_copies);
-    for (const { template, spec } of facts.disks) {
-      const args = { template, disk: spec };
-      await ctx.step(`clear-${spec.index}`, facts.owner.node, 'disk.remove', args, { tolerate_lost: true });
-    }
+    await clearNode(ctx, plan, facts.owner.node, old_copies);
     if (failure !== null) throw failure;
     return null;
   },
@@ -137,11 +142,14 @@ async function makePlan(ctx: RunContext, given: MoveParams): Promise<Plan> {
   const instance = needInstance(ctx.state, facts.uuid);
   const { node: target, warning } = await pickTargetWithDisks(ctx, instance, given.target);
   checkMoveInProject(ctx.state, instance, target);
+  const may_return =
+    facts.admin_state === 'up' && levelHas(clusterOf(ctx.state).feature_level, 'a move that goes back');
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
     warning,
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy),
+    ...(may_return && { may_return }),
   };
 }
 
@@ -225,14 +233,59 @@ async function copyDisks(
  * Starts the guest on the target. Returns the error if that fails, and null if the guest runs or is not meant
  * to run.
  */
-async function startThere(ctx: RunContext, { facts, target }: Plan, epoch: number): Promise<OpError | null> {
+async function startThere(
+  ctx: RunContext,
+  { facts, target, may_return }: Plan,
+  epoch: number,
+): Promise<OpError | null> {
   if (facts.admin_state !== 'up') return null;
   try {
     await startGuest(ctx, facts, target.uuid, epoch, { hvparams: {}, paused: false, undo: false });
     return null;
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
+    // Repair restarts a guest that has ended, but would leave one alone that was started paused.
+    if (may_return) await killOn(ctx, 'stop-paused', facts, target.uuid).catch(asOpError);
     const text = `instance ${facts.name} was moved to node ${target.name}, but did not start there: ${error.message}`;
     return new OpError(error.kind, text, error.ecode, infoOf(error));
   }
+}
+
+/** Deletes the disks and the snapshots on the node that the instance has left. */
+async function clearNode(
+  ctx: RunContext,
+  { facts, may_return }: Plan,
+  node: string,
+  copies: readonly OldCopy[],
+): Promise<void> {
+  if (may_return && copies.length > 0) await ctx.commit('drop-snapshots', dropOldCopies(ctx, copies));
+  await awaitOldCopies(ctx, copies);
+  for (const { template, spec } of facts.disks)
+    await ctx.step(
+      `clear-${spec.index}`,
+      node,
+      'disk.remove',
+      { template, disk: spec },
+      { tolerate_lost: true },
+    );
+}
+
+/** Starts the guest on its former node, and returns the error with which the move ends. */
+async function finishReturn(
+  ctx: RunContext,
+  plan: Plan,
+  { epoch, cause }: Return,
+  old_copies: readonly OldCopy[],
+): Promise<OpError> {
+  const { facts, target } = plan;
+  const options = { hvparams: {}, paused: false, undo: false };
+  const failure = await startGuest(ctx, facts, facts.owner.node, epoch, options).catch(asOpError);
+  const snapshots = new Set(old_copies.map(({ snapshot }) => snapshot));
+  const sent = [...snapshots].map((snapshot) => ({ snapshot, node: target.uuid }));
+  // The target repeats a failed removal by itself, and that failure must not hide the cause.
+  const leftover = await clearNode(ctx, plan, target.uuid, sent).catch(asOpError);
+  if (leftover) await ctx.log(leftover.message, 'warning');
+  const again = failure ? `; it did not start there either: ${failure.message}` : '';
+  const text = `instance ${facts.name} did not start on node ${target.name}, and is back on node ${facts.node_name}: ${cause.message}${again}`;
+  return new OpError(cause.kind, text, cause.ecode, infoOf(cause));
 }

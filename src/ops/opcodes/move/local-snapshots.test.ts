@@ -1,8 +1,9 @@
 /** A failed move loses no snapshot. resume.test.ts kills the leader at each step of a successful one. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, type FakeWorld, leftovers } from '../../testing/fake-world.ts';
+import { createFakeWorld, type FakeWorld, type Hooks, leftovers } from '../../testing/fake-world.ts';
 import { ended, lead, runOp, settle } from '../../testing/harness.ts';
+import { runsOn } from '../../testing/scenario.ts';
 import { addSnapshot, assertSnapshotOn } from '../../testing/snapshot-scenarios.ts';
 import { NodeCallError } from '../../types.ts';
 
@@ -124,3 +125,55 @@ test('logical volumes with snapshots do not move', async () => {
   assert.match(String(await runOp(world, drain)), /plain disks with snapshots cannot be moved/);
   assert.deepEqual(world.calls, []);
 });
+
+const move = { OP_ID: 'OP_INSTANCE_MOVE', instance_name: 'web', target_node: 'n2' };
+const failsOnTarget = (...verbs: readonly string[]): Hooks => ({
+  call({ verb, node }) {
+    if (node === 'node-2' && verbs.includes(verb)) throw new NodeCallError('failed', 'broken');
+  },
+});
+const withDisk = ({ nodes }: FakeWorld): readonly string[] =>
+  [...nodes].flatMap(([uuid, { disks }]) => (disks.has('disk-web') ? uuid : []));
+
+test('a move goes back after a failed start, whenever the leader changes', async () => {
+  for (let at = 0, is_over = false; !is_over; at++) {
+    const world = setUp();
+    const first = lead(world, 1, failsOnTarget('instance.start'));
+    world.onApplied(() => {
+      if (world.proposals.length > at) first.stop();
+    });
+    world.submit([move]);
+    await settle(world, () => world.proposals.length > at || ended(world, 1));
+    is_over = ended(world, 1);
+    first.stop();
+    lead(world, 2, failsOnTarget('instance.start'));
+    await settle(world, () => ended(world, 1));
+    assert.match(String(world.job(1).ops[0]!.result), /did not start on node n2.*back on node n1.*broken/);
+    assert.deepEqual([runsOn(world), withDisk(world), leftovers(world)], [['node-1'], ['node-1'], []]);
+    assertSnapshotOn(world, 'node-1');
+  }
+});
+
+const reasons_to_stay: Readonly<Record<string, (world: FakeWorld) => Hooks>> = {
+  'the guest may have written on the target': () => ({
+    call({ verb, args }) {
+      if (verb === 'instance.start' && !args['paused']) throw new NodeCallError('failed', 'broken');
+    },
+  }),
+  'the target does not confirm the stop': () => failsOnTarget('instance.start', 'instance.stop'),
+  'the former disk is gone': (world) => ({
+    call({ verb }) {
+      if (verb !== 'instance.start') return;
+      world.nodes.get('node-1')!.disks.delete('disk-web');
+      throw new NodeCallError('failed', 'broken');
+    },
+  }),
+};
+for (const [reason, hooksFor] of Object.entries(reasons_to_stay))
+  test(`a move does not go back if ${reason}`, async () => {
+    const world = setUp();
+    lead(world, 1, hooksFor(world));
+    assert.match(String(await runOp(world, move)), /was moved to node n2, but did not start there/);
+    assert.deepEqual([ownerIn(world), withDisk(world), runsOn(world)], ['node-2', ['node-2'], []]);
+    assertSnapshotOn(world, 'node-2');
+  });

@@ -1,6 +1,6 @@
 /**
  * Moves the snapshots of local disks along with an instance in a move or a migration. They are copied before
- * the guest is affected. The Raft log entry that changes the owner also marks the old copies as stale, so the
+ * the guest is affected. The old copies are not marked as stale before the owner has changed, so the
  * owner has every snapshot at every moment.
  */
 
@@ -58,8 +58,8 @@ export async function sendSnapshots(
 }
 
 /**
- * Returns the commands that mark the old copies as stale, for the Raft log entry that changes the owner. The
- * state machine refuses that entry if a snapshot would lose its last copy.
+ * Returns the commands that mark the old copies as stale, with or after the change of the owner. The state
+ * machine refuses them if a snapshot would lose its last copy.
  */
 export function dropOldCopies(ctx: RunContext, old: readonly OldCopy[]): readonly Command[] {
   return old.map(({ snapshot, node }) => setCopy(ctx, snapshot, node, 'stale'));
