@@ -63,7 +63,7 @@ export const register: Register = (program, wrap) => {
       }),
     );
   addExamples(ha.command('protect'), 'skein ha protect --all', {
-    note: 'Also mirror local disks, which restarts the guest',
+    note: 'Restart the guest if there is no other way',
     line: 'skein ha protect --allow-restart web1',
   })
     .aliases(['add', 'create'])
