@@ -1,4 +1,4 @@
-/** Imports one guest that has passed the survey. After a failure, no instance remains. */
+/** Imports one guest that has passed the survey. After a failure, no unused instance remains. */
 
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { rolesInUse } from '../../src/config/hypervisors/kvm-firmware.ts';
@@ -100,12 +100,20 @@ async function transfer(
   return { id, instance_name: op.instance_name, node, test_instance: test?.instance_name ?? null };
 }
 
-async function removeInstances(session: Session, names: readonly string[]): Promise<void> {
+/** @param real_name The instance that is not a test copy. It may have new data if somebody has started it. */
+async function removeInstances(session: Session, names: readonly string[], real_name: string): Promise<void> {
   for (const instance_name of names)
-    await runOp(session, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name, shutdown_timeout: 0 }).catch(
-      ({ message }: Error) =>
-        warn(session, instance_name, [`do not start this instance, which could not be removed: ${message}`]),
-    );
+    try {
+      const [row] = await session.query('instance', [instance_name], false, ['admin_state']);
+      if (instance_name === real_name && row?.['admin_state'] === 'up')
+        warn(session, instance_name, [
+          'this instance is kept because it was started, but its disks may be inconsistent',
+        ]);
+      else await runOp(session, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name, shutdown_timeout: 0 });
+    } catch (error) {
+      const { message } = error as Error;
+      warn(session, instance_name, [`do not start this instance, which could not be removed: ${message}`]);
+    }
 }
 
 /** @param confirmed Why the guest's state is unknown, if the user has confirmed that it is stopped. */
@@ -135,7 +143,7 @@ export async function importGuest(
   } catch (error) {
     const cause = interrupt.controller.signal.reason ?? error;
     interrupt.controller = new AbortController();
-    await removeInstances(session, created);
+    await removeInstances(session, created, plan.op.instance_name);
     await guard.release();
     if (cause instanceof SourceChanged || plan.guest.content.archive) staging.clear();
     if (staging.usedBytes() > 0)
