@@ -95,14 +95,22 @@ const withBlockedTarget: Round = async (cluster, { primary, secondary }) => {
   await cluster.skein(`instance migrate -f --submit ${guest}`);
   await awaitOnTarget(`pkill -STOP ${qemu}`);
   const pid = (await ok(secondary.sh(`pgrep -o ${qemu}`))).trim();
+  // A slow QEMU would be killed before its first read if it continued only when DRBD has frozen. It therefore
+  // continues at once, and the volume below holds that read until DRBD resumes.
+  const blockRead = async () => {
+    const volume = '/dev/xenvg/*.disk0_data';
+    await ok(secondary.sh(`dmsetup suspend --nolockfs ${volume} && kill -CONT ${pid}`));
+    try {
+      // QEMU must really be blocked: it still exists a second after it was sent SIGKILL.
+      const is_killed = `grep -qs "^ShdPnd:.*1..$" /proc/${pid}/status`;
+      await awaitOnTarget(`${is_killed} && sleep 1 && ${is_killed}`);
+      await awaitOnTarget('! grep -q " s[-a][-p][-u]" /proc/drbd');
+    } finally {
+      await ok(secondary.sh(`dmsetup resume --noudevsync ${volume}`));
+    }
+  };
   const outcome = async () => {
-    await awaitOnTarget(`grep -q " C s" /proc/drbd && pkill -CONT ${qemu}`);
-    // QEMU must really be blocked: it still exists a second after it was sent SIGKILL.
-    const is_killed = `grep -q "^ShdPnd:.*1..$" /proc/${pid}/status`;
-    await Promise.all([
-      awaitOnTarget(`${is_killed} && sleep 1 && ${is_killed}`),
-      continuesWithout(cluster, primary),
-    ]);
+    await Promise.all([blockRead(), continuesWithout(cluster, primary)]);
     const jobs = await cluster.skein('job list --no-headers -o summary,status,opresult');
     const [migration = '', ...repairs] = jobs.slice(jobs.lastIndexOf('INSTANCE_MIGRATE')).split('\n');
     assert.match(migration, /lost its connection to the source node/);
