@@ -35,9 +35,7 @@ export const runbooks = {
     title: 'A guest does not start',
     kinds: ['instance-down', 'OP_INSTANCE_STARTUP', 'OP_INSTANCE_REBOOT'],
   },
-  // Other nodes cannot tell a failing agent from a dead host, so no kind selects this runbook. The runbook
-  // for a dead host links to it.
-  'agent-fails': { title: 'An agent keeps failing', kinds: [] },
+  'agent-fails': { title: 'An agent keeps failing', kinds: ['service-failing'] },
   'site-lost': { title: 'A site is lost', kinds: ['site-unreachable', 'site-diverged'] },
 } as const satisfies Readonly<Record<string, Signs>>;
 
