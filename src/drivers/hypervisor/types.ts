@@ -514,6 +514,16 @@ export interface Resize {
  */
 export type DisksOpened = ((disk_uuid?: string) => Promise<void>) | undefined;
 
+export interface StartOptions {
+  /** The guest is created without starting its CPUs. */
+  readonly paused: boolean;
+  /** The paused guest is reported as `starting`, so that repair starts it if its job cannot. */
+  readonly trial?: boolean;
+  /** The call fails unless the guest's process already exists. */
+  readonly here?: boolean;
+  readonly opened?: DisksOpened;
+}
+
 export interface BalloonSetting {
   /** The guest's maximum memory minus the memory that the balloon is set to leave it. */
   readonly withheld_mib: number;
@@ -757,13 +767,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   /**
    * Starts a guest. It refuses if a guest of that name is running with another UUID or epoch (the counter
    * that rises when an instance changes its owner).
-   * @param options With `paused`, the guest is created without starting its CPUs. With `here`, the call fails
-   * unless the guest's process already exists.
    */
-  start(
-    guest: GuestSpec,
-    options: { readonly paused: boolean; readonly here?: boolean; readonly opened?: DisksOpened },
-  ): Promise<void>;
+  start(guest: GuestSpec, options: StartOptions): Promise<void>;
   /**
    * Asks the guest to power off, and kills it after `timeout_ms`, or at once if that is 0. Resolves when its
    * process has provably ended and its NICs are down.

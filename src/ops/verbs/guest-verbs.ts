@@ -91,6 +91,8 @@ export const guest_verbs = {
     epoch: number;
     hvparams: Record<string, string | number | boolean | null>;
     paused: boolean;
+    /** The pause is not meant to last: repair starts the guest if the job does not. */
+    trial?: true;
     /** Backend parameters that override the instance's own for this start only. */
     beparams?: Params;
   }>({ lease: true, repeatable: true }),

@@ -257,7 +257,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     ...hostChecks(options, choice, models, hardware),
     resources: linuxResources,
     variableTemplate,
-    start: (guest, { paused, here = false, opened }) => starter.boot(guest, paused, here, opened),
+    start: (guest, how) => starter.boot(guest, how),
     stop: (name, ...how) => sent.quit(name).then(() => stopGuest(stopping, name, ...how)),
     endHelper: (name, id, stop_timeout_ms) => stopHelper(stopping, name, id, stop_timeout_ms),
     cleanup: (name) => cleanUp(stopping, name),

@@ -47,6 +47,7 @@ async function runningGuest(t: TestContext, hvparams = {}) {
   return {
     driver,
     newDriver,
+    spec,
     socket,
     start,
     status,
@@ -155,4 +156,13 @@ test('pauses by others are ended, and those of fencing and migrations are not', 
   await reaches('postmigrate');
   assert.equal(await driver.endHalt(name, allowed), false);
   assert.equal(await seen(), 'paused migration');
+});
+
+test('a trial start does not run the guest, and leaves it for repair to start', options, async (t) => {
+  const { driver, spec, start, status, seen } = await runningGuest(t);
+  await driver.stop(name, 0);
+  await driver.start(spec, { paused: true, trial: true });
+  assert.deepEqual([await status(), await seen()], ['prelaunch', 'starting']);
+  await start();
+  assert.equal(await status(), 'running');
 });

@@ -11,7 +11,7 @@ import { continueProcess } from '../../process/stopped-process.ts';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import { otherGuestRunning, stoppedMeanwhile } from '../errors.ts';
-import type { DisksOpened, GuestSpec } from '../types.ts';
+import type { GuestSpec, StartOptions } from '../types.ts';
 import type { ChangeCarrier } from './capture/change-carrier.ts';
 import { confine } from './confinement.ts';
 import { lacksQuorum, moveToVolumes } from './disks/emulated-fua.ts';
@@ -97,14 +97,13 @@ export class GuestStarter {
     return this.#starting.has(name);
   }
 
-  /** @param here If true, only finish an earlier start, and fail if the guest's process no longer exists. */
-  boot(given: GuestSpec, paused: boolean, here: boolean, opened?: DisksOpened): Promise<void> {
+  boot(given: GuestSpec, { paused, trial, here, opened }: StartOptions): Promise<void> {
     const { guests, models, hardware } = this.#deps;
     return guests.turns.take(given.name, async () => {
       await this.#endAbandoned(given);
       if (here && !(await guests.exists(given.name))) throw stoppedMeanwhile(given.name);
       const guest = withSlots(withHardware(await models.decide(await hardware.forBoot(asBooted(given)))));
-      await this.#start({ guest, paused }, async (client, files) => {
+      await this.#start({ guest, paused: paused && !trial }, async (client, files) => {
         await opened?.();
         await this.#run(client, files, guest, paused);
       });

@@ -163,8 +163,8 @@ export function createXenDriver(hypervisor: XenName, options: XenOptions): Hyper
     validate: (hvparams) => validate(hypervisor, hvparams),
     checkPaths,
     dryStart: (guest) => dryStart(hypervisor, guest, options.run_dir).then(() => []),
-    start: (guest, { paused, here = false, opened }) =>
-      guests.start({ guest, paused }, here, async () => {
+    start: (guest, { paused, trial, here = false, opened }) =>
+      guests.start({ guest, paused: paused && !trial }, here, async () => {
         await opened?.();
         // Do not resume a guest that has run before. If it is paused now, it may have been migrated to
         // another host.

@@ -211,7 +211,12 @@ async function launch(
     // meantime, a new one would run without writing to its secondary replicas, although the Raft log records
     // them as in sync.
     const start = () =>
-      driver.start(guest, { paused: args.paused, here: mirrors === null, ...(opened && { opened }) });
+      driver.start(guest, {
+        paused: args.paused,
+        ...(args.trial && { trial: true }),
+        here: mirrors === null,
+        ...(opened && { opened }),
+      });
     return world.starting?.(instance.uuid, start) ?? start();
   });
   if (mirrors?.size) await world.generations.advance(instance.uuid, true);

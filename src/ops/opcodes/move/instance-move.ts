@@ -244,7 +244,7 @@ async function startThere(
     return null;
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
-    // Repair restarts a guest that has ended, but would leave one alone that was started paused.
+    // The process of the trial start may be what has failed, so the next attempt gets a new one.
     if (may_return) await killOn(ctx, 'stop-paused', facts, target.uuid).catch(asOpError);
     const text = `instance ${facts.name} was moved to node ${target.name}, but did not start there: ${error.message}`;
     return new OpError(error.kind, text, error.ecode, infoOf(error));

@@ -177,3 +177,27 @@ for (const [reason, hooksFor] of Object.entries(reasons_to_stay))
     assert.deepEqual([ownerIn(world), withDisk(world), runsOn(world)], ['node-2', ['node-2'], []]);
     assertSnapshotOn(world, 'node-2');
   });
+
+test('a new leader does not repeat a return that was refused', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'file' });
+  const source = { time: 1, uuid: 'node-1', boot: 1 };
+  let is_clearing = false;
+  const first = lead(world, 1, {
+    call({ verb, args }) {
+      if (verb === 'instance.start' && args['paused']) {
+        world.apply({ type: 'node-going-down', ...source });
+        throw new NodeCallError('failed', 'broken');
+      }
+      is_clearing ||= verb === 'disk.remove';
+      if (is_clearing) first.stop();
+    },
+  });
+  world.submit([move]);
+  await settle(world, () => is_clearing);
+  assert.match(JSON.stringify(world.job(1).ops[0]!.log), /cannot go back: .*shutting down/);
+  world.apply({ type: 'node-returned', ...source });
+  lead(world, 2);
+  await settle(world, () => ended(world, 1));
+  assert.deepEqual([world.job(1).status, ownerIn(world), withDisk(world)], ['success', 'node-2', ['node-2']]);
+});

@@ -9,7 +9,7 @@ import type { Command } from '../../../config/commands.ts';
 import type { Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
-import type { InstanceFacts } from '../common/lookup.ts';
+import { type InstanceFacts, needInstance } from '../common/lookup.ts';
 import { asOpError } from './failover-start.ts';
 import { cannotTake, needsOn, problemsOn, type Target } from './target-check.ts';
 
@@ -29,7 +29,7 @@ export async function startPausedOrReturn(
   target: Target,
   epoch: number,
 ): Promise<Return | null> {
-  const args = { instance: facts.uuid, epoch, hvparams: {}, paused: true };
+  const args = { instance: facts.uuid, epoch, hvparams: {}, paused: true, trial: true } as const;
   const cause = await ctx.step('start-paused', target.uuid, 'instance.start', args).catch(asOpError);
   if (!(cause instanceof OpError)) return null;
   const given = await giveBack(ctx, facts, target, epoch).catch(asOpError);
@@ -68,5 +68,9 @@ async function giveBack(
     { type: 'migration-begin', ...change, job: ctx.job },
     { type: 'instance-owner', ...change, evidence: { kind: 'migrated', text } },
   ];
-  return (await ctx.commit('back-owner', commands))[1] as Owner;
+  // Unlike a plain commit, a step records a refusal. A new leader must not propose these commands again,
+  // because the guest may have run on the target by then.
+  const guest = { instance: uuid, hypervisor: facts.hypervisor };
+  await ctx.step('back-owner', owner.node, 'instance.state', guest, { commit: () => commands });
+  return ctx.learn('back-epoch', () => needInstance(ctx.state, uuid).owner);
 }
