@@ -86,6 +86,19 @@ test('a stream of new callers does not starve an earlier one', async () => {
   await Promise.all(streams);
 });
 
+test("a caller's new requests do not starve its earlier one", async () => {
+  const { clock, timed } = setUp({ wait_ms: 3_000 });
+  let is_done = false;
+  const streams = [1, 2, 3].map(async () => {
+    while (!is_done && clock.now_ms < 5_000) await timed(user('a'), 3);
+  });
+  const taken_ms = await timed(user('a'), 10).finally(() => {
+    is_done = true;
+  });
+  await Promise.all(streams);
+  assert.ok(taken_ms < 3_000);
+});
+
 test('requests beyond the limits are refused, but not those of an administrator or beside idle ones', () => {
   const { open } = setUp({ requests_of_caller: 2, requests: 3 });
   const [first, second] = [open(user('a')), open(user('a'))];

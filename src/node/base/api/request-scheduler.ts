@@ -90,6 +90,7 @@ type Limits = typeof request_limits;
 const pause_share = 0.25;
 const max_pause_ms = 50;
 const memory_poll_ms = 20;
+const max_overtaken_ms = 1_000;
 
 /** The node is too busy, but the same request may succeed later. `toApiError` recognizes the `code`. */
 export class Overloaded extends Error {
@@ -155,8 +156,19 @@ const isFirst = (request: Request, { large }: Share): boolean => large.values().
  * Returns a negative number if `a` is served first. It compares the time used by the class, then by the
  * caller, then by the request.
  */
-function order({ request: a }: Waiter, { request: b }: Waiter): number {
-  return a.group.used_ms - b.group.used_ms || a.caller.used_ms - b.caller.used_ms || a.used_ms - b.used_ms;
+function order(first: Waiter, second: Waiter, now_ms: number): number {
+  const a = first.request;
+  const b = second.request;
+  return (
+    a.group.used_ms - b.group.used_ms ||
+    a.caller.used_ms - b.caller.used_ms ||
+    countedMs(first, now_ms) - countedMs(second, now_ms)
+  );
+}
+
+/** A request that has waited long counts as new, or a stream of its caller's new requests would starve it. */
+function countedMs({ request, since_ms }: Waiter, now_ms: number): number {
+  return now_ms - since_ms > max_overtaken_ms ? 0 : request.used_ms;
 }
 
 export class RequestScheduler {
@@ -324,7 +336,7 @@ export class RequestScheduler {
     let best: Waiter | null = null;
     for (const waiter of this.#waiters) {
       const may_run = !waiter.grows || this.#mayGrow(waiter.request);
-      if (may_run && (best === null || order(waiter, best) < 0)) best = waiter;
+      if (may_run && (best === null || order(waiter, best, now_ms) < 0)) best = waiter;
       else if (now_ms - waiter.since_ms > this.#limits.wait_ms)
         this.#take(waiter).reject(new Overloaded('this node is too busy with other requests', false));
     }
