@@ -27,6 +27,7 @@ const expectations = {
     POST /2/instances /2/instances-multi-alloc ~/jobs ~/firewalls ~/tokens ~/uploads
     GET,DELETE /2/instances/{name} /2/jobs/{#id} ~/tokens/{name}
     POST /2/instances/{name}/reboot /2/instances/{name}/reinstall /2/instances/{name}/disk/{#disk}/grow
+    POST /2/instances/{name}/move-disks
     PUT /2/instances/{name}/startup /2/instances/{name}/shutdown /2/instances/{name}/rename /2/instances/{name}/modify
     GET,PUT,DELETE /2/instances/{name}/tags ~/firewalls/{name} ~/uploads/{id}
     POST ~/uploads/{id}/finish ~/calls/{method}
@@ -99,6 +100,7 @@ function bodiesFor({ name, instance }: Owner): Readonly<Record<string, unknown>>
     'POST /2/instances': { __version__: 1, ...created },
     'POST /2/instances-multi-alloc': { instances: [created] },
     'POST /2/instances/{name}/disk/{#disk}/grow': { amount: 1 },
+    'POST /2/instances/{name}/move-disks': { pool: 'file' },
     'PUT /2/instances/{name}/rename': { new_name: 'renamed' },
     'PUT /2/instances/{name}/modify': { beparams: { vcpus: 2 } },
     'PUT /2/nodes/{name}/role': 'drained',
