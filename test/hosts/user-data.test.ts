@@ -24,7 +24,7 @@ test('the volume survives a clone, a backup, an export, a migration and a failov
   await allMembers(lab, 'n1');
   for (const [at, mtu] of ['1400', '9000'].entries()) {
     const enter = [`--net=${namespaceFile(lab.nodes[at]!.namespace!)}`, '--'];
-    execFileSync('nsenter', [...enter, 'ip', 'link', 'add', 'br9', 'mtu', mtu, 'type', 'bridge'], {
+    execFileSync('nsenter', [...enter, 'ip', 'link', 'add', 'br9', 'up', 'mtu', mtu, 'type', 'bridge'], {
       timeout: 30_000,
     });
   }
