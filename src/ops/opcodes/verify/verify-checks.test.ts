@@ -25,7 +25,11 @@ const up = {
 const idle = { ...up, uuid: 'instance-idle', changes: { admin_state: 'down' } } as const;
 
 /** Returns the findings for node-1, which reports that it runs web1 with this epoch. */
-function said(state: ReturnType<typeof stateWith>, epoch = 1): readonly Finding[] {
+function said(
+  state: ReturnType<typeof stateWith>,
+  epoch = 1,
+  more: Partial<NodeVerifyReport> = {},
+): readonly Finding[] {
   const report: NodeVerifyReport = {
     guests: [{ name: 'web1', uuid: 'instance-web1', epoch, state: 'running' }],
     orphan_files: [],
@@ -36,6 +40,7 @@ function said(state: ReturnType<typeof stateWith>, epoch = 1): readonly Finding[
     wall_time: now,
     hypervisors: {},
     free_mib: {},
+    ...more,
   };
   return verifyNodes(state, [{ uuid: 'node-1', name: 'node1', report, problem: '' }], now);
 }
@@ -44,6 +49,14 @@ test('two hosts are told what they cannot do', () => {
   const found = verifyConfiguration(stateWith(init, tokenAdd('t2'), nodeJoin(2, 't2')));
   assert.match(found.join('\n'), /^WARNING,.*fewer than three nodes can vote.*witness.*$/);
   assert.deepEqual(verifyConfiguration(stateWith(init)), []);
+});
+
+test('only a node that may run instances needs the hypervisor', () => {
+  const state = stateWith(init);
+  const without = { guests: [], hypervisors: { kvm: { available: false, reason: 'it is missing' } } };
+  assert.match(said(state, 1, without).join('\n'), /^ERROR,ENODEHV,node,node1,.*it is missing$/);
+  accept(state, { type: 'node-set', time: now, uuid: 'node-1', changes: { vm_capable: false } });
+  assert.deepEqual(said(state, 1, without), []);
 });
 
 test('an instance that should run on a lost node is named', () => {

@@ -171,9 +171,10 @@ export function verifyNodes(
       say('EINSTANCEMISSINGDISK', `is missing disk ${instance} ${disk}: ${path}`);
     for (const { disk, path } of report.missing_detached ?? [])
       say('EINSTANCEMISSINGDISK', `is missing the detached disk ${disk}: ${path}`);
+    const needed = state.get('nodes', uuid)?.vm_capable ? clusterOf(state).enabled_hypervisors : [];
     for (const [hypervisor, { available, reason }] of Object.entries(report.hypervisors)) {
-      const enabled = clusterOf(state).enabled_hypervisors.includes(hypervisor);
-      if (enabled && !available) say('ENODEHV', `cannot run hypervisor ${hypervisor}: ${reason}`);
+      if (needed.includes(hypervisor) && !available)
+        say('ENODEHV', `cannot run hypervisor ${hypervisor}: ${reason}`);
     }
     found.push(...verifyStorage(state, { uuid, name }, report));
     if (report.master_ip_problem !== undefined)
