@@ -21,6 +21,14 @@ export interface XenHost {
   powerOff(): Promise<void>;
 }
 
+/** Connects a host to other machines, instead of to the second host of its directory. */
+export interface Uplink {
+  /** The words before QEMU's command, which enter the network namespace of the tap. */
+  readonly prefix: readonly string[];
+  readonly tap: string;
+  readonly address: string;
+}
+
 const init = `mount() { /busybox mount "$@"; }
 /busybox mkdir /machine /image /changes /host
 for tag in machine image; do mount -t 9p -o ro,trans=virtio,version=9p2000.L,cache=loose,msize=512000 $tag /$tag; done
@@ -61,14 +69,20 @@ while :; do
 done
 `;
 
-function qemuArguments(dir: string, n: 1 | 2): readonly string[] {
+/**
+ * Kernel options that save the emulator work: fewer timer interrupts, and fixed addresses, with which it
+ * translates each library only once.
+ */
+export const frugal_kernel = 'xen_timer_slop=10000000 norandmaps init_on_alloc=0 nowatchdog';
+
+function qemuArguments(dir: string, n: 1 | 2, address: string, uplink?: Uplink): readonly string[] {
   const image = xenImage();
   const share = (tag: string, path: string, more: string): readonly string[] => [
     '-virtfs',
     `local,path=${path},mount_tag=${tag},security_model=none,multidevs=remap${more}`,
   ];
   const link = `local.type=unix,local.path=${dir}/link${n},remote.type=unix,remote.path=${dir}/link${3 - n}`;
-  const dom0 = `console=hvc0 quiet panic=-1 mitigations=off cryptomgr.notests address=192.0.2.${n}`;
+  const dom0 = `console=hvc0 quiet panic=-1 mitigations=off cryptomgr.notests address=${address} ${uplink ? frugal_kernel : ''}`;
   return [
     '-nodefaults',
     '-no-user-config',
@@ -80,13 +94,14 @@ function qemuArguments(dir: string, n: 1 | 2): readonly string[] {
     '-cpu',
     'qemu64,+svm,+npt',
     '-smp',
-    '2',
+    uplink ? '1' : '2',
     '-m',
     '3072',
     // The host's clock follows its instructions, so that its timeouts do not depend on the load of this
-    // machine.
-    '-icount',
-    'shift=1',
+    // machine. With an uplink it must not, because leases assume that all clocks have the same rate.
+    ...(uplink ? [] : ['-icount', 'shift=1']),
+    '-uuid',
+    `5ce1d0a4-7b39-4c62-9f18-3a6e2d84b70${n}`,
     '-serial',
     `file:${dir}/console${n}`,
     '-kernel',
@@ -103,7 +118,7 @@ function qemuArguments(dir: string, n: 1 | 2): readonly string[] {
     '-device',
     'virtio-rng-pci',
     '-netdev',
-    `dgram,id=link,${link}`,
+    uplink ? `tap,id=link,ifname=${uplink.tap},script=no,downscript=no` : `dgram,id=link,${link}`,
     '-device',
     `virtio-net-pci,netdev=link,romfile=,mac=52:54:00:00:00:0${n}`,
     '-chardev',
@@ -115,17 +130,27 @@ function qemuArguments(dir: string, n: 1 | 2): readonly string[] {
   ];
 }
 
+/** Gives a detached process more of a busy machine, where Linux schedules sessions as groups. */
+function favorSession(pid: number | undefined): void {
+  const file = `/proc/${pid}/autogroup`;
+  if (fs.existsSync(file)) fs.writeFileSync(file, '-8');
+}
+
 /** Boots host `n`. It sees `dir` as /share, and the guest's kernel and initramfs in /image. */
-export async function bootXenHost(dir: string, n: 1 | 2): Promise<XenHost> {
+export async function bootXenHost(dir: string, n: 1 | 2, uplink?: Uplink): Promise<XenHost> {
+  const address = uplink?.address ?? `192.0.2.${n}`;
   for (const [name, text] of Object.entries({ init, boot, disk: Buffer.alloc(2 ** 24) }))
     if (!fs.existsSync(join(dir, name))) fs.writeFileSync(join(dir, name), text);
   const control = join(dir, `control${n}`);
   for (const socket of [control, join(dir, `link${n}`)]) fs.rmSync(socket, { force: true });
-  const qemu = spawn('setpriv', ['--pdeathsig', 'KILL', 'qemu-system-x86_64', ...qemuArguments(dir, n)], {
+  const argv = [...(uplink?.prefix ?? []), 'qemu-system-x86_64', ...qemuArguments(dir, n, address, uplink)];
+  const qemu = spawn('setpriv', ['--pdeathsig', 'KILL', ...argv], {
+    detached: uplink !== undefined,
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const ended = once(qemu, 'close');
   while (!fs.existsSync(control) && qemu.exitCode === null) await sleep(100);
+  if (uplink) favorSession(qemu.pid);
   const port = connect(control).on('error', () => undefined);
   const waiting = new Map<string, (status: string) => void>();
   createInterface({ input: port }).on('line', (line) => {
@@ -159,5 +184,5 @@ export async function bootXenHost(dir: string, n: 1 | 2): Promise<XenHost> {
     if (status !== '0') throw new Error(`a script failed on host ${n} (${status}): ${script}\n${output}`);
     return output;
   }
-  return { address: `192.0.2.${n}`, sh, ended, powerOff };
+  return { address, sh, ended, powerOff };
 }
