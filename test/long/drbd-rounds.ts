@@ -102,7 +102,7 @@ const withBlockedTarget: Round = async (cluster, { primary, secondary }) => {
     await ok(secondary.sh(`dmsetup suspend --nolockfs ${volume} && kill -CONT ${pid}`));
     try {
       // QEMU must really be blocked: it still exists a second after it was sent SIGKILL.
-      const is_killed = `grep -qs "^ShdPnd:.*1..$" /proc/${pid}/status`;
+      const is_killed = `grep -Eqs "^(Sig|Shd)Pnd:.*[13579bdf]..$" /proc/${pid}/status`;
       await awaitOnTarget(`${is_killed} && sleep 1 && ${is_killed}`);
       await awaitOnTarget('! grep -q " s[-a][-p][-u]" /proc/drbd');
     } finally {
