@@ -100,7 +100,7 @@ function bodiesFor({ name, instance }: Owner): Readonly<Record<string, unknown>>
     'POST /2/instances': { __version__: 1, ...created },
     'POST /2/instances-multi-alloc': { instances: [created] },
     'POST /2/instances/{name}/disk/{#disk}/grow': { amount: 1 },
-    'POST /2/instances/{name}/move-disks': { pool: 'default-shared-dir' },
+    'POST /2/instances/{name}/move-disks': { disks: [0], pool: 'default-shared-dir' },
     'PUT /2/instances/{name}/rename': { new_name: 'renamed' },
     'PUT /2/instances/{name}/modify': { beparams: { vcpus: 2 } },
     'PUT /2/nodes/{name}/role': 'drained',
