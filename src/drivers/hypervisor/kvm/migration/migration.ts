@@ -73,6 +73,8 @@ const stalled_ms = 10_000;
 const end_timeout_ms = 30_000;
 /** How long QEMU gets to cancel a migration by itself. After that, its connections are cut. */
 const cancel_timeout_ms = 1_000;
+/** An aborted post-copy that sends nothing for this long is canceled, as the last chance for its guest. */
+const postcopy_stalled_ms = 5_000;
 const unlimited_mib_s = 1_000_000;
 
 /**
@@ -417,21 +419,14 @@ async function sendAll(
   }
 }
 
-/**
- * Cancels the migration. Returns false if QEMU refuses, as QEMU 10 does in post-copy. Cutting the connection
- * would then lose the guest, so the rest is sent at full speed instead. The guest has not run on the target,
- * so it can continue here once the migration has completed.
- */
-async function cancel(client: QmpClient): Promise<boolean> {
+/** Cancels the migration. QEMU 10 refuses that in post-copy, which is not an error here. */
+async function cancel(client: QmpClient): Promise<void> {
   try {
     await client.execute('migrate_cancel', undefined, command_timeout_ms);
-    return true;
   } catch (error) {
     if (isTimeout(error)) throw error;
     const info = await query(client);
     if (!isPostcopy(info) && !hasEnded(info)) throw error;
-    await client.execute('migrate-set-parameters', { 'max-postcopy-bandwidth': 0 }, command_timeout_ms);
-    return false;
   }
 }
 
@@ -439,26 +434,39 @@ async function cancel(client: QmpClient): Promise<boolean> {
  * Cancels any migration of the guest. Resolves with whether the guest is now running or paused on this host,
  * or with `lost` if a post-copy was interrupted and the guest cannot continue here. It implements
  * {@link import('../../types.ts').Migration.abort}.
+ *
+ * A post-copy is completed at full speed instead, because canceling it can crash QEMU 7.2 (an assertion in
+ * `postcopy_pause`), and cutting its connection loses the guest. The guest has not run on the target, so it
+ * can continue here afterwards.
  */
 export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 'paused' | 'lost'> {
   let begun_ms = steadyMs();
   let asked = false;
-  /** The bytes sent so far by a post-copy that QEMU refused to cancel, or null if QEMU has not refused. */
+  /** The bytes sent so far, or null if the migration has not been seen in post-copy. */
   let finishing: number | null = null;
   let cut = false;
-  let postcopy = false;
   for (;;) {
     try {
-      const { info, status, refused } = await talk(async (client) => {
+      const { info, status } = await talk(async (client) => {
         const now = await snapshot(client);
-        return { ...now, refused: isUnderWay(now.info) && !asked && !(await cancel(client)) };
+        const sent_bytes = now.info.ram?.transferred ?? 0;
+        if (isPostcopy(now.info) && sent_bytes !== finishing) {
+          if (finishing === null)
+            await client.execute(
+              'migrate-set-parameters',
+              { 'max-postcopy-bandwidth': 0 },
+              command_timeout_ms,
+            );
+          finishing = sent_bytes;
+          begun_ms = steadyMs();
+        }
+        const may_finish = finishing !== null && steadyMs() - begun_ms < postcopy_stalled_ms;
+        if (isUnderWay(now.info) && !asked && !may_finish) {
+          await cancel(client);
+          asked = true;
+        }
+        return now;
       });
-      const sent_bytes = info.ram?.transferred ?? 0;
-      if (refused || (finishing !== null && sent_bytes !== finishing)) {
-        finishing = sent_bytes;
-        begun_ms = steadyMs();
-      }
-      postcopy ||= isPostcopy(info);
       if (info.status === 'postcopy-paused') return 'lost';
       if (!isUnderWay(info)) {
         await talk(dropMirrors);
@@ -468,7 +476,6 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
         await forgetKey(files);
         return status === 'running' ? 'running' : 'paused';
       }
-      asked = true;
     } catch (error) {
       if (cut || !isTimeout(error)) throw error;
     }
@@ -478,7 +485,7 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
       cut = true;
     }
     // QEMU never ends a post-copy whose connection has broken in the meantime.
-    if (waited_ms > end_timeout_ms && postcopy) return 'lost';
+    if (waited_ms > end_timeout_ms && finishing !== null) return 'lost';
     if (waited_ms > end_timeout_ms)
       throw new DriverError('timeout', `QEMU did not cancel the migration within ${end_timeout_ms / 1000} s`);
     await pause(20);

@@ -15,6 +15,7 @@ import { guestFiles } from '../guest-directory.ts';
 import { withMonitor } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
 import { consoleOf, type Rig, type Side, setUp, stateOn, ticks } from '../testing/migration.ts';
+import { abort } from './migration.ts';
 import { query } from './migration-info.ts';
 import { isHandedOver, isTimeForPostcopy, isWhole, sendRest } from './postcopy.ts';
 
@@ -194,6 +195,7 @@ test('one that is not given to its copy after all goes on where it was; not once
   const { source, target, guest, copy } = rig;
   await handOver(rig);
   assert.equal(await source.driver.migration.abort(guest.name), 'paused');
+  assert.equal((await talkTo(source, guest, query)).status, 'completed', 'a cancellation can crash QEMU');
   await source.driver.resume(guest.name);
   await ticks(source, guest);
   assert.doesNotMatch(await consoleOf(source, guest), /X/);
@@ -206,6 +208,16 @@ test('one that is not given to its copy after all goes on where it was; not once
     talkTo(source, guest, async (client) => (await query(client)).status === 'postcopy-paused');
   await waitFor('the loss to be known', 10_000, known);
   assert.equal(await source.driver.migration.abort(guest.name), 'lost');
+});
+
+test('a post-copy that no longer makes progress is canceled', async () => {
+  let status = 'postcopy-active';
+  const execute = async (command) => {
+    if (command === 'migrate_cancel') status = 'cancelled';
+    if (command === 'query-migrate') return { status, ram: { transferred: 1 } };
+    return command === 'query-status' ? { status: 'postmigrate' } : [];
+  };
+  assert.equal(await abort((act) => act({ execute }), guestFiles('/nowhere', 'web')), 'paused');
 });
 
 test('where QEMU may not use userfaultfd, its host says so, and the guest comes with all of its memory', {
