@@ -6,7 +6,6 @@
  */
 
 import type { Command } from '../../../config/commands.ts';
-import type { Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needInstance } from '../common/lookup.ts';
@@ -33,7 +32,10 @@ export async function startPausedOrReturn(
   const cause = await ctx.step('start-paused', target.uuid, 'instance.start', args).catch(asOpError);
   if (!(cause instanceof OpError)) return null;
   const given = await giveBack(ctx, facts, target, epoch).catch(asOpError);
-  if (!(given instanceof OpError)) return { epoch: given.epoch, cause };
+  if (!(given instanceof OpError)) {
+    const owner = await ctx.learn('back-epoch', () => needInstance(ctx.state, facts.uuid).owner);
+    return { epoch: owner.epoch, cause };
+  }
   await ctx.log(`${cause.message}; the instance cannot go back: ${given.message}`, 'warning');
   return null;
 }
@@ -48,12 +50,13 @@ export async function killOn(
   await ctx.step(step, node, 'instance.stop', { instance: uuid, name, hypervisor, timeout_ms: 0 });
 }
 
+/** @throws OpError only if the instance still belongs to the target. */
 async function giveBack(
   ctx: RunContext,
   facts: InstanceFacts,
   target: Target,
   if_epoch: number,
-): Promise<Owner> {
+): Promise<void> {
   const { uuid, owner } = facts;
   await killOn(ctx, 'back-stop', facts, target.uuid);
   const needs = await ctx.learn('back-needs', () =>
@@ -72,5 +75,4 @@ async function giveBack(
   // because the guest may have run on the target by then.
   const guest = { instance: uuid, hypervisor: facts.hypervisor };
   await ctx.step('back-owner', owner.node, 'instance.state', guest, { commit: () => commands });
-  return ctx.learn('back-epoch', () => needInstance(ctx.state, uuid).owner);
 }
