@@ -4,9 +4,16 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { addRepositoryScript, buildRepository, dependenciesOf } from '../support/apt-repository.ts';
+import { buildRelease } from '../../cluster/support-upgrade.ts';
+import {
+  addRepositoryScript,
+  buildPackage,
+  buildRepository,
+  dependenciesOf,
+} from '../support/apt-repository.ts';
 import { debianRoot } from '../support/systemd-container.ts';
 import { type Switch, SystemdHost, startSwitch } from '../support/systemd-hosts.ts';
 
@@ -26,11 +33,26 @@ export async function startNetwork(cleanup: AsyncDisposableStack): Promise<Switc
   return lan;
 }
 
+function buildReleasedPackage(share: string, release: string): string {
+  const checkout = join(share, 'release');
+  mkdirSync(checkout);
+  buildRelease(checkout, release);
+  return buildPackage(checkout, ['--out', share]);
+}
+
+/**
+ * @param release The commit of a release to install instead. The repository has this checkout in any case.
+ */
 export async function installHosts(
   share: string,
   lan: Switch,
   cleanup: AsyncDisposableStack,
+  release?: string,
 ): Promise<readonly SystemdHost[]> {
+  const install =
+    release === undefined
+      ? `${addRepositoryScript()}apt install --yes skein`
+      : `apt install --yes --no-install-recommends /share/${buildReleasedPackage(share, release)}`;
   const dependencies = dependenciesOf(join(share, buildRepository(share)));
   const root = await debianRoot('trixie', [...dependencies, 'ifupdown', 'bridge-utils']);
   const hosts = [1, 2, 3].map((number) => {
@@ -39,8 +61,7 @@ export async function installHosts(
   });
   for (const host of hosts) await host.boot();
   // The cached root tells dpkg not to sync, so a power cut could otherwise undo the installation.
-  const install = `${addRepositoryScript()}apt install --yes skein; sync --file-system /`;
-  await Promise.all(hosts.map((host) => host.sh(install)));
+  await Promise.all(hosts.map((host) => host.sh(`${install}; sync --file-system /`)));
   return hosts;
 }
 

@@ -18,14 +18,14 @@ export interface Site {
 }
 
 /** Whatever it creates is removed by `cleanup`, even if it fails halfway. */
-export async function createSite(cleanup: AsyncDisposableStack): Promise<Site> {
+export async function createSite(cleanup: AsyncDisposableStack, release?: string): Promise<Site> {
   const share = mkdtempSync(join(tmpdir(), 'skein-acceptance-'));
   cleanup.defer(() => rmSync(share, { recursive: true, force: true }));
   // Make the directory readable, because QEMU does not run as root and loads the guest's kernel from it.
   chmodSync(share, 0o755);
   await copyGuestImage(join(share, 'guest'));
   const lan = await startNetwork(cleanup);
-  const cluster = new Cluster(await installHosts(share, lan, cleanup));
+  const cluster = new Cluster(await installHosts(share, lan, cleanup, release));
   await cluster.create();
 
   const guest = new Guest('db', '192.0.2.50', lan);
