@@ -10,7 +10,7 @@ import type { BridgeFrames, Bridges } from '../../../../drivers/network/types.ts
 import type { GuestNetworkFaults, HostProblem } from '../../../../ops/host-problems.ts';
 import { groupRing, ringAfter } from '../paths/peers.ts';
 import type { Probe, ProbeFactory } from '../probe.ts';
-import { wantedOn } from '../starts/wanted.ts';
+import { type Wanted, wantedInGroup, wantedOn } from '../starts/wanted.ts';
 import { type Exchange, type ExchangeWorld, FrameExchange } from './exchange.ts';
 import { bridgeProblem, judgeBridge, shrunkenBridge, type Verdict } from './verdicts.ts';
 
@@ -92,12 +92,16 @@ export class BridgeProbe implements Probe {
 
   #wantedBridges(): readonly string[] {
     const { state, node_uuid } = this.#world;
-    const links = [...wantedOn(state, node_uuid).values()].flatMap(({ requirement: one }) =>
-      one.type === 'link' && one.nic.mode === 'bridged' && this.#frames.concerns(one.hypervisor)
-        ? one.nic.link
-        : [],
-    );
-    return [...new Set(links)]
+    const bridgesOf = (wanted: ReadonlyMap<string, Wanted>): readonly string[] =>
+      [...wanted.values()].flatMap(({ requirement: one }) =>
+        one.type === 'link' && one.nic.mode === 'bridged' && this.#frames.concerns(one.hypervisor)
+          ? one.nic.link
+          : [],
+      );
+    const lost = this.#confirmed.lost
+      .map(({ bridge }) => bridge)
+      .filter((bridge) => bridgesOf(wantedInGroup(state, node_uuid)).includes(bridge));
+    return [...new Set([...bridgesOf(wantedOn(state, node_uuid)), ...lost])]
       .filter((name) => checksBridge(state, node_uuid, name))
       .sort()
       .slice(0, max_bridges);

@@ -3,13 +3,18 @@ import { hostTransitDevice } from '../../../../drivers/network/overlay/names.ts'
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 import { networkKey } from '../../../../ops/planning/requirements.ts';
 import type { ProbeFactory } from '../probe.ts';
-import { wantedOn } from '../starts/wanted.ts';
+import { wantedInGroup, wantedOn } from '../starts/wanted.ts';
 
 export const createFirewallProbe: ProbeFactory = ({ state, node_uuid, measures }) => {
   const firewall = measures.facts?.firewall;
   if (firewall === undefined) return null;
-  const run = async (): Promise<readonly HostProblem[]> => {
-    const wanted = wantedOn(state, node_uuid);
+  let problems: readonly HostProblem[] = [];
+  const check = async (): Promise<readonly HostProblem[]> => {
+    const wanted = new Map(wantedOn(state, node_uuid));
+    for (const { unmet } of problems) {
+      const blocked = unmet && wantedInGroup(state, node_uuid).get(unmet.key);
+      if (blocked) wanted.set(unmet.key, blocked);
+    }
     const paths = state
       .list('networks')
       .filter(({ uuid, nat, vni }) => nat && vni !== undefined && wanted.has(networkKey(uuid)))
@@ -45,6 +50,10 @@ export const createFirewallProbe: ProbeFactory = ({ state, node_uuid, measures }
         },
       ];
     });
+  };
+  const run = async (): Promise<readonly HostProblem[]> => {
+    problems = await check();
+    return problems;
   };
   return { name: 'firewall rules', every_ms: 60_000, run };
 };

@@ -28,23 +28,40 @@ function mayStartOn(state: StateView, instance: Instance, node: Node): boolean {
   return disks.every((uuid) => state.get('disks', uuid)?.mirror?.in_sync.includes(node.uuid));
 }
 
-const known = new WeakMap<StateView, Kept<ReadonlyMap<string, Wanted>>>();
+const runsInGroupOf = (state: StateView, { admin_state, owner }: Instance, node: Node): boolean =>
+  admin_state === 'up' && state.get('nodes', owner.node)?.group === node.group;
+
+type Concerns = (state: StateView, instance: Instance, node: Node) => boolean;
+type Finder = (state: StateView, node_uuid: string) => ReadonlyMap<string, Wanted>;
+
 const tables = ['cluster', 'groups', 'nodes', 'networks', 'instances', 'disks'] as const;
 
-/** Returns the node's requirements, each with the instances that need it, by the requirement's key. */
-export function wantedOn(state: StateView, node_uuid: string): ReadonlyMap<string, Wanted> {
-  const made_of = [node_uuid, ...tables.map((table) => state.list(table))];
-  const kept = keep(known.get(state), made_of, () => collect(state, node_uuid));
-  known.set(state, kept);
-  return kept.value;
+function finder(concerns: Concerns): Finder {
+  const known = new WeakMap<StateView, Kept<ReadonlyMap<string, Wanted>>>();
+  return (state, node_uuid) => {
+    const made_of = [node_uuid, ...tables.map((table) => state.list(table))];
+    const kept = keep(known.get(state), made_of, () => collect(state, node_uuid, concerns));
+    known.set(state, kept);
+    return kept.value;
+  };
 }
 
-function collect(state: StateView, node_uuid: string): ReadonlyMap<string, Wanted> {
+/** Returns the node's requirements, each with the instances that need it, by the requirement's key. */
+export const wantedOn: Finder = finder(mayStartOn);
+
+/**
+ * Returns the requirements of all guests in the node's group. A network fault is checked for as long as it is
+ * among these. Otherwise the node would seem healthy once its cut-off guest has left, and get that guest
+ * back.
+ */
+export const wantedInGroup: Finder = finder(runsInGroupOf);
+
+function collect(state: StateView, node_uuid: string, concerns: Concerns): ReadonlyMap<string, Wanted> {
   const node = state.get('nodes', node_uuid);
   const wanted = new Map<string, { requirement: Requirement; instances: Instance[] }>();
   if (!node?.vm_capable) return wanted;
   for (const instance of state.list('instances')) {
-    if (!mayStartOn(state, instance, node)) continue;
+    if (!concerns(state, instance, node)) continue;
     for (const requirement of requirementsOf(state, instance)) {
       const entry = wanted.get(requirement.key) ?? { requirement, instances: [] };
       if (entry.instances.at(-1) !== instance) entry.instances.push(instance);
