@@ -170,7 +170,8 @@ export function createXenDriver(hypervisor: XenName, options: XenOptions): Hyper
         // another host.
         if (!paused && !(await hasRun(guest.name))) await resume(guest.name);
       }),
-    stop: (name, timeout_ms) => guests.stop(name, timeout_ms).then(() => []),
+    stop: (name, timeout_ms, _pause_first, _stop_token, max_epoch) =>
+      guests.stop(name, timeout_ms, max_epoch).then(() => []),
     cleanup: (name) => guests.cleanup(name),
     remains: { list: () => guests.remains(), disconnect: (name) => guests.disconnect(name) },
     reset: async (name, key) =>

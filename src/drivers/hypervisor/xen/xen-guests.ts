@@ -124,8 +124,12 @@ export class XenGuests {
    * @param finish Runs when the domain exists and is paused, or when its monitor is waiting for a migration.
    */
   start(wanted: Omit<XenRecord, 'hypervisor'>, here: boolean, finish?: () => Promise<void>): Promise<void> {
-    const { name } = wanted.guest;
+    const { name, uuid, epoch } = wanted.guest;
     return this.#turns.take(name, async () => {
+      // A failed migration may have left its target here, blocked on a disk until this start activated it.
+      const left = await readRecord(this.files(name));
+      const has_never_run = left?.incoming && !(await readStatus(this.files(name))).has_run;
+      if (!wanted.incoming && has_never_run && left.guest.uuid === uuid) await this.#kill(name, epoch - 1);
       const process = await this.#find(name);
       if (process !== undefined) await this.#checkSame(process, wanted.guest, wanted.incoming !== undefined);
       else if (here) throw stoppedMeanwhile(name);
@@ -203,8 +207,13 @@ export class XenGuests {
       await rm(path, { force: true });
   }
 
-  async #kill(name: string): Promise<void> {
-    if (await this.#find(name)) await this.#options.keeper.kill(`guest/${name}`, kill_timeout_ms);
+  /** Returns false, and kills nothing, if the guest has a later epoch than `max_epoch`. */
+  async #kill(name: string, max_epoch: number = Number.POSITIVE_INFINITY): Promise<boolean> {
+    const process = await this.#find(name);
+    if (process === undefined) return true;
+    if (guestIdentity(process).epoch > max_epoch) return false;
+    await this.#options.keeper.kill(`guest/${name}`, kill_timeout_ms);
+    return true;
   }
 
   async #shutDown(name: string, timeout_ms: number): Promise<void> {
@@ -219,18 +228,18 @@ export class XenGuests {
   /**
    * Stops a guest. The first kill does not wait for the guest's lock, because fencing must not wait for a
    * start that hangs.
+   * @param max_epoch A guest of a later epoch is the successor of the one to stop, and keeps running.
    */
-  async stop(name: string, timeout_ms: number): Promise<void> {
+  async stop(name: string, timeout_ms: number, max_epoch?: number): Promise<void> {
     const { onWarning } = this.#options;
     if (timeout_ms > 0)
       await this.#shutDown(name, timeout_ms).catch((error: Error) =>
         onWarning(`cannot ask ${name} to shut down: ${error.message}`),
       );
-    await this.#kill(name);
+    if (!(await this.#kill(name, max_epoch))) return;
     await this.#turns.take(name, async () => {
       // Kill again, in case a start was under way and has created a process since.
-      await this.#kill(name);
-      await this.#clear(this.files(name));
+      if (await this.#kill(name, max_epoch)) await this.#clear(this.files(name));
     });
     if (existsSync('/proc/xen')) await this.host.refresh();
   }
