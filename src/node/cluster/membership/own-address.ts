@@ -78,6 +78,8 @@ export function chooseAddress(
   host: readonly HostAddress[],
   { wanted, peers = [] }: AddressHints,
 ): OwnAddress {
+  if (wanted !== undefined && isIP(wanted) === 0)
+    throw new ApiFailure('invalid', `primary_ip "${wanted}": expected an IP address`);
   const fixed = ownAddresses(listen);
   if (fixed[0] !== undefined) return { primary_ip: wanted ?? ipOf(fixed[0]), addresses: fixed };
   const wildcardFor = (ip: string): string | undefined =>
