@@ -99,6 +99,14 @@ test("a caller's new requests do not starve its earlier one", async () => {
   assert.ok(taken_ms < 3_000);
 });
 
+test('the oldest waiting request times out too if later ones overtake it', async () => {
+  const { clock, open, timed } = setUp({ wait_ms: 100 });
+  const heavy = open(user('a'));
+  await heavy.pace();
+  clock.now_ms += 500;
+  await Promise.all([assert.rejects(heavy.pace(), { name: 'Overloaded' }), timed(user('b'), 200)]);
+});
+
 test('requests beyond the limits are refused, but not those of an administrator or beside idle ones', () => {
   const { open } = setUp({ requests_of_caller: 2, requests: 3 });
   const [first, second] = [open(user('a')), open(user('a'))];

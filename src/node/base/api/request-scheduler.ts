@@ -337,9 +337,10 @@ export class RequestScheduler {
     for (const waiter of this.#waiters) {
       const may_run = !waiter.grows || this.#mayGrow(waiter.request);
       if (may_run && (best === null || order(waiter, best, now_ms) < 0)) best = waiter;
-      else if (now_ms - waiter.since_ms > this.#limits.wait_ms)
-        this.#take(waiter).reject(new Overloaded('this node is too busy with other requests', false));
     }
+    for (const waiter of this.#waiters)
+      if (waiter !== best && now_ms - waiter.since_ms > this.#limits.wait_ms)
+        this.#take(waiter).reject(new Overloaded('this node is too busy with other requests', false));
     if (best === null) {
       if (this.#waiters.size > 0) this.#cancelPoll = this.#env.after(memory_poll_ms, () => this.#next());
       return;
