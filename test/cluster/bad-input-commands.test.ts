@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { cleanUpOf, mustSucceed, observe, withHookedLab } from './jobs-support.ts';
-import { type CliResult, cli, type Lab, rows, sameState, statusOf } from './support.ts';
+import { type CliResult, cli, cliOk, type Lab, rows, sameState, statusOf } from './support.ts';
 
 const long = 'x'.repeat(300);
 
@@ -346,6 +346,10 @@ describe('bad input: commands', () => {
       instance('local', 'n2', 'file', true),
       instance('idle', 'n3', 'sharedfile', false),
     ]);
+    // The nodes would otherwise record their markers later, which changes the state during some case.
+    for (const { name } of lab.nodes)
+      for (const pool of ['default-dir', 'default-shared-dir'])
+        await cliOk(lab, 'n1', ['storage', 'pool', 'mark', '-f', pool, name]);
     pids = await agents();
   });
 

@@ -11,10 +11,10 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Lab } from '../../cli/lab/lab.ts';
-import { isMarkerFile } from '../../src/drivers/storage/file/marker-files.ts';
 import { NoGanetiError, type RealGaneti, startGaneti } from '../conformance/ganeti/real-ganeti.ts';
 import { roundTrip } from '../conformance/ganeti/round-trip.ts';
 import { cliOk, rows, withLab } from './support.ts';
+import { isPoolFile } from './support-pools.ts';
 
 const timeout_ms = 300_000;
 
@@ -57,7 +57,7 @@ test('a real Ganeti gives an instance to Skein', { timeout: 900_000 }, async (t)
   const { data_dir, disk_dir } = lab.node('n2');
   const hashesHere = () =>
     readdirSync(disk_dir!, { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile() && !isMarkerFile(entry.name))
+      .filter((entry) => entry.isFile() && !isPoolFile(entry.name))
       .map(({ parentPath, name }) => createHash('sha256').update(readFileSync(join(parentPath, name))))
       .map((hash) => hash.digest('hex'))
       .sort();

@@ -10,7 +10,6 @@ import type { LabOptions } from '../../cli/lab/lab.ts';
 import type { NodeLayout } from '../../cli/lab/layout.ts';
 import { runTool } from '../../cli/lab/run-tool.ts';
 import type { OpInput } from '../../src/config/model.ts';
-import { isMarkerFile } from '../../src/drivers/storage/file/marker-files.ts';
 import {
   type CleanUp,
   commandLine,
@@ -21,6 +20,7 @@ import {
   waitUntil,
   withLab,
 } from './support.ts';
+import { isPoolFile } from './support-pools.ts';
 
 /**
  * Starts a lab whose agents have test hooks, and whose keepers restart them without the back-off of a real
@@ -48,7 +48,7 @@ export async function withHookedLab(
 function filesBelow(directory: string): readonly string[] {
   if (!existsSync(directory)) return [];
   return readdirSync(directory, { withFileTypes: true, recursive: true })
-    .filter((entry) => entry.isFile() && !isMarkerFile(entry.name))
+    .filter((entry) => entry.isFile() && !isPoolFile(entry.name))
     .map((entry) => join(entry.parentPath, entry.name));
 }
 

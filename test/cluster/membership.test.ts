@@ -190,8 +190,6 @@ describe('membership', { timeout: 400_000 }, () => {
   });
 
   test('expired, reused, revoked, foreign and damaged tokens: a clear error, and nothing changes', async () => {
-    const short = await newToken(lab, '10s');
-    const expires = parseJoinToken(short.token, 0).expires;
     const open = await newToken(lab);
     const revoked = await newToken(lab);
     await cliOk(lab, 'n1', ['node', 'revoke-token', revoked.id]);
@@ -210,7 +208,11 @@ describe('membership', { timeout: 400_000 }, () => {
       secret: Buffer.from(own.secret, 'base64url'),
       peers: own.peers.map((peer) => ({ ...peer, peer_id: foreign_id.peers[0]?.peer_id ?? '' })),
     }).text;
+    const short = await newToken(lab, '10s');
+    const expires = parseJoinToken(short.token, 0).expires;
+    const unexpired = await contentOf(lab);
     await waitUntil(() => Date.now() > expires, 'the short token to expire');
+    await waitUntil(async () => (await contentOf(lab)) !== unexpired, 'the leader to record the expiry');
     const before = await contentOf(lab);
 
     const late = `${join_token_prefix}${open.token.slice(join_token_prefix.length, -9)}`;

@@ -8,9 +8,9 @@ import { labHeal, labPowerOn, labRoom, labThaw } from '../../cli/lab/faults.ts';
 import { loadState } from '../../cli/lab/record.ts';
 import { default_ha, scaled_ha } from '../../src/config/defaults.ts';
 import type { HaParams } from '../../src/config/model.ts';
-import { isMarkerFile } from '../../src/drivers/storage/file/marker-files.ts';
 import { type Lab, leaderOf, othersThan, rowOf, rows, statusOf, waitUntil } from '../cluster/support.ts';
 import { guestProcesses } from '../cluster/support-guest.ts';
+import { isPoolFile } from '../cluster/support-pools.ts';
 import { addRecordGuest, imagesOf, recorderOf } from './add-record-guest.ts';
 import { healPairs } from './pair-cut.ts';
 import { missingRecords } from './record-guest.ts';
@@ -162,7 +162,7 @@ export async function breachesOf({ lab, recorders }: World): Promise<readonly st
   }
   const { home, second } = await placeOf(lab, mirrored);
   for (const { name, disk_dir } of lab.nodes) {
-    const left = namesIn(disk_dir!).filter((each) => !isMarkerFile(each));
+    const left = namesIn(disk_dir!).filter((each) => !isPoolFile(each));
     if (![home, second].includes(name) && left.length > 0) found.push(`${name} has left ${left.join(' ')}`);
   }
   return found;
