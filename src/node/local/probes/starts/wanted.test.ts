@@ -11,7 +11,7 @@ function setUp() {
   ];
   const stateWith = (node, admin_state = 'up') =>
     sceneState({
-      nodes: [aNode('n1'), aNode('n2')],
+      nodes: [aNode('n1'), aNode('n2', { member: 2 })],
       instances: [anInstance('web', node, { hypervisor: 'kvm', guarded: false, nics, admin_state })],
     });
   let state = stateWith('n1');
