@@ -5,9 +5,11 @@
  * failed job and has no other effect.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
+import { logFile } from '../../cli/lab/host.ts';
 import { cleanUpOf, mustSucceed, observe, withHookedLab } from './jobs-support.ts';
-import { type CliResult, cli, cliOk, type Lab, rows, sameState, statusOf } from './support.ts';
+import { type CliResult, cli, type Lab, rows, sameState, statusOf, waitUntil } from './support.ts';
 
 const long = 'x'.repeat(300);
 
@@ -346,10 +348,15 @@ describe('bad input: commands', () => {
       instance('local', 'n2', 'file', true),
       instance('idle', 'n3', 'sharedfile', false),
     ]);
-    // The nodes would otherwise record their markers later, which changes the state during some case.
-    for (const { name } of lab.nodes)
-      for (const pool of ['default-dir', 'default-shared-dir'])
-        await cliOk(lab, 'n1', ['storage', 'pool', 'mark', '-f', pool, name]);
+    // The nodes record their markers in the background, which would change the state during some case.
+    for (const [node, pool] of [
+      ['n2', 'default-dir'],
+      ...lab.nodes.map(({ name }) => [name, 'default-shared-dir']),
+    ])
+      await waitUntil(
+        () => new RegExp(`needs its marker.*${pool}`).test(readFileSync(logFile(lab.node(node)), 'utf8')),
+        `${node} to record the marker of ${pool}`,
+      );
     pids = await agents();
   });
 

@@ -34,7 +34,7 @@ test('a default directory needs a marker once all its disks were seen, until a d
   const storage = guardPools(createStorageDrivers(storageHost(() => member)), () => member);
   const host = {
     ...member,
-    env: { wall_s: () => now, after: () => () => undefined },
+    env: { wall_s: () => now, after: () => () => undefined, log: () => undefined },
     drivers: { storage },
     measures: { storage: storage_probe },
     propose: async (command: Command) => accept(state, command),

@@ -58,6 +58,7 @@ export async function markIfSeen(deps: Host & Pick<Deps, 'propose'>, pool: Pool)
     await markers.add(location, markerOf(pool));
   } else if (!pool_kinds[kind].shared || !(await markers.read(location)).includes(markerOf(pool))) return;
   await deps.propose({ type: 'pool-marked', time: env.wall_s(), node: node_uuid, name, location });
+  env.log('info', 'the storage pool now needs its marker', { pool: name, location });
 }
 
 /** Removes the marker files after a downgrade, because release 0.2.0 would report them as orphans. */
