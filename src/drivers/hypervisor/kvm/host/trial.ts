@@ -6,11 +6,15 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { outputTail, runCommand } from '../../../process/run-command.ts';
+import { steadyMs } from '../../../process/steady-clock.ts';
+import { DriverError } from '../../../types.ts';
 import type { Accelerator } from '../../types.ts';
 import { pause } from '../guest-monitor.ts';
 import { connectQmp, type QmpClient } from '../qmp.ts';
 
-const trial_timeout_ms = 20_000;
+const start_timeout_ms = 20_000;
+/** A trial may send a hundred commands, each with its own timeout, and must succeed on a busy host too. */
+const trial_timeout_ms = 120_000;
 const retry_ms = 20;
 const max_remembered = 64;
 
@@ -33,14 +37,17 @@ async function trial<T>(argv: readonly string[], run_dir: string, ask: Ask<T>): 
   const options = { timeout_ms: trial_timeout_ms, allow_failure: true, signal: abort.signal };
   let ended = false;
   // The timeout program ends this QEMU even if the agent dies first.
-  const process = runCommand(['timeout', '--signal=KILL', '30', ...argv, ...bare], options).finally(() => {
+  const process = runCommand(['timeout', '--signal=KILL', '130', ...argv, ...bare], options).finally(() => {
     ended = true;
   });
   process.catch(() => undefined);
   try {
+    const deadline_ms = steadyMs() + start_timeout_ms;
     while (!ended) {
+      if (steadyMs() > deadline_ms)
+        throw new DriverError('timeout', `${argv[0]} did not start within ${start_timeout_ms / 1000} s`);
       // Connecting fails while QEMU has not created the socket yet, and also if QEMU is exiting.
-      const client = await connectQmp(socket, { timeout_ms: trial_timeout_ms }).catch(() => null);
+      const client = await connectQmp(socket, { timeout_ms: start_timeout_ms }).catch(() => null);
       if (client !== null) return await ask(client).finally(() => client.close());
       await pause(retry_ms);
     }
