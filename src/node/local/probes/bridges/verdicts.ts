@@ -84,7 +84,7 @@ export function shrunkenBridge(
   earlier_mtu = 0,
 ): LostBridge | null {
   if (own === undefined || own.mtu >= earlier_mtu || !peers.some(({ mtu }) => mtu > own.mtu)) return null;
-  const reason = `the MTU of bridge "${name}" has fallen from ${earlier_mtu} to ${own.mtu}`;
+  const reason = `bridge "${name}" has an MTU of ${own.mtu} instead of its earlier ${earlier_mtu}`;
   return { bridge: name, reason, is_certain: false };
 }
 
