@@ -588,8 +588,11 @@ export interface GuestMirroring {
   resume(name: string, disk: string, bytes_per_s: number): Promise<void>;
   /** Changes only the rate, and leaves a stopped job stopped. */
   limit?(name: string, disk: string, bytes_per_s: number): Promise<void>;
-  /** Probes, ahead of a start, which mirror features the hypervisor supports with these parameters. */
-  probe?(hvparams: GuestSpec['hvparams']): Promise<void>;
+  /**
+   * Probes which mirror features the hypervisor supports with these parameters, and caches the answer.
+   * `discards` says whether discards can reach the replicas, and is null if that is unknown.
+   */
+  probe?(hvparams: GuestSpec['hvparams']): Promise<{ readonly discards: boolean | null }>;
   /**
    * Prepares a full resync, because the replica was replaced or the disk has grown. The guest learns the new
    * size. The disk gate must return errors meanwhile.

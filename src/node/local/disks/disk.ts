@@ -144,7 +144,7 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
   });
   // The administrator is shown every difference. But a difference is not recorded if it may come from blocks
   // that the guest has discarded, because that must not raise an alert.
-  const is_certain = found.differing.length === 0 || !mayDiscard(state, mirrored.instance);
+  const is_certain = found.differing.length === 0 || !(await mayDiscard(world, mirrored.instance));
   if (is_certain && levelHasCommand(state.get('cluster', 'cluster')!.feature_level, 'mirror-compared')) {
     const outcome = { differs_at: found.differing[0]?.offset ?? null };
     await world

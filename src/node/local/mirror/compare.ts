@@ -5,10 +5,11 @@
  * the local data was stable and the remote data differed from it.
  */
 import type { StateView } from '../../../config/api.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
-import { type Drivers, storageOf } from '../../base/host/drivers.ts';
+import { type Drivers, hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import type { HashAsk } from '../../base/peer-calls.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import { replicatedDisks } from './disks.ts';
@@ -101,11 +102,21 @@ const agreeOrZero = (a: string, b: string | undefined): boolean =>
   a === b || zero_hashes.includes(a) || zero_hashes.includes(b);
 
 /**
- * Returns whether the guest's discard (TRIM) requests reach its disks. This is the value for
- * {@link CompareOptions.discards}.
+ * Returns whether the guest's discard (TRIM) requests can reach its replicas. This is the value for
+ * {@link CompareOptions.discards}. The parameter alone does not decide, because most versions of QEMU drop
+ * the discards of a mirrored disk, and a write that a sparse replica has lost reads as zeros too.
  */
-export const mayDiscard = (state: StateView, instance: Instance): boolean =>
-  fillHvParams(state.get('cluster', 'cluster')!, instance)['disk_discard'] === 'unmap';
+export async function mayDiscard(
+  { state, drivers }: { readonly state: StateView; readonly drivers: Drivers },
+  instance: Instance,
+): Promise<boolean> {
+  const hvparams = fillHvParams(state.get('cluster', 'cluster')!, instance);
+  if (hvparams['disk_discard'] !== 'unmap') return false;
+  if (!usesDiskGate(instance.disk_template)) return true;
+  const { mirror } = hypervisorOf(drivers, instance.hypervisor);
+  const support = await mirror.probe?.(hvparams).catch(() => undefined);
+  return support?.discards !== false;
+}
 
 async function compareBlocks(
   own: Hasher,

@@ -40,7 +40,7 @@ export function watchWritePaths(deps: Deps): () => Readonly<Record<string, Write
   async function observe(): Promise<void> {
     const [found, known]: [Record<string, WritePath>, typeof jobs] = [{}, new Map()];
     const is_probe_due = env.now_ms() >= probe_due_ms;
-    const probes = new Map<string, () => Promise<void> | undefined>();
+    const probes = new Map<string, () => Promise<unknown> | undefined>();
     for (const status of await drivers.mirror.status()) {
       const instance = state.get('instances', state.get('disks', status.disk)?.instance ?? '');
       const mirror = instance && drivers.hypervisors.get(instance.hypervisor)?.mirror;

@@ -75,7 +75,7 @@ export function createMirroring(
           command_timeout_ms,
         );
       }),
-    probe: async (hvparams) => void (await probeQemu(run_dir, hvparams)),
+    probe: (hvparams) => probeQemu(run_dir, hvparams),
     renew(name, disk, epoch, size_bytes) {
       const renew = async (client: QmpClient, files: GuestFiles): Promise<void> => {
         const record = await needGuestRecord(files);

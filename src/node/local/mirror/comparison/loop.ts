@@ -229,7 +229,7 @@ export class ComparisonLoop {
     const other = yielding((range) =>
       ask(otherNode(mirrored, node_uuid), hash_method, { ...range, disk: disk.uuid }),
     );
-    const options = { pause, discards: mayDiscard(state, mirrored.instance) };
+    const options = { pause, discards: await mayDiscard(this.#world, mirrored.instance) };
     const size_bytes = spec.size * bytes_per_mib;
     while (progress.done_bytes < size_bytes) {
       if (!(await this.#claimBoth(mirrored, false))) throw new Interrupted();
