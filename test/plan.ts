@@ -329,7 +329,6 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/package/repository.test.ts': { seconds: 60, covers: ['packaging'], needs: ['apt'] },
   'test/hosts/package.test.ts': { seconds: 350, covers: ['packaging'], needs: ['apt', 'containers'], heavy: true },
   'test/hosts/acceptance/acceptance.test.ts': { seconds: 1590, covers: ['mirror', 'packaging'], needs: ['apt', 'containers', 'postgresql'], heavy: true, release_only: too_long },
-  'test/hosts/acceptance/upgrade.test.ts': { seconds: 480, covers: ['packaging', 'upgrades'], needs: ['apt', 'containers', 'postgresql'], heavy: true, release_only: too_long },
   'test/hosts/life-cycle.test.ts': { seconds: 540, covers: ['packaging', 'upgrades'], needs: ['apt', 'containers'], alone: true, release_only: too_long },
 
   // Real agents.

@@ -3,13 +3,13 @@
  * The later events begin with the QEMU process, the keepers and the disks that the release has left.
  */
 import assert from 'node:assert/strict';
-import { known_levels } from '../../../src/config/levels.ts';
-import { latest_level, latest_release, latest_version } from '../../cluster/support-upgrade.ts';
-import { addRepositoryScript } from '../support/apt-repository.ts';
-import { until } from '../support/systemd-container.ts';
-import { events, type Scene } from './events.ts';
-import { slow_ms } from './hosts.ts';
-import { testEvents } from './run-events.ts';
+import { known_levels } from '../../src/config/levels.ts';
+import { latest_level, latest_release, latest_version } from '../cluster/support-upgrade.ts';
+import { events, type Scene } from '../hosts/acceptance/events.ts';
+import { slow_ms } from '../hosts/acceptance/hosts.ts';
+import { testEvents } from '../hosts/acceptance/run-events.ts';
+import { addRepositoryScript } from '../hosts/support/apt-repository.ts';
+import { until } from '../hosts/support/systemd-container.ts';
 
 async function upgrade({ cluster, guest, client, primary, secondary, third }: Scene): Promise<void> {
   const level = async () => Number(/Feature level: +(\d+)/.exec(await cluster.skein('cluster', 'info'))?.[1]);
