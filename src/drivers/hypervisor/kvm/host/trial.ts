@@ -31,7 +31,9 @@ export function acceleratorOption(accel: Accelerator['accel']): readonly string[
 async function trial<T>(argv: readonly string[], run_dir: string, ask: Ask<T>): Promise<T | string> {
   await mkdir(run_dir, { recursive: true, mode: 0o700 });
   const socket = join(run_dir, `.${randomUUID().slice(0, 8)}`);
-  const monitor = `unix:${socket.replaceAll(',', ',,')},server=on,wait=off`;
+  // Without `wait=on`, QEMU's main thread and its monitor thread can both try to accept an early connection,
+  // and one of them then hangs.
+  const monitor = `unix:${socket.replaceAll(',', ',,')},server=on,wait=on`;
   const bare = ['-S', '-nodefaults', '-no-user-config', '-display', 'none', '-m', '16', '-qmp', monitor];
   const abort = new AbortController();
   const options = { timeout_ms: trial_timeout_ms, allow_failure: true, signal: abort.signal };
@@ -52,7 +54,8 @@ async function trial<T>(argv: readonly string[], run_dir: string, ask: Ask<T>): 
       await pause(retry_ms);
     }
     const { stderr, code } = await process;
-    return outputTail(stderr, 3).replaceAll('\n', ' ') || `QEMU exited with status ${code}`;
+    const errors = stderr.replace(/^.*QEMU waiting for connection.*\n/m, '');
+    return outputTail(errors, 3).replaceAll('\n', ' ') || `QEMU exited with status ${code}`;
   } finally {
     abort.abort();
     await process.catch(() => undefined);
