@@ -103,6 +103,11 @@ async function copyToSecondary(ctx: RunContext, facts: InstanceFacts, uuid: stri
     return (await copySnapshot(ctx, uuid, owner.node, second, { optional: true })) ? null : unusable;
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
+    // The cause may be that the primary node has died with the only copy. This step then fails the job.
+    await ctx.step('snapshot-source', owner.node, 'instance.state', {
+      instance: facts.uuid,
+      hypervisor: facts.hypervisor,
+    });
     return error.message;
   }
 }
