@@ -266,7 +266,7 @@ describe('the cluster pages', { skip: no_browser }, () => {
     await skein('instance add -t mirror -s 16m -o noop --no-nics --ignore-ipolicy -n n1:n2 db');
     await skein(`backup target add --shared nightly ${join(theLab().dir, 'shared', 'backups')}`);
     await open('storage');
-    await page.getByRole('row', { name: /^Shared Shared directory .* %/ }).waitFor();
+    await page.getByRole('row', { name: /^default-shared-dir Shared Shared directory .* %/ }).waitFor();
     await page.getByRole('row', { name: /^nightly .* Not used yet/ }).waitFor();
     await sees('Replicas out of sync: 1 of 1');
     await open('maintenance/reboot?nodes=n2');
