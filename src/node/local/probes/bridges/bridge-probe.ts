@@ -40,6 +40,8 @@ export class BridgeProbe implements Probe {
    */
   #worked: ReadonlyMap<string, number> | null = null;
   #tested: readonly string[] = [];
+  /** The bridges that were lost, and have not been seen to work since. */
+  readonly #unrepaired = new Set<string>();
   #due_ms = 0;
   #was_on_secondary = false;
   /**
@@ -98,9 +100,9 @@ export class BridgeProbe implements Probe {
           ? one.nic.link
           : [],
       );
-    const lost = this.#confirmed.lost
-      .map(({ bridge }) => bridge)
-      .filter((bridge) => bridgesOf(wantedInGroup(state, node_uuid)).includes(bridge));
+    const lost = [...this.#unrepaired].filter((bridge) =>
+      bridgesOf(wantedInGroup(state, node_uuid)).includes(bridge),
+    );
     return [...new Set([...bridgesOf(wantedOn(state, node_uuid)), ...lost])]
       .filter((name) => checksBridge(state, node_uuid, name))
       .sort()
@@ -145,6 +147,8 @@ export class BridgeProbe implements Probe {
       unreached: apart.flatMap(({ bridge }) => (worked.has(bridge) ? [] : bridge)),
       ...(is_on_secondary && exchange?.lacks_primary && { working_without_primary: reaching }),
     });
+    for (const { bridge } of this.#confirmed.lost) this.#unrepaired.add(bridge);
+    for (const name of working) this.#unrepaired.delete(name);
     await this.#record(working.map((name) => [name, exchange!.own.get(name)!.mtu]));
     return is_settled;
   }
