@@ -87,6 +87,7 @@ const since = {
   'granting a storage pool to a project': 6,
   'backup format 2': 6,
   'a move that goes back': 6,
+  'ending a post-copy before its target': 6,
   'balancing by load': 6,
   'downloading an image by name': 6,
   'the repair of partial failures': 6,

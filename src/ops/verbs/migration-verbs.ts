@@ -79,6 +79,8 @@ export const migration_verbs = {
     epoch: number;
     /** The instance's local disks, which this node no longer needs once another node owns the instance. */
     disks: readonly PlacedDisk[];
+    /** Only ends the transfer and resumes nothing, so the migration may still be recorded. */
+    abort_only?: true;
   }>({ lease: false }),
   /**
    * Resumes the incoming guest after it has received its state, provided that this node now owns the

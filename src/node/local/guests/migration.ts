@@ -288,7 +288,10 @@ export function ours(world: ActionWorld, uuid: string, epoch: number): Instance 
   return instance && node === world.node_uuid && boot === world.boot && now === epoch ? instance : null;
 }
 
-export const stayInstance: Actions['instance.stay'] = async (world, { instance: uuid, epoch }) => {
+export const stayInstance: Actions['instance.stay'] = async (
+  world,
+  { instance: uuid, epoch, abort_only },
+) => {
   const instance = ours(world, uuid, epoch);
   // The instance was assigned to another node in the meantime. This host's fencing code (the lease guard)
   // ends whatever is left of its guest here.
@@ -310,6 +313,7 @@ export const stayInstance: Actions['instance.stay'] = async (world, { instance: 
     await deactivateInstance(world, uuid);
     return null;
   }
+  if (abort_only) return null;
   for (let waited_ms = 0; ; waited_ms += stay_poll_ms) {
     const now = ours(world, uuid, epoch);
     if (!now) return null;

@@ -241,6 +241,17 @@ test('post-copy: without the rest of its memory it is started anew under another
   assert.deepEqual([runsOn(world), web(world).owner.epoch, web(world).memory_from], [[n3], 3, undefined]);
 });
 
+test('post-copy: a rollback ends the transfer before it kills the target', async () => {
+  const { status, world } = await outcome({}, { call: failing('instance.send') }, with_postcopy);
+  assert.equal(status, 'error');
+  assert.deepEqual(world.calls.map(({ verb }) => verb).slice(-3), [
+    'instance.stay',
+    'instance.unreceive',
+    'instance.stay',
+  ]);
+  assert.deepEqual([runsOn(world), leftovers(world)], [[n1], []]);
+});
+
 test('post-copy: one that does not go on is started anew, and needs no memory', async () => {
   const { status, world } = await outcome({}, { call: failing('instance.arrive') }, with_postcopy);
   assert.equal(status, 'error');

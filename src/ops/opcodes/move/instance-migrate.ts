@@ -24,6 +24,7 @@ import { nicLink } from '../../../config/firewall/nic-link.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Migration, Owner, Params } from '../../../config/model.ts';
 import { heldNics } from '../../../config/networks/pool.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
@@ -448,12 +449,17 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   // The time at which the `send` step ended. It is not recorded, so it stays null on a leader that takes over
   // later.
   let sent_at_s: number | null = null;
+  // A rollback must end a post-copy before it kills the target's process, or the source cannot resume.
+  const aborts_first =
+    postcopy && levelHas(clusterOf(ctx.state).feature_level, 'ending a post-copy before its target');
+  const abort = { instance: uuid, epoch: owner.epoch, disks: [], abort_only: true } as const;
   const sent = await ctx.step(
     'send',
     owner.node,
     'instance.send',
     { instance: uuid, epoch: owner.epoch, limits },
     {
+      ...(aborts_first && { undo: { verb: 'instance.stay', args: abort } }),
       commit: ({ total_ms, differs, postcopy: follows }) => {
         sent_at_s = ctx.wall();
         return [

@@ -127,6 +127,7 @@ export const guest_verbs = {
   },
   'instance.is-whole': ({ node }) => ({ whole: node.torn !== true }),
   'instance.stay'({ node, uuid, instance, args }) {
+    if (args['abort_only']) return null;
     if (!instance || !node.sent.delete(instance.uuid)) return null;
     if (instance.migration || instance.owner.node !== uuid || instance.owner.epoch !== args.epoch)
       throw new Error(`${instance.name} goes on on ${uuid} though it may be elsewhere`);
