@@ -56,6 +56,10 @@ describe('maintenance', { timeout: 600_000 }, () => {
     assert.match(plan, /migrate web\d n\d -> n\d/);
     t.diagnostic(plan);
 
+    // The filter delays the first migration, because the host could otherwise reboot before the pause
+    // arrives.
+    const migrations = '[["opcode", ["=", "OP_ID", "OP_INSTANCE_MIGRATE"]]]';
+    await cliOk(lab, 'n2', ['filter', 'add', '--predicates', migrations, '--action', 'PAUSE']);
     const [id = 0] = await submit(lab, 'n2', [{ ops: [{ OP_ID: 'OP_MAINTENANCE_RUN' }] }]);
     // Pause the job as soon as the first node is drained. It must not continue until it is resumed.
     await waitUntil(
@@ -66,6 +70,11 @@ describe('maintenance', { timeout: 600_000 }, () => {
     await waitUntil(
       async () => (await rowOf(lab, 'n2', 'job', String(id))).hold === 'a look first',
       'the job to be held',
+    );
+    await cliOk(lab, 'n2', ['filter', 'delete', String((await rows(lab, 'n2', 'filter'))[0].uuid)]);
+    await waitUntil(
+      async () => (await rows(lab, 'n2', 'job')).every((row) => row.id === id || row.status === 'success'),
+      'the step in progress to end',
     );
     assert.match(await cliOk(lab, 'n2', ['maintenance', 'status']), /paused: a look first/);
     assert.deepEqual(bootIds(lab), before, 'nothing is rebooted while it is held');
