@@ -114,7 +114,7 @@ export async function mayDiscard(
   if (hvparams['disk_discard'] !== 'unmap') return false;
   if (!usesDiskGate(instance.disk_template)) return true;
   const { mirror } = hypervisorOf(drivers, instance.hypervisor);
-  const support = await mirror.probe?.(hvparams).catch(() => undefined);
+  const support = await mirror?.probe?.(hvparams).catch(() => undefined);
   return support?.discards !== false;
 }
 
