@@ -35,7 +35,10 @@ import { addGuest, type ConsoleTail, runsOnce, tailConsole } from './support-gue
 const members = ['n1', 'n2', 'n3'];
 const far_ms = 3_600_000;
 
-async function newToken(lab: Lab, expires = '1h'): Promise<{ readonly token: string; readonly id: string }> {
+/**
+ * Tokens are long-lived here, because the leader changes the state whenever a tenth of their time has passed.
+ */
+async function newToken(lab: Lab, expires = '10h'): Promise<{ readonly token: string; readonly id: string }> {
   return JSON.parse(await cliOk(lab, 'n2', ['--json', 'node', 'add', '--expires', expires])) as {
     token: string;
     id: string;
@@ -86,7 +89,8 @@ describe('membership', { timeout: 400_000 }, () => {
     });
     for (const name of ['n2', 'n3']) {
       const { token } = await waitUntil(
-        () => lab.node('n1').call('token.create', { expires_s: 600, master_capable: true, vm_capable: true }),
+        () =>
+          lab.node('n1').call('token.create', { expires_s: 36_000, master_capable: true, vm_capable: true }),
         'a token',
       );
       await cliOk(lab, name, ['join', token]);
