@@ -67,9 +67,22 @@ async function ownNode(session: Session): Promise<unknown> {
   return (await session.query('node', [name], false, ['uuid']))[0]?.['uuid'];
 }
 
+export interface Created {
+  readonly name: string;
+  readonly node: string;
+  /** The result of `serialIfStopped` just after the creation, or null if that query failed. */
+  readonly serial_no: number | null;
+}
+
+/** Returns the instance's serial number, which each start increments, or null if the instance is started. */
+export async function serialIfStopped(session: Session, name: string): Promise<number | null> {
+  const [row] = await session.query('instance', [name], false, ['admin_state', 'serial_no']);
+  return row === undefined || row['admin_state'] === 'up' ? null : Number(row['serial_no']);
+}
+
 /**
- * Creates the instance, and returns the name of its node. If that is this host, the job reads the files where
- * they are. They reach any other node through the image catalog.
+ * Creates the instance. If its node is this host, the job reads the files where they are. They reach any
+ * other node through the image catalog.
  * @param files One for each disk, followed by those for the firmware's state.
  */
 export async function createFromFiles(
@@ -79,24 +92,27 @@ export async function createFromFiles(
   { feature_level }: ClusterFacts,
   options: GuestImportOptions,
   signal: AbortSignal,
-): Promise<string> {
+): Promise<Created> {
+  const name = String(op['instance_name']);
   let node = '';
+  let serial_no: number | null = null;
   async function create(params: object): Promise<void> {
     signal.throwIfAborted();
     node = String((await runOp(session, { ...op, ...params })).result);
+    serial_no = await serialIfStopped(session, name).catch(() => null);
   }
   const here = session.remote === null && feature_level >= paths_level && (await ownNode(session));
   const [pnode, snode = null] = (await runOp(session, op, true)).result as readonly string[];
   if (here === pnode) {
     await create({ pnode, snode, group_name: null, skein_disk_images: files.map((file) => file ?? '') });
-    return node;
+    return { name, node, serial_no };
   }
-  session.terminal.err(`Sending the disks of ${op['instance_name']} to the cluster\n`);
+  session.terminal.err(`Sending the disks of ${name} to the cluster\n`);
   const status = await withTemporaryImages(session, files, options, async (skein_disk_images) => {
     await create({ skein_disk_images });
     return exit_status.ok;
   });
-  if (status === exit_status.ok) return node;
+  if (status === exit_status.ok) return { name, node, serial_no };
   throw new ImportError(
     'its disks could not be added to the image catalog',
     'the same command on a node, with -n and that node as the primary, which needs no space in the catalog',

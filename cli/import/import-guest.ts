@@ -6,7 +6,7 @@ import { oneLine, shellWord } from '../../src/text/escape.ts';
 import type { Session } from '../runtime/session.ts';
 import { type CopiedGuest, copyGuest } from './copy/copy-guest.ts';
 import { mibText } from './copy/staging.ts';
-import { createFromFiles, runOp } from './destination.ts';
+import { type Created, createFromFiles, runOp, serialIfStopped } from './destination.ts';
 import { tpmStateDisk, uefiStateDisk } from './firmware-state.ts';
 import { withSwitches } from './kept-hardware.ts';
 import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest, testCopy } from './plan.ts';
@@ -65,13 +65,13 @@ function stateFiles(
   });
 }
 
-/** @param created Gets the name of each instance as soon as it exists. */
+/** @param created Gets each instance as soon as it exists. */
 async function transfer(
   run: ImportRun,
   surveyed: GuestPlan,
   guard: SourceGuard,
   dir: string,
-  created: string[],
+  created: Created[],
 ): Promise<Omit<Imported, 'undo'>> {
   const { session, host, cluster, options } = run;
   const { controller } = run.interrupt;
@@ -89,25 +89,26 @@ async function transfer(
   await guard.needUnchanged(guest);
   const files = [...copied.disks, ...stateFiles(session, plan, copied)];
   const test = options.testBoot ? testCopy(plan) : null;
-  if (test !== null) {
-    await createFromFiles(session, test, files, cluster, options, signal);
-    created.push(test.instance_name);
-  }
+  if (test !== null) created.push(await createFromFiles(session, test, files, cluster, options, signal));
   // The real instance comes last, because a failure removes it, and someone could start it in the meantime.
-  const node = await createFromFiles(session, op, files, cluster, options, signal);
-  created.push(op.instance_name);
+  const real = await createFromFiles(session, op, files, cluster, options, signal);
+  created.push(real);
   await guard.needUnchanged(guest);
-  return { id, instance_name: op.instance_name, node, test_instance: test?.instance_name ?? null };
+  return { id, instance_name: real.name, node: real.node, test_instance: test?.instance_name ?? null };
 }
 
 /** @param real_name The instance that is not a test copy. It may have new data if somebody has started it. */
-async function removeInstances(session: Session, names: readonly string[], real_name: string): Promise<void> {
-  for (const instance_name of names)
+async function removeInstances(
+  session: Session,
+  created: readonly Created[],
+  real_name: string,
+): Promise<void> {
+  for (const { name: instance_name, serial_no } of created)
     try {
-      const [row] = await session.query('instance', [instance_name], false, ['admin_state']);
-      if (instance_name === real_name && row?.['admin_state'] === 'up')
+      const is_unused = serial_no !== null && serial_no === (await serialIfStopped(session, instance_name));
+      if (instance_name === real_name && !is_unused)
         warn(session, instance_name, [
-          'this instance is kept because it was started, but its disks may be inconsistent',
+          'this instance is kept because it was started or modified, but its disks may be inconsistent',
         ]);
       else await runOp(session, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name, shutdown_timeout: 0 });
     } catch (error) {
@@ -126,7 +127,7 @@ export async function importGuest(
   const { terminal } = session;
   using staging = stagingFor(run, plan.id, terminal.cwd, options);
   const guard = new SourceGuard(host, source, plan.id, terminal, confirmed);
-  const created: string[] = [];
+  const created: Created[] = [];
   try {
     if (options.shutdown) {
       // The survey may be hours old, if other guests came first.

@@ -107,22 +107,22 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   assert.match((await changing).stderr, /changed on the source during the import/);
   assert.deepEqual([await instances(), await rows(lab, 'n1', 'image'), fs.readdirSync(temp)], [[], [], []]);
 
-  // An administrator starts the instance just before the import notices a change.
-  await cliOk(lab, 'n1', [
-    'filter',
-    'add',
-    '--predicates',
-    adding.replace('ADD', 'REMOVE'),
-    '--action',
-    'PAUSE',
-  ]);
-  const overtaken = run('web --confirm-stopped -n n2 -t file');
-  await waitUntil(async () => /(queued|waiting) +IMAGE_REMOVE/.test(await lastJob()), 'the paused clean-up');
-  await cliOk(lab, 'n1', ['instance', 'start', 'web']);
-  fs.writeFileSync(join(store, 'web', 'a disk-flat.vmdk'), web.fill(8, 0, 512));
-  await unpause();
-  assert.match((await overtaken).stderr, /is kept because it was started.*changed on the source/s);
-  await cliOk(lab, 'n1', ['instance', 'remove', '-f', '--shutdown-timeout', '0', 'web']);
+  // An administrator uses the instance just before the import notices a change.
+  for (const stops_again of [false, true]) {
+    const removing = adding.replace('ADD', 'REMOVE');
+    await cliOk(lab, 'n1', ['filter', 'add', '--predicates', removing, '--action', 'PAUSE']);
+    const overtaken = run('web --confirm-stopped -n n2 -t file');
+    await waitUntil(
+      async () => /(queued|waiting) +IMAGE_REMOVE/.test(await lastJob()),
+      'the paused clean-up',
+    );
+    await cliOk(lab, 'n1', ['instance', 'start', 'web']);
+    if (stops_again) await cliOk(lab, 'n1', ['instance', 'stop', '--timeout', '0', 'web']);
+    fs.writeFileSync(join(store, 'web', 'a disk-flat.vmdk'), web.fill(stops_again ? 9 : 8, 0, 512));
+    await unpause();
+    assert.match((await overtaken).stderr, /is kept because it was started.*changed on the source/s);
+    await cliOk(lab, 'n1', ['instance', 'remove', '-f', '--shutdown-timeout', '0', 'web']);
+  }
 
   const direct = await run('web --confirm-stopped -n n1:n2 -t mirror --test-boot');
   assert.match(direct.stderr, /Imported web as web on n1/);
