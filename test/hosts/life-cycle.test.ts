@@ -4,17 +4,17 @@
  * after a reboot. Linux guests on `mirror` lose no record.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { known_levels } from '../../src/config/levels.ts';
 import { version } from '../../src/node/base/host/version.ts';
 import { whyNoRelease } from '../cluster/support-old-keeper.ts';
-import { buildRelease, latest_level, latest_release, latest_version } from '../cluster/support-upgrade.ts';
+import { latest_level, latest_release, latest_version } from '../cluster/support-upgrade.ts';
 import {
   addRepositoryScript,
-  buildPackage,
+  buildReleasedPackage,
   buildRepository,
   dependenciesOf,
 } from './support/apt-repository.ts';
@@ -41,11 +41,8 @@ async function createSite(t: TestContext): Promise<Site> {
   t.after(async () => {
     for (const cleanup of cleanups.toReversed()) await cleanup();
   });
-  const release = join(share, 'release');
-  mkdirSync(release);
-  buildRelease(release, latest_release);
   const packages = {
-    old: buildPackage(release, ['--out', share]),
+    old: buildReleasedPackage(share, latest_release),
     new: buildRepository(share),
   };
   makeGuestImage(join(share, 'guest.img'));

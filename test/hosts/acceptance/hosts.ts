@@ -4,13 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { buildRelease } from '../../cluster/support-upgrade.ts';
 import {
   addRepositoryScript,
-  buildPackage,
+  buildReleasedPackage,
   buildRepository,
   dependenciesOf,
 } from '../support/apt-repository.ts';
@@ -31,13 +29,6 @@ export async function startNetwork(cleanup: AsyncDisposableStack): Promise<Switc
   const command = ['ip', 'address', 'add', '192.0.2.1/24', 'dev', 'switch'];
   execFileSync('nsenter', ['--target', String(lan.pid), '--net', ...command], { timeout: 30_000 });
   return lan;
-}
-
-function buildReleasedPackage(share: string, release: string): string {
-  const checkout = join(share, 'release');
-  mkdirSync(checkout);
-  buildRelease(checkout, release);
-  return buildPackage(checkout, ['--out', share]);
 }
 
 /**

@@ -4,9 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import { buildRelease } from '../../cluster/support-upgrade.ts';
 
 export const checkout = join(import.meta.dirname, '../../..');
 
@@ -35,6 +36,14 @@ export function buildPackage(source: string, args: readonly string[], env = proc
   return basename(
     execFileSync(process.execPath, [script, ...args], { env, encoding: 'utf8', timeout: 600_000 }).trim(),
   );
+}
+
+/** Builds the package of a release's commit in `out`, and returns its file name. */
+export function buildReleasedPackage(out: string, release: string): string {
+  const source = join(out, 'release');
+  mkdirSync(source);
+  buildRelease(source, release);
+  return buildPackage(source, ['--out', out]);
 }
 
 /**
