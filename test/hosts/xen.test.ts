@@ -99,7 +99,8 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
     const done = body();
     await t.test(name, () => done);
     await done.catch((error: Error) => {
-      throw new Error(`${error.message}\n${readFileSync(join(dir, 'server1.log'), 'utf8')}`);
+      const logs = hosts.map((_, at) => readFileSync(join(dir, `server${at + 1}.log`), 'utf8'));
+      throw new Error([error.message, ...logs].join('\n'));
     });
   }
   /** Returns the count that the guest last wrote to the disk that both hosts share. */
@@ -176,8 +177,17 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
     assert.equal(await a.sh('losetup; bridge link | grep -v eth0 || true'), '');
   });
 
+  await step(
+    'a start replaces the target of a failed migration, whose late kill spares the guest',
+    async () => {
+      await a.call('receive', web, false, a.address, 8002);
+      await a.call('start', { ...web, epoch: 2 }, { paused: true });
+      await a.call('stop', 'web', 0, false, '', web.epoch);
+      assert.partialDeepStrictEqual(await a.call('list'), [{ name: 'web', epoch: 2 }]);
+    },
+  );
+
   await step('the next keeper destroys the domains of one that was killed', async () => {
-    await a.call('start', web, { paused: true });
     await a.call('killKeeper');
     assert.equal((await domains(a)).length, 1);
     await a.call('startKeeper', '/dev/watchdog');

@@ -64,9 +64,14 @@ const calls = {
   /** Grants a lease. The default slack is long, so that a slow `xl` does not cause a reset of the host. */
   lease: (left_ms: number, slack_ms = 100_000) => client.setLease(bootTimeMs() + left_ms, slack_ms, true),
   /**
-   * Expires the lease, so that the keeper fences at once but keeps feeding the watchdog for another minute.
+   * Expires the lease, so that the keeper fences at once but keeps feeding the watchdog for up to a minute.
+   * The fence time must have passed even on a host that has just booted, or the keeper would hold the guests.
    */
-  expireLease: () => client.setLease(Math.max(1, bootTimeMs() - 60_000), 120_000, true),
+  expireLease() {
+    const fence_at_ms = bootTimeMs() - 1_000;
+    const deadline_ms = Math.max(1, fence_at_ms - 60_000);
+    return client.setLease(deadline_ms, 2 * (fence_at_ms - deadline_ms), true);
+  },
   hold: (name: string) => client.hold(`guest/${name}`),
   letGo: (name: string) => client.letGo(`guest/${name}`),
   exits: () => exits,
