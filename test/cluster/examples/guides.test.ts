@@ -1,10 +1,14 @@
 /** The examples of the README and the guides work under a real cluster's defaults. */
-import { mkdirSync } from 'node:fs';
 import { test } from 'node:test';
+import { poolsDir } from '../../../cli/lab/layout.ts';
 import { guides } from '../../../scripts/docs/examples.ts';
+import type { Lab } from '../support.ts';
 import { countOnConsole } from '../support-guest.ts';
 import { followPages, type Situations } from './follow-pages.ts';
 import { addInstance, addNetwork, prepare, require_login, skip, standInForDebian } from './reader.ts';
+
+const addPools = (lab: Lab, ...names: readonly string[]) =>
+  prepare(lab, ...names.map((name) => `storage pool add ${name} --dir ${poolsDir(lab.dir)}/${name}`));
 
 const situations: Situations = {
   async 'storage.md'(lab) {
@@ -23,10 +27,18 @@ const situations: Situations = {
   'security-groups.md': (lab) => prepare(lab, addInstance('db1', '-t sharedfile')),
   async 'projects.md'(lab) {
     await prepare(lab, require_login, ...addNetwork('blog-net'), 'project add blog --networks blog-net');
-    for (const pool of ['fast', 'bulk']) {
-      mkdirSync(`${lab.dir}/${pool}`);
-      await prepare(lab, `storage pool add ${pool} --dir ${lab.dir}/${pool} --nodes n1`);
-    }
+    await addPools(lab, 'fast', 'bulk');
+  },
+  // The page adds this pool as a volume group, which a lab lacks.
+  'storage-pools.md': (lab) => addPools(lab, 'bulk'),
+  async 'moving-disks.md'(lab) {
+    await addPools(lab, 'fast', 'bulk');
+    await prepare(
+      lab,
+      addInstance('db1', '-t file -n n1 --no-start'),
+      ...['logs', 'old-data'].map((name) => `instance modify --disk add:size=1g,name=${name} db1`),
+      'instance modify --disk old-data:detach db1',
+    );
   },
 };
 

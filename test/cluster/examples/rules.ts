@@ -1,4 +1,5 @@
 /** Decides which examples of the manual a lab cannot run, and adapts the names in the others to the lab. */
+import { poolsDir } from '../../../cli/lab/layout.ts';
 import type { Words } from '../../../scripts/docs/examples.ts';
 import type { Lab } from '../support.ts';
 
@@ -13,7 +14,7 @@ const exclusions: readonly (readonly [reason: string, pattern: RegExp])[] = [
   ['it needs a second cluster', /\/(second-site|site-lost|cluster-lost)\.md:|: skein (site|replication) /],
   [
     'it needs storage, a switch or a hypervisor that a lab lacks',
-    /\/(ceph|drbd|lvm|external-storage|xen)\.md:|=(lvm|openvswitch)\b|\b(ovs|vlan)=/,
+    /\/(ceph|drbd|lvm|external-storage|xen)\.md:|=(lvm|openvswitch)\b|\b(ovs|vlan)=| --vg /,
   ],
   [
     'it names another machine or needs one',
@@ -61,6 +62,7 @@ export function inLab(lab: Lab, [program = '', ...words]: Words): Words {
       .replace(/\b(192\.0\.2|198\.51\.100|203\.0\.113)\./g, '10.77.0.')
       .replace('example.com', 'lab.test')
       .replace('2001:db8:', 'fd77:1:')
+      .replace('/srv/nvme', `${poolsDir(lab.dir)}/fast`)
       .replace(/^(~|\/srv|\/mnt)\//, `${lab.dir}/`)
       .replace(/(?<=size=)\d+g|^\d+g$/, (size) =>
         /^(-s|--disk|\d)$/.test(words[at - 1] ?? '') ? '1g' : size,
