@@ -5,6 +5,7 @@ import type { LinkedAlert, Message } from '../../../drivers/notify/types.ts';
 import { oneLine, printable } from '../../../text/escape.ts';
 import { counted } from '../../../text/quantities.ts';
 import { runbookLink, runbookOf } from '../../../text/runbooks.ts';
+import { utcTime } from '../../../text/utc-time.ts';
 
 export interface Sender {
   readonly cluster: string;
@@ -29,8 +30,6 @@ export function owedTo(
   );
 }
 
-const timeText = (time: number): string =>
-  `${new Date(time * 1000).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
 const label = ({ resolved_at, severity }: Alert): string =>
   resolved_at === null ? severity.toUpperCase() : 'RESOLVED';
 const firstSentence = (text: string): string => text.split(/\.(?: |$)/)[0] ?? text;
@@ -47,13 +46,12 @@ function rank({ resolved_at, severity, subject }: Alert): number {
 function inFull(alert: LinkedAlert, at: number, all: readonly LinkedAlert[]): string {
   const { text, next, command, runbook, since, resolved_at } = alert;
   const head = `${label(alert)}: ${oneLine(text)}`;
-  if (resolved_at !== null)
-    return `${head}\n  Began: ${timeText(since)}\n  Resolved: ${timeText(resolved_at)}`;
+  if (resolved_at !== null) return `${head}\n  Began: ${utcTime(since)}\n  Resolved: ${utcTime(resolved_at)}`;
   // A message names each runbook once, because some receivers take only a few kilobytes.
   const is_first = all.findIndex((other) => other.runbook === runbook) === at;
   return [
     head,
-    `Since: ${timeText(since)}`,
+    `Since: ${utcTime(since)}`,
     `Next: ${next}`,
     ...(command === null ? [] : [`Try: ${command}`]),
     ...(runbook && is_first ? [`Runbook: ${runbook}`] : []),

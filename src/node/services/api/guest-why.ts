@@ -2,11 +2,13 @@
  * What `instance why` says about the guest itself: that it is starting or paused, and how it last ended.
  * Pure.
  */
+
 import type { StateView } from '../../../config/api.ts';
 import type { Instance, Job } from '../../../config/model.ts';
 import { recordedEnding, reportedEnding } from '../../../ops/guest-endings.ts';
 import { haltRemedy, haltText } from '../../../ops/guest-halts.ts';
 import type { LiveNode } from '../../../ops/types.ts';
+import { utcTime } from '../../../text/utc-time.ts';
 import { instanceJobs } from '../../cluster/ha/job-watch.ts';
 import { isStarting } from '../query/guest-condition.ts';
 
@@ -30,7 +32,7 @@ function endingLine(state: StateView, instance: Instance, report: LiveNode | und
   const at = jobs.findIndex(recordedEnding);
   const job = jobs[at];
   if (job === undefined) return { lines: [], has_last_words: false };
-  const when = `${new Date(job.received_timestamp * 1000).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+  const when = utcTime(job.received_timestamp);
   return {
     lines: [`its guest last ended before the automatic repair at ${when}: ${recordedEnding(job)?.text}`],
     has_last_words: at === 0 && job.ops[0]?.input.OP_ID === 'OP_INSTANCE_STARTUP',

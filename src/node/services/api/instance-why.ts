@@ -36,6 +36,7 @@ import { causeOf } from '../../../errors/advice.ts';
 import { type Remark, remarkText } from '../../../errors/error-info.ts';
 import type { Reason } from '../../../errors/reasons.ts';
 import { opErrorInfo } from '../../../errors/received.ts';
+import { utcTime } from '../../../text/utc-time.ts';
 import { instanceJobs } from '../../cluster/ha/job-watch.ts';
 import { jobInTheWay } from '../../cluster/ha/repair/delayed-repairs.ts';
 import { fenceConfirmationText, powerOffText } from './events.ts';
@@ -262,7 +263,7 @@ function lastReplica(state: StateView, { name, owner }: Instance, disks: readonl
 function kept(state: StateView, instance: Instance): readonly Remark[] {
   return keptReplicas(state, instance).map(({ node, time, in_sync }) => {
     const name = state.get('nodes', node)?.name ?? node;
-    const when = `${new Date(time * 1000).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+    const when = utcTime(time);
     const condition = in_sync
       ? `was in sync until ${when}`
       : `was already out of sync when it was replaced at ${when}`;

@@ -329,6 +329,12 @@ test('a start after a planned reboot is no failover when the node has been renam
   assert.deepEqual(kindsOf('n4 is down: no heartbeat for 26 s'), ['instance-failover']);
 });
 
+test('a guest with local disks is not said to have failed over', () => {
+  const instances = [anInstance('web', 'n4', { disk_template: 'file' })];
+  const [problem] = findProblems(factsOf(withWeb({ instances, jobs: [repair('OP_INSTANCE_FAILOVER', 5)] })));
+  assert.equal(problem?.text, 'Instance web was restarted after an outage of its node.');
+});
+
 test('a backup is not overdue since 1970 when all recorded times are in the future', () => {
   const mtime = inDays(900);
   const schedule = { name: 'a', target: 't', tags: [], groups: [], period_s: 3600, mtime };

@@ -1,5 +1,6 @@
 /** Instances that are down or paused, and those that were restarted or failed over lately. Pure. */
 
+import { isLocal } from '../../../config/disk-templates.ts';
 import { waitForSite, waitForTurn } from '../../../config/ha/cold-start.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
@@ -196,7 +197,8 @@ function repaired(facts: Facts, job: Job): Finding | null {
     return { ...common, ...wording, id: `${wording.kind}/${instance.name}` };
   }
   if (opcode !== 'OP_INSTANCE_FAILOVER' && opcode !== 'OP_INSTANCE_REMAKE') return null;
-  const what = opcode === 'OP_INSTANCE_REMAKE' ? 'reinstalled on empty disks' : 'restarted by a failover';
+  const how = isLocal(instance.disk_template) ? 'after an outage of its node' : 'by a failover';
+  const what = opcode === 'OP_INSTANCE_REMAKE' ? 'reinstalled on empty disks' : `restarted ${how}`;
   const node = facts.state.get('nodes', instance.owner.node)?.name;
   return {
     ...common,

@@ -71,6 +71,8 @@ test('an instance that should run on a lost node is named', () => {
       ['EINSTANCEBADNODE', 'instance', 'web1'],
     ],
   );
+  const [, time] = /^is lost: silent, as of (.*)$/.exec(verifyConfiguration(state)[0]![4]) ?? [];
+  assert.equal(Date.parse(time!) / 1000, Math.floor(now));
 });
 
 test('a full disk is named, and a guest that stands still for it, with what lets it go on', () => {

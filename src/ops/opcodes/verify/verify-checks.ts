@@ -13,6 +13,7 @@ import { remarkReason, remarkText } from '../../../errors/error-info.ts';
 import type { Reason } from '../../../errors/reasons.ts';
 import { releasedInfo } from '../../../errors/released-messages.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
+import { utcTime } from '../../../text/utc-time.ts';
 import { haltRemedy, haltText } from '../../guest-halts.ts';
 import { ignoredTags } from '../../planning/ignored-tags.ts';
 import { violators } from '../../planning/policy-check.ts';
@@ -79,7 +80,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
           'ENODERPC',
           'node',
           node.name,
-          `is ${node.health}: ${node.health_reason}`,
+          `is ${node.health}: ${node.health_reason}, as of ${utcTime(node.health_since)}`,
         ]),
       );
     if (node.ailing !== undefined)
