@@ -108,7 +108,7 @@ async function removeInstances(
       const is_unused = serial_no !== null && serial_no === (await serialIfStopped(session, instance_name));
       if (instance_name === real_name && !is_unused)
         warn(session, instance_name, [
-          'this instance is kept because it was started or modified, but its disks may be inconsistent',
+          'this instance is kept because it may have been used, but its disks may be inconsistent',
         ]);
       else await runOp(session, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name, shutdown_timeout: 0 });
     } catch (error) {

@@ -120,7 +120,7 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
     if (stops_again) await cliOk(lab, 'n1', ['instance', 'stop', '--timeout', '0', 'web']);
     fs.writeFileSync(join(store, 'web', 'a disk-flat.vmdk'), web.fill(stops_again ? 9 : 8, 0, 512));
     await unpause();
-    assert.match((await overtaken).stderr, /is kept because it was started.*changed on the source/s);
+    assert.match((await overtaken).stderr, /is kept because it may have been used.*changed on the source/s);
     await cliOk(lab, 'n1', ['instance', 'remove', '-f', '--shutdown-timeout', '0', 'web']);
   }
 
