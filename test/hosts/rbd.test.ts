@@ -55,7 +55,7 @@ test('instances on Ceph', { skip }, async (t) => {
   });
 
   await t.test('a running guest grows, and gets a second disk', async () => {
-    await fails('instance grow-disk --ignore-ipolicy rec 0 100g', /Ceph pool rbd has \d+ MiB free/);
+    await fails('instance grow-disk --ignore-ipolicy rec 0 100g', /in Ceph pool rbd, has \d+ MiB free/);
     await skein('instance grow-disk --ignore-ipolicy rec 0 7m');
     assert.match(await ceph.run('rbd', 'info', ...(await imageNames(world, 'rec'))), /size 136 MiB/);
     await skein('instance modify --ignore-ipolicy --hotplug --disk add:size=8m rec');
