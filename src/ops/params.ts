@@ -179,8 +179,9 @@ const tell_table = Symbol('tell_table');
 /**
  * Returns the parameter table of an opcode. It is obtained from the opcode's parser, so that there is no
  * second table to keep in sync.
+ * @param fallback The result for an opcode that has no table. Without it, such an opcode is an error.
  */
-export function paramsOf(opcode: Opcode<unknown>): Table {
+export function paramsOf(opcode: Opcode<unknown>, fallback?: Table): Table {
   const tables: Table[] = [];
   try {
     opcode.parse({ OP_ID: opcode.id, [tell_table]: (table: Table) => tables.push(table) });
@@ -188,8 +189,9 @@ export function paramsOf(opcode: Opcode<unknown>): Table {
     // Most parsers refuse an input without parameters, but by then they have passed on their table.
     if (!(error instanceof OpError)) throw error;
   }
-  if (tables[0] === undefined) throw new Error(`${opcode.id} is not read by a table`);
-  return tables[0];
+  const table = tables[0] ?? fallback;
+  if (table === undefined) throw new Error(`${opcode.id} is not read by a table`);
+  return table;
 }
 
 /**

@@ -5,6 +5,8 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { OpInput } from '../../../config/model.ts';
+import { opcodes } from '../../../ops/opcodes/registry.ts';
+import { paramsOf } from '../../../ops/params.ts';
 import { HttpError } from '../../base/api/http-error.ts';
 import type { RouteAccess } from '../access/users.ts';
 import { bodyOf } from './body-schema.ts';
@@ -127,8 +129,17 @@ export function sourceOf(path: string): string {
 
 const dryRun = ({ query }: RapiRequest) => ({ dry_run: query.flag('dry-run') });
 
+/** The required parameters that accept null. */
+function requiredNullables(opcode: string): readonly string[] {
+  const known = opcodes.get(opcode);
+  return Object.entries(known ? paramsOf(known, {}) : {})
+    .filter(([, param]) => param.required && param.read(null) === null)
+    .map(([name]) => name);
+}
+
 /**
- * Builds an opcode from a request body and the fixed parameters. A parameter that is null counts as omitted.
+ * Builds an opcode from a request body and the fixed parameters. A parameter that is null counts as omitted,
+ * unless it is required and accepts null.
  */
 export function fillOpcode(
   opcode: string,
@@ -137,13 +148,14 @@ export function fillOpcode(
   renamed: Readonly<Record<string, string>> = {},
 ): OpInput {
   const params = new Map<string, unknown>();
+  const kept_nulls = Object.values(body).includes(null) ? requiredNullables(opcode) : [];
   for (const [key, value] of Object.entries(body)) {
     const name = Object.hasOwn(renamed, key) ? renamed[key]! : key;
     if (name !== key && Object.hasOwn(body, name))
       throw new HttpError(400, `Parameter '${key}' was renamed to '${name}', but both are specified`);
     if (Object.hasOwn(fixed, name) || name === 'reason' || name === 'OP_ID')
       throw new HttpError(400, `Can't overwrite static parameters '${name}'`);
-    if (value !== null) params.set(name, value);
+    if (value !== null || kept_nulls.includes(name)) params.set(name, value);
   }
   for (const [key, value] of Object.entries(fixed)) if (value !== null) params.set(key, value);
   return { ...Object.fromEntries(params), OP_ID: opcode };
