@@ -75,7 +75,7 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'host.survey': send({}),
   'storage.pools': read(),
   'raft.status': send(),
-  'raft.transfer': refused('refused', ({ leader }) => ({ to: leader })),
+  'raft.transfer': send(({ leader }) => ({ to: leader })),
 
   'cluster.readiness': read({}, { callers: ['admin', 'viewer'] }),
   'cluster.capacity': read({}, { callers: ['admin', 'viewer'] }),
