@@ -189,6 +189,13 @@ await check('fencing', async () => {
   );
   if (has_kernel_thread) assert.notEqual(read(`${dirname(cgroup)}/kernel-threads/cgroup.procs`), '');
   console.log(`fw had ${has_kernel_thread ? 'a' : 'no'} kernel thread`);
+  await waitFor('the keeper to freeze web', patience_ms, () =>
+    /^frozen 1$/m.test(read(`${cgroupOf(web)}/cgroup.events`)),
+  );
+  // The keeper kills a running guest only if it is too late to freeze it.
+  source.client.setLease(bootTimeMs() + 600_000, 10_000, true);
+  assert.equal(await source.client.letGo('guest/web'), true);
+  source.client.setLease(bootTimeMs() - 10_000, 10_000, true);
   await waitFor('the keeper to kill web', patience_ms, () => isDead(web));
   assert.equal(isDead(pid), false);
   await source.client.kill('guest/fw', patience_ms);
