@@ -90,7 +90,11 @@ export interface ProcessTableOptions {
 
 /** No host runs this many guests. The limit keeps a runaway loop of starts from overloading the host. */
 export const max_processes = 1024;
-const launch_timeout_ms = 10_000;
+/**
+ * A launch includes building the sandbox, which runs dozens of programs and is slow on an overloaded host.
+ * The agent waits 30 s for the keeper's answer.
+ */
+const launch_timeout_ms = 25_000;
 /**
  * The longest interval between checks that a process is gone. It is short, because a restart waits for the
  * result.
@@ -256,10 +260,7 @@ export class ProcessTable {
     return sockets;
   }
 
-  /**
-   * Resolves when the exec has succeeded. It polls, because no event reports that, and it takes only
-   * milliseconds.
-   */
+  /** Resolves when the exec has succeeded. It polls, because no event reports that. */
   async #launched(spec: ProcessSpec, pid: number, exited: Promise<void>): Promise<{ readonly pid: number }> {
     let over = false;
     void exited.then(() => {
