@@ -194,7 +194,10 @@ await check('fencing', async () => {
   );
   // The keeper kills a running guest only if it is too late to freeze it.
   source.client.setLease(bootTimeMs() + 600_000, 10_000, true);
-  assert.equal(await source.client.letGo('guest/web'), true);
+  // The keeper refuses this until it has seen the freeze too.
+  await waitFor('the keeper to thaw web', patience_ms, () =>
+    source.client.letGo('guest/web').catch(() => false),
+  );
   source.client.setLease(bootTimeMs() - 10_000, 10_000, true);
   await waitFor('the keeper to kill web', patience_ms, () => isDead(web));
   assert.equal(isDead(pid), false);
