@@ -339,6 +339,11 @@ export interface LiveNode extends DiskSpace {
    */
   readonly storage_reasons?: readonly ErrorInfo[];
   /**
+   * The entry of `storage_problems` that says why the cluster's shared directory cannot be written. Releases
+   * up to 0.3.0 do not report it.
+   */
+  readonly shared_dir_problem?: string;
+  /**
    * Messages about the packet filters and the services for guests, such as DHCP and DNS, that fail on this
    * node or were just repaired. Undefined if there are none.
    */

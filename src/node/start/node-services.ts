@@ -161,7 +161,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     isShuttingDown: () => activity.running > 0,
     probes: () => probes?.report(),
     copies: deps.admission.copies,
-    storageChanged: () => probes?.hostChanged(),
+    hostChanged: () => probes?.hostChanged(),
     pacer,
     mirrorProgress: () => [...mirrors, drbd].flatMap((loop) => loop.progress()),
   });

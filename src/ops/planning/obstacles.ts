@@ -4,11 +4,12 @@
  * account.
  */
 import type { StateView } from '../../config/api.ts';
+import { templateOf, templatesWhere } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
 import type { Obstacle, Obstacles } from '../../placement/model/cluster.ts';
 import { type HostProblem, start_checks } from '../host-problems.ts';
 import type { LiveNode } from '../types.ts';
-import { networkKey, requirementsOf, uplinkKey } from './requirements.ts';
+import { networkKey, requirementsOf, storageKey, uplinkKey } from './requirements.ts';
 
 export interface Unmet {
   readonly node: string;
@@ -26,6 +27,14 @@ export function currentProblems(state: StateView, report: LiveNode | undefined):
   );
 }
 
+/** Returns the requirements that a node lacks because the test write to its shared directory fails. */
+function unmetShares(report: LiveNode | undefined): readonly Omit<Unmet, 'node'>[] {
+  const reason = report?.shared_dir_problem;
+  if (reason === undefined) return [];
+  const templates = templatesWhere((name) => templateOf(name).pool === 'shared-dir');
+  return templates.map((template) => ({ key: storageKey(template), reason }));
+}
+
 export function unmetRequirements(
   state: StateView,
   live: (node_uuid: string) => LiveNode | undefined,
@@ -40,6 +49,7 @@ export function unmetRequirements(
       key: uplinkKey(bridge),
       reason,
     })),
+    ...unmetShares(live(node)).map((unmet) => ({ node, ...unmet })),
   ]);
 }
 

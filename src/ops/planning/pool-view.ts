@@ -28,8 +28,8 @@ export function poolRows(
   const rows: NodePool[] = [];
   for (const pool of known.values()) {
     const { name, space, report, unusable, is_shared, is_named } = pool;
-    // A move takes no shared space. Whether guests can use default shared storage is left to the start
-    // checks.
+    // A move takes no shared space. Whether guests can use default shared storage is left to the obstacles
+    // (obstacles.ts).
     if (is_shared && !(is_named && unusable)) continue;
     // If no node reports the pool as working, its disks may still be usable, as after the loss of its marker.
     // Refusing every node would keep guests down, so the job asks its target instead.

@@ -46,13 +46,14 @@ export const run_directory_key = 'run-directory';
 export const hypervisorKey = (name: string): string => `hypervisor/${name}`;
 export const forwardingKey = (family: 4 | 6): string => `forwarding/${family}`;
 export const networkKey = (uuid: string): string => `network/${uuid}`;
+export const storageKey = (template: string): string => `storage/${template}`;
 export const uplinkKey = (bridge: string): string => `uplink/${bridge}`;
 
 /**
  * Returns the key of each disk's storage. A named pool has its own, so its failure affects no other guests.
  */
 export function storageKeys(state: StateView, { disk_template, disks }: Instance): readonly string[] {
-  const key = `storage/${disk_template}`;
+  const key = storageKey(disk_template);
   if (disks.length === 0) return hasDisks(disk_template) ? [key] : [];
   const cluster = state.get('cluster', cluster_key)!;
   return disks.map((uuid) => {

@@ -9,7 +9,7 @@ import { haParams } from '../../../config/ha/ha-settings.ts';
 import { known_levels } from '../../../config/levels.ts';
 import { nodePools } from '../../../config/storage/node-pools.ts';
 import type { ProbeReport } from '../../../ops/host-problems.ts';
-import type { NodeCopy } from '../../../ops/types.ts';
+import type { LiveNode, NodeCopy } from '../../../ops/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { AgentOptions } from '../../base/agent-options.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
@@ -49,7 +49,8 @@ export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'end
   mayStart(): string | null;
   isShuttingDown(): boolean;
   probes(): ProbeReport | undefined;
-  storageChanged(): void;
+  /** Is called when the faults in the report have changed, before `probes` is read for that report. */
+  hostChanged(): void;
   copies(): readonly NodeCopy[];
   mirrorProgress(): ReturnType<MirrorLoop['progress']>;
   readonly pacer: Pick<ResyncPacer, 'dataLeft' | 'pauseMs'> | undefined;
@@ -63,6 +64,21 @@ export interface NodeReporter {
   collect(thorough?: boolean): Promise<LeaseRenewal['live']>;
   storageProblems(): readonly StorageProblem[];
   stop(): void;
+}
+
+/**
+ * Returns a text that changes with the faults that were found outside the probes. It omits numbers, because
+ * a duration in a message grows while its fault stays the same.
+ */
+function faultsIn(report: Partial<LiveNode>): string {
+  const { ailing, storage_problems, shared_pools = {}, network_problems, broken_nics = [] } = report;
+  return JSON.stringify([
+    ailing,
+    storage_problems,
+    Object.values(shared_pools).flatMap(({ problem }) => problem ?? []),
+    network_problems,
+    [...new Set(broken_nics.map(({ reason }) => reason))],
+  ]).replace(/\d+/g, '');
 }
 
 export function startNodeReport(deps: NodeReportDeps): NodeReporter {
@@ -89,10 +105,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     env,
     probe: measures.storage,
     directories: () => storageDirsOf(state, node_uuid),
-    onChange(text) {
-      noteStorage(text);
-      deps.storageChanged();
-    },
+    onChange: noteStorage,
   });
   const markStalled = createStallWatch(env.now_ms, (disk) => deps.pacer?.pauseMs(disk) ?? 0);
   const addTimeLeft = createTimeLeft(env.now_ms, (disk) => deps.pacer?.dataLeft(disk));
@@ -138,6 +151,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
    * configuration.
    */
   let followed_index = -1;
+  let reported_faults = faultsIn({});
 
   return {
     async collect(thorough = true) {
@@ -145,6 +159,8 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       const write_paths = writePaths();
       const space = pools.report(thorough);
       const storage_problems = storageProblems();
+      const shared_dir = state.get('cluster', 'cluster')?.shared_file_storage_dir;
+      const shared_dir_problem = shared_dir && storage.problemOf(shared_dir);
       const network_problems = drivers.guest_networks?.problems.list() ?? [];
       const broken_nics = drivers.guest_networks?.problems.brokenNics() ?? [];
       if (thorough) can_reboot = await measures.isProgram(reboot_program);
@@ -158,6 +174,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
           storage_problems: storage_problems.map(({ text }) => text),
           storage_reasons: storage_problems.map(({ text: _text, ...info }) => info),
         }),
+        ...(shared_dir_problem && { shared_dir_problem }),
         ...(network_problems.length > 0 && { network_problems }),
         ...(broken_nics.length > 0 && { broken_nics }),
       };
@@ -169,6 +186,10 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         void keepSwitch();
       }
       if (broken_nics.length > 0) void keepSwitch(true);
+      // A report must not combine a new fault with start checks that passed before it was found.
+      const faults = faultsIn(found);
+      if (faults !== reported_faults) deps.hostChanged();
+      reported_faults = faults;
       const probes = deps.probes();
       const copies = deps.copies();
       return {

@@ -27,7 +27,10 @@ export interface ProbeLoop {
   report(): ProbeReport;
   /** Runs all probes now. A probe that takes too long keeps its previous result. */
   refresh(): Promise<ProbeReport>;
-  /** Call when something other than a probe has found a change on this host. */
+  /**
+   * Call when something other than a probe has found a change on this host. The results that follow such
+   * changes are unknown until their probes have run again.
+   */
   hostChanged(): void;
   /** Call it whenever Raft log entries were applied. */
   wake(): void;
@@ -198,11 +201,14 @@ export function startProbeLoop(probes: readonly Probe[], deps: ProbeLoopDeps): P
       each.checked_s = null;
       void each.refresh();
     }
-    deps.changed();
   }
-  const repeated = probes.map(
-    (probe) => new RepeatedProbe(probe, { ...deps, changed: () => hostChanged(probe) }),
-  );
+  const repeated = probes.map((probe) => {
+    function changed(): void {
+      hostChanged(probe);
+      deps.changed();
+    }
+    return new RepeatedProbe(probe, { ...deps, changed });
+  });
   function followChanges(): void {
     for (const each of repeated) each.followChanges();
   }

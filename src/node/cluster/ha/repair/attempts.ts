@@ -187,8 +187,10 @@ export function isReportedDown(
 export const nodeStatesKey = ({ nodes, live }: Pick<HaView, 'nodes' | 'live'>): string =>
   nodes
     .map(({ uuid, boot, health, offline, drained, returns }) => {
-      const unmet = live.get(uuid)?.probes?.problems.flatMap(({ unmet }) => unmet?.key ?? []) ?? [];
-      return [boot, health, offline, drained, returns, ...unmet, ...workingPools(live.get(uuid))].join();
+      const report = live.get(uuid);
+      const unmet = report?.probes?.problems.flatMap(({ unmet }) => unmet?.key ?? []) ?? [];
+      const storage = [report?.shared_dir_problem, ...workingPools(report)];
+      return [boot, health, offline, drained, returns, ...unmet, ...storage].join();
     })
     .join(' ');
 
