@@ -85,9 +85,8 @@ class Client {
       }));
       if (status === 200) return JSON.parse(text);
       const trouble = `${status} ${text.trim()}`;
-      // All clients are one user, of whom a node serves 64 requests at a time (docs/reference/limits.md).
-      const may_retry = status === 0 || status === 429 || status >= 502;
-      if (!may_retry || Date.now() > deadline) throw new Error(`${method} ${path}: ${trouble}`);
+      if ((status !== 0 && status < 502) || Date.now() > deadline)
+        throw new Error(`${method} ${path}: ${trouble}`);
       troubles.set(trouble, (troubles.get(trouble) ?? 0) + 1);
       this.#host += 1;
       await sleep(100);

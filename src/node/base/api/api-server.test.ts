@@ -5,8 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { FlowStream } from '../../../mesh/flow.ts';
-import { createTestEnv } from '../../../runtime/testing/env.ts';
+import { createTestEnv, settled } from '../../../runtime/testing/env.ts';
 import { ApiFailure, type ApiHandler, startApiServer } from './api-server.ts';
+import { RequestScheduler } from './request-scheduler.ts';
 
 const env = createTestEnv();
 
@@ -27,10 +28,14 @@ async function until(what: string, check: () => boolean): Promise<void> {
   }
 }
 
-async function serve(t: TestContext, methods: Record<string, ApiHandler>): Promise<() => Promise<Client>> {
+async function serve(
+  t: TestContext,
+  methods: Record<string, ApiHandler>,
+  requests?: RequestScheduler,
+): Promise<() => Promise<Client>> {
   const dir = await mkdtemp(join(tmpdir(), 'skein-api-'));
   const path = join(dir, 'run', 'api.sock');
-  const server = await startApiServer(path, new Map(Object.entries(methods)), env);
+  const server = await startApiServer(path, new Map(Object.entries(methods)), env, undefined, requests);
   assert.equal((await stat(path)).mode & 0o777, 0o600);
   const sockets: Socket[] = [];
   t.after(async () => {
@@ -116,6 +121,50 @@ test('calls run side by side; ids in use, unknown methods and too many calls are
   await until('all answered', () => client.lines.length === 67);
   client.send({ id: 1, method: 'echo' });
   await until('an id may be used again', () => client.lines.length === 68);
+});
+
+test('a burst of calls on many connections is answered in full', async (t) => {
+  const open = await serve(t, { echo });
+  const clients = await Promise.all(Array.from({ length: 30 }, open));
+  const calls = Array.from({ length: 64 }, (_, id) => `${JSON.stringify({ id, method: 'echo' })}\n`);
+  for (const client of clients) client.send(calls.join(''));
+  await until('all answers', () => clients.every(({ lines }) => lines.length === 64));
+  const refusal = clients.flatMap(({ lines }) => lines).find((line) => 'error' in line);
+  assert.equal(refusal, undefined);
+});
+
+/** Starts a server whose only slot is taken. Each waiting call has a timer in `clock`. */
+async function serveBusy(t: TestContext, methods: Record<string, ApiHandler>) {
+  const clock = createTestEnv();
+  const requests = new RequestScheduler(clock, setImmediate, { requests: 1 });
+  const holder = requests.open({ key: 'other', is_admin: true }, new AbortController().signal);
+  return { clock, holder, client: await (await serve(t, methods, requests))() };
+}
+
+test('a connection takes one place in the queue, and is not read without bound meanwhile', async (t) => {
+  const { clock, holder, client } = await serveBusy(t, { nothing: async () => null });
+  const params = { text: 'x'.repeat(200_000) };
+  client.send({ id: 0, method: 'nothing' });
+  for (let id = 1; id < 40; id++) client.send({ id, method: 'nothing', params });
+  await until('a call waits', () => clock.timers > 0);
+  for (let round = 0; round < 50; round++) await settled();
+  assert.equal(clock.timers, 1);
+  assert.ok(client.socket.writableLength > 0, 'the server has read everything');
+  holder.close();
+  await until('all answers', () => client.lines.length === 40);
+  assert.ok(client.lines.every((line) => 'result' in line));
+});
+
+test('the waiting calls of a closed connection leave the queue and never run', async (t) => {
+  const ran = t.mock.fn(echo);
+  const { clock, holder, client } = await serveBusy(t, { ran });
+  client.send({ id: 1, method: 'ran' });
+  await until('a call waits', () => clock.timers > 0);
+  client.socket.end('{"id":2,"method":"ran"}\n');
+  await until('the queue is empty', () => clock.timers === 0);
+  holder.close();
+  await settled();
+  assert.equal(ran.mock.callCount(), 0);
 });
 
 test('errors keep their code and what to try; what is thrown and no error is internal', async (t) => {

@@ -185,7 +185,9 @@ function serveConnection(
       // number.
       scheduled.mayIdle();
       const { pace, caller } = scheduled;
-      await pace();
+      const first_slice = pace();
+      if (scheduled.is_queued) void takeLinesAfter(first_slice);
+      await first_slice;
       const result = await handler(request.params, {
         signal: abort.signal,
         pace,
@@ -234,10 +236,19 @@ function serveConnection(
     pipeStreams({ ...client, close: () => socket.end() }, stream);
   }
 
-  /** Stops reading until the scheduler grants a time slice in which to parse a long line. */
+  /**
+   * Leaves further lines unparsed while a call waits for a slot. A connection thus takes one place in the
+   * scheduler's queue, however many calls it sends.
+   */
+  async function takeLinesAfter(first_slice: Promise<void>): Promise<void> {
+    is_waiting = true;
+    await Promise.allSettled([first_slice]);
+    endWait(false);
+  }
+
+  /** Leaves a long line unparsed until the scheduler grants a time slice for it. */
   async function takeLinesInSlice(): Promise<void> {
     is_waiting = true;
-    socket.pause();
     let scheduled: ScheduledRequest | null = null;
     try {
       scheduled = open(closed.signal);
@@ -248,9 +259,14 @@ function serveConnection(
     } finally {
       scheduled?.close();
     }
+    endWait(true);
+  }
+
+  function endWait(in_slice: boolean): void {
+    if (closed.signal.aborted) return;
     is_waiting = false;
-    socket.resume();
-    takeLines(true);
+    takeLines(in_slice);
+    if (!is_waiting) socket.resume();
   }
 
   function takeLines(in_slice: boolean): void {
@@ -268,6 +284,7 @@ function serveConnection(
       } catch (error) {
         hangUp(`invalid request: ${(error as Error).message}`);
       }
+      if (is_waiting) return;
     }
     if (mode === 'lines' && rest.length > max_line_bytes) hangUp(too_long);
   }
@@ -275,7 +292,9 @@ function serveConnection(
   socket.on('data', (bytes: Buffer) => {
     if (mode !== 'lines') return;
     rest = rest.length === 0 ? bytes : Buffer.concat([rest, bytes]);
+    // A waiting connection is read for as long as possible, because only reading shows that it was closed.
     if (!is_waiting) takeLines(false);
+    else if (rest.length > max_line_bytes) socket.pause();
   });
   socket.on('close', () => {
     closed.abort();

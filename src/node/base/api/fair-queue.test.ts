@@ -40,3 +40,33 @@ test('a task that throws does not stop the queue', async () => {
   assert.equal(await next, 2);
   assert.equal(await queue.run('b', async () => 3), 3);
 });
+
+test('the limits count weights, and a heavy task may evict several light ones', async () => {
+  const queue = new FairQueue({ total: 10, of_caller: 10, refusal: () => new Error('full') });
+  const tasks = [
+    ['a', 1],
+    ['a', 6],
+    ['a', 2],
+    ['a', 2],
+    ['a', 1],
+    ['b', 4],
+  ] as const;
+  const ends = await Promise.allSettled(
+    tasks.map(([caller, weight]) => queue.run(caller, async () => null, { weight })),
+  );
+  assert.deepEqual(
+    ends.map(({ status }) => status === 'fulfilled'),
+    [true, true, false, false, false, true],
+  );
+});
+
+test('a task whose client has gone gives up its place', async () => {
+  const queue = new FairQueue({ total: 1, of_caller: 1, refusal: () => new Error('full') });
+  const client = new AbortController();
+  const running = queue.run('a', async () => 1, { signal: client.signal });
+  const left = queue.run('a', () => assert.fail('it ran'), { signal: client.signal });
+  client.abort();
+  const next = queue.run('a', async () => 3);
+  await assert.rejects(left, { name: 'AbortError' });
+  assert.deepEqual([await running, await next], [1, 3]);
+});

@@ -97,3 +97,22 @@ function* redactionSteps(value: unknown): Steps<unknown> {
 export async function redactPaced<T>(value: T, pace: Pace): Promise<T> {
   return isSmall(value) ? redactSecrets(value) : ((await runPaced(redactionSteps(value), pace)) as T);
 }
+
+/**
+ * Wraps `pace` for work whose result may be dropped while the request goes on. `release` gives back the
+ * memory that the work has reported so far.
+ */
+export function releasable(pace: Pace): { readonly pace: Pace; release(): Promise<void> } {
+  let held_bytes = 0;
+  return {
+    pace(bytes = 0) {
+      held_bytes += Math.ceil(bytes);
+      return pace(bytes);
+    },
+    release() {
+      const bytes = held_bytes;
+      held_bytes = 0;
+      return pace(-bytes);
+    },
+  };
+}

@@ -107,21 +107,6 @@ test('the oldest waiting request times out too if later ones overtake it', async
   await Promise.all([assert.rejects(heavy.pace(), { name: 'Overloaded' }), timed(user('b'), 200)]);
 });
 
-test('requests beyond the limits are refused, but not those of an administrator or beside idle ones', () => {
-  const { open } = setUp({ requests_of_caller: 2, requests: 3 });
-  const [first, second] = [open(user('a')), open(user('a'))];
-  assert.throws(() => open(user('a')), { name: 'Overloaded', is_own: true });
-  open(user('b'));
-  assert.throws(() => open(user('c')), { name: 'Overloaded', is_own: false });
-  open(admin);
-  first.mayIdle();
-  open(user('a'));
-  second.close();
-  second.close();
-  open(user('c'));
-  assert.throws(() => open(user('d')), { name: 'Overloaded' });
-});
-
 test('work stops when its client has gone', async () => {
   const { clock, timed } = setUp();
   const client = new AbortController();

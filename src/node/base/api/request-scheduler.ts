@@ -2,6 +2,7 @@
  * Shares the agent's thread and memory between the requests of users (docs/internals/requests.md). Requests
  * work in time slices of a few milliseconds, one at a time, and the event loop runs between any two slices.
  * Raft, leases, job steps and repair do not use the scheduler, so they wait for one slice at most.
+ * Only so many requests are in progress at a time. Further ones wait for a slot in a bounded queue.
  *
  * Both API servers open a request here, wait for a slice before its method runs, and send its answer in
  * slices. A method gets `ctx.pace`, and a route gets `request.pace`. Call it before costly work that follows
@@ -24,6 +25,7 @@
  */
 import type { Env } from '../../../runtime/env.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
+import { type WaitingItem, WaitingLists } from './waiting-lists.ts';
 
 /**
  * Resolves at once while the request's time slice lasts, and otherwise when the request gets its next slice.
@@ -48,6 +50,11 @@ export const peerCaller = (member: number): RequestCaller => ({ key: `peer ${mem
 export interface ScheduledRequest {
   /** The key of its caller. */
   readonly caller: string;
+  /**
+   * Whether it got no slot when it was opened. Its first `pace` then also waits for a slot, and rejects if
+   * the queue is full. Until then, the request must not take in more data.
+   */
+  readonly is_queued: boolean;
   readonly pace: Pace;
   /**
    * Declares that the request may wait for a long time. From now on, it counts against the limits only while
@@ -64,10 +71,14 @@ export interface ScheduledRequest {
  */
 export const request_limits = {
   slice_ms: 4,
-  /** The longest time that a request waits for a slice or for memory. */
+  /** The longest time that a request waits for a slot, for a slice or for memory. */
   wait_ms: 30_000,
   requests_of_caller: 64,
   requests: 128,
+  /** Many clients never retry, so one caller may have a request waiting on each connection of a server. */
+  queued_of_caller: 512,
+  /** This is enough for all connections of both servers. */
+  queued: 1_024,
   answer_bytes: 64 * bytes_per_mib,
   /** A request that holds no more than this never waits for memory. */
   small_bytes: bytes_per_mib / 4,
@@ -116,8 +127,8 @@ export class AnswerTooLarge extends Error {
 
 /** The resources that are used by one caller, or by one class of callers (administrators, or all others). */
 class Share {
-  /** The requests that count against the limits. */
-  readonly active = new Set<Request>();
+  /** The number of requests that count against the limits. */
+  active = 0;
   /** The requests that hold more than `small_bytes`, oldest first. */
   readonly large = new Set<Request>();
   open = 0;
@@ -131,9 +142,28 @@ class Share {
   floor_ms = 0;
 }
 
+interface Queued extends WaitingItem {
+  admit(): void;
+}
+
+/** A class of callers, with its requests that wait for a slot. */
+class Group extends Share {
+  readonly queue: WaitingLists<Share, Queued>;
+  constructor({ queued, queued_of_caller }: Limits) {
+    super();
+    this.queue = new WaitingLists({ total: queued, of_caller: queued_of_caller });
+  }
+}
+
 interface Request {
   readonly caller: Share;
-  readonly group: Share;
+  readonly group: Group;
+  /** Settles when a queued request gets a slot or is refused. Null once the request has used its slot. */
+  admission: Promise<void> | null;
+  /** Takes the request out of the queue. Null if it is not in the queue. */
+  leaveQueue: (() => void) | null;
+  is_admitted: boolean;
+  is_counted: boolean;
   bytes: number;
   used_ms: number;
   waiters: number;
@@ -175,8 +205,8 @@ export class RequestScheduler {
   readonly #env: Pick<Env, 'after' | 'now_ms'>;
   readonly #soon: (fn: () => void) => void;
   readonly #limits: Limits;
-  readonly #admins = new Share();
-  readonly #others = new Share();
+  readonly #admins: Group;
+  readonly #others: Group;
   readonly #callers = new Map<string, Share>();
   readonly #waiters = new Set<Waiter>();
   #slice: { readonly request: Request; readonly since_ms: number } | null = null;
@@ -197,6 +227,8 @@ export class RequestScheduler {
     this.#env = env;
     this.#soon = soon;
     this.#limits = { ...request_limits, ...limits };
+    this.#admins = new Group(this.#limits);
+    this.#others = new Group(this.#limits);
   }
 
   /**
@@ -208,22 +240,23 @@ export class RequestScheduler {
   /**
    * Opens a request, which the caller must close.
    * @param signal Aborted when the client disconnects.
-   * @throws Overloaded
    */
   open({ key, is_admin }: RequestCaller, signal: AbortSignal): ScheduledRequest {
-    const { requests, requests_of_caller } = this.#limits;
     const group = is_admin ? this.#admins : this.#others;
     const id = `${is_admin} ${key}`;
     const caller = this.#callers.get(id) ?? new Share();
-    if (caller.active.size >= requests_of_caller)
-      throw new Overloaded(`this client already has ${requests_of_caller} requests in progress`, true);
-    if (group.active.size >= requests)
-      throw new Overloaded(`this node already has ${requests} requests in progress`, false);
+    // This overtakes nobody, because a slot that a queued request may use is given to it at once.
+    const is_queued =
+      caller.active >= this.#limits.requests_of_caller || group.active >= this.#limits.requests;
     this.#callers.set(id, caller);
     caller.open += 1;
     const request: Request = {
       caller,
       group,
+      admission: null,
+      leaveQueue: null,
+      is_admitted: !is_queued,
+      is_counted: false,
       bytes: 0,
       used_ms: 0,
       waiters: 0,
@@ -232,14 +265,17 @@ export class RequestScheduler {
     };
     const stop = (): void => {
       request.is_closed = true;
+      request.leaveQueue?.();
       if (request.waiters === 0) return;
       for (const waiter of this.#waiters) if (waiter.request === request) this.#take(waiter).reject(gone());
     };
     signal.addEventListener('abort', stop);
+    if (is_queued && !request.is_closed) this.#enqueue(request);
     this.#count(request);
     let is_freed = false;
     return {
       caller: key,
+      is_queued,
       pace: (bytes = 0) => this.#pace(request, bytes),
       mayIdle: () => {
         request.may_idle = true;
@@ -252,9 +288,9 @@ export class RequestScheduler {
         stop();
         for (const share of [caller, group]) {
           share.bytes -= request.bytes;
-          share.active.delete(request);
           share.large.delete(request);
         }
+        this.#count(request);
         caller.open -= 1;
         if (caller.open === 0) this.#callers.delete(id);
       },
@@ -272,8 +308,58 @@ export class RequestScheduler {
     }
   }
 
+  #enqueue(request: Request): void {
+    const { caller, group } = request;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const leave = (error: Error | null): void => {
+      cancelTimeout();
+      group.queue.remove(caller, queued);
+      request.leaveQueue = null;
+      request.is_admitted = error === null;
+      this.#count(request);
+      if (error) reject(error);
+      else resolve();
+    };
+    const queued: Queued = {
+      admit: () => leave(null),
+      refuse: () => leave(this.#noSlot(caller, 'too many more are waiting')),
+    };
+    const { wait_ms } = this.#limits;
+    const cancelTimeout = this.#env.after(wait_ms, () =>
+      leave(this.#noSlot(caller, `this request has waited ${wait_ms / 1000} s for its turn`)),
+    );
+    // The request learns of a refusal from `pace`, which it may never call.
+    promise.catch(() => undefined);
+    request.admission = promise;
+    request.leaveQueue = () => leave(gone());
+    group.queue.add(caller, queued);
+  }
+
+  #noSlot(caller: Share, detail: string): Overloaded {
+    const { requests, requests_of_caller } = this.#limits;
+    const is_own = caller.active >= requests_of_caller;
+    const cause = is_own
+      ? `this client already has ${requests_of_caller}`
+      : `this node already has ${requests}`;
+    return new Overloaded(`${cause} requests in progress, and ${detail}`, is_own);
+  }
+
+  #fillSlots(group: Group): void {
+    const { requests, requests_of_caller } = this.#limits;
+    while (group.active < requests) {
+      const next = group.queue.take(({ active }) => active < requests_of_caller);
+      if (!next) return;
+      next.admit();
+    }
+  }
+
   #pace(request: Request, bytes: number): Promise<void> {
     if (request.is_closed) return Promise.reject(gone());
+    if (request.admission)
+      return request.admission.then(() => {
+        request.admission = null;
+        return this.#pace(request, bytes);
+      });
     const grows = bytes > 0;
     if (bytes !== 0) this.#hold(request, Math.ceil(bytes));
     if (request.bytes > this.#limits.answer_bytes && grows)
@@ -313,11 +399,20 @@ export class RequestScheduler {
   }
 
   #count(request: Request): void {
-    const is_idle = request.may_idle && request.waiters === 0 && request.bytes <= this.#limits.small_bytes;
-    const counts = !request.is_closed && !is_idle;
-    for (const { active } of [request.caller, request.group])
-      if (counts) active.add(request);
-      else active.delete(request);
+    const { small_bytes, requests_of_caller } = this.#limits;
+    const { caller, group } = request;
+    // A request that comes from the queue holds its slot from the start, or one slot would admit them all.
+    const wants_slice = request.waiters > 0 || request.admission !== null;
+    const is_idle = request.may_idle && !wants_slice && request.bytes <= small_bytes;
+    const counts = request.is_admitted && !request.is_closed && !is_idle;
+    if (counts === request.is_counted) return;
+    request.is_counted = counts;
+    // Idle requests resume without asking for a slot, so a caller can exceed its limit. The excess must not
+    // take the slots of other callers.
+    group.active -= Math.min(caller.active, requests_of_caller);
+    caller.active += counts ? 1 : -1;
+    group.active += Math.min(caller.active, requests_of_caller);
+    if (!counts) this.#fillSlots(group);
   }
 
   #take(waiter: Waiter): Waiter {

@@ -11,6 +11,7 @@ import { gatherJob, type SubmittedJob } from '../../../ops/engine/submission.ts'
 import { opcodes } from '../../../ops/opcodes/registry.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { sleep } from '../../../runtime/sleep.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { FairQueue } from '../../base/api/fair-queue.ts';
 import { isSmall, mapPaced, sizeOf } from '../../base/api/paced.ts';
 import { peerCaller, type RequestScheduler } from '../../base/api/request-scheduler.ts';
@@ -18,7 +19,7 @@ import type { PeerParams } from '../../base/peer-calls.ts';
 import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
 import type { LeaderDuties } from '../../start/leader-duties.ts';
 import { CommandRefused } from './command-refused.ts';
-import { checkJobMemory } from './job-memory.ts';
+import { checkJobMemory, job_memory_limits } from './job-memory.ts';
 
 export interface SubmitDeps {
   readonly env: Pick<Env, 'after' | 'wall_s'>;
@@ -36,26 +37,31 @@ type Propose = LeaderDuties['propose'];
  * time.
  */
 const large_bytes = 128 * 1024;
+/** Measuring stops at this size, which is also the limit for the text of a request. */
+const largest_bytes = bytes_per_mib;
 const pause_ms = 20;
 
 export function createSubmitter(
   deps: SubmitDeps,
   propose: Propose,
 ): (submission: Submission, from: number, signal: AbortSignal) => Promise<readonly number[]> {
+  // The queue is bounded in bytes, and holds as much as the job queue could then accept.
   const large = new FairQueue({
-    total: 32,
-    of_caller: 16,
+    total: job_memory_limits.unfinished_bytes,
+    of_caller: job_memory_limits.unfinished_bytes,
     refusal: () => new CommandRefused('full', 'too many large jobs are being submitted; try again later'),
   });
   return async (given, from, signal) => {
     const read = () => readJobs(deps, given.jobs, from, signal);
     if (sizeOf(given, large_bytes) <= large_bytes)
       return submit(deps, propose, given.request_id, await read());
-    return large.run(given.jobs[0]?.project ?? '', async () => {
+    async function submitLarge(): Promise<readonly number[]> {
       const jobs = await read();
       await sleep(deps.env, pause_ms);
       return submit(deps, propose, given.request_id, jobs);
-    });
+    }
+    const weight = Math.min(sizeOf(given, largest_bytes), largest_bytes);
+    return large.run(given.jobs[0]?.project ?? '', submitLarge, { weight, signal });
   };
 }
 

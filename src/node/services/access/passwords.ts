@@ -26,7 +26,7 @@ export const no_password = `${settings}$${'A'.repeat(22)}$${'A'.repeat(43)}`;
 
 const queue = new FairQueue({
   total: 16,
-  of_caller: 8,
+  of_caller: 16,
   refusal: () => new ApiFailure('refused', 'too many passwords are being checked; try again'),
 });
 

@@ -9,7 +9,7 @@ import { type ApiContext, ApiFailure } from '../../base/api/api-server.ts';
 import { inspectsCluster, needs, readsCluster } from '../../base/api/bearer.ts';
 import { knownLeader } from '../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
-import { runPaced } from '../../base/api/paced.ts';
+import { releasable, runPaced } from '../../base/api/paced.ts';
 import { readState } from '../../base/api/read-state.ts';
 import type { Pace } from '../../base/api/request-scheduler.ts';
 import { version } from '../../base/host/version.ts';
@@ -97,17 +97,14 @@ async function runInSlices(
     needs_prediction ||= takeover === undefined;
     return takeover;
   };
-  let held_bytes = 0;
+  const first_run = releasable(pace);
   let found: QueryAnswer | null = await runPaced(
     query.steps({ ...world, takeoverOf, guestDetails: (node) => void needed.add(node) }),
-    (bytes = 0) => {
-      held_bytes += bytes;
-      return pace(bytes);
-    },
+    first_run.pace,
   );
   if ((needed.size === 0 && !needs_prediction) || world.stale) return found;
   found = null;
-  await pace(-held_bytes);
+  await first_run.release();
   const predicted = needs_prediction ? await currentTakeovers(member) : recent;
   const guestDetails = await surveyGuests(member, needed);
   return runPaced(query.steps({ ...world, takeoverOf: predicted, guestDetails }), pace);

@@ -1,13 +1,15 @@
 /** Tests the remote API over a real socket, with a fake cluster that only records the requests. */
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createState } from '../../../config/store/state.ts';
 import { because } from '../../../errors/error-info.ts';
 import { opcodes } from '../../../ops/opcodes/registry.ts';
-import { createTestEnv } from '../../../runtime/testing/env.ts';
+import { createTestEnv, settled } from '../../../runtime/testing/env.ts';
 import { savedForms } from '../../../text/testing/variants.ts';
 import { ApiFailure, type ApiHandler } from '../../base/api/api-server.ts';
 import { parseUsers } from '../access/users.ts';
@@ -427,24 +429,89 @@ test('a long list arrives whole', async (t) => {
   assert.deepEqual((body as unknown[]).at(-1), { id: 'i1233', uri: '/2/instances/i1233' });
 });
 
-test('a caller with too many requests is told to retry, and others are served', async (t) => {
-  const [full, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  let running = 0;
-  const { ask } = await start(t, {
+/** Sends requests of one user, which stay in progress until `end` is called. */
+async function flood(t: TestContext, count: number) {
+  const gate = Promise.withResolvers<void>();
+  const seen = { running: 0 };
+  const server = await start(t, {
     async query2() {
-      if (++running === 64) full.resolve();
-      await end.promise;
+      seen.running += 1;
+      await gate.promise;
       return { fields: [], data: [] };
     },
   });
-  const held = Array.from({ length: 64 }, () => ask('/2/instances', { user: 'r', local: '127.0.0.2' }));
-  await full.promise;
-  const { status, headers } = await ask('/version', { user: 'r' });
-  assert.deepEqual([status, headers['retry-after']], [429, '2']);
+  const answers: Promise<Answer>[] = [];
+  const { env, ask } = server;
+  for (let sent = 1; sent <= count; sent += 1) {
+    let is_answered = false;
+    const answer = ask('/2/instances', { user: 'r', local: `127.0.1.${sent}` });
+    answers.push(answer.finally(() => (is_answered = true)));
+    // Each waiting request has a timer.
+    while (seen.running + env.timers < sent && !is_answered) await nextTurn();
+  }
+  return { ...server, seen, answers, end: gate.resolve };
+}
+
+test("a caller's further requests wait for their turn, and others are served meanwhile", async (t) => {
+  const { ask, seen, answers, end } = await flood(t, 200);
   assert.equal((await ask('/version')).status, 200);
-  end.resolve();
-  await Promise.all(held);
+  assert.equal(seen.running, 64);
+  end();
+  assert.deepEqual(new Set((await Promise.all(answers)).map(({ status }) => status)), new Set([200]));
+});
+
+test('a request that has waited 30 s for its turn is told to retry', async (t) => {
+  const { env, ask, answers, end } = await flood(t, 65);
+  await env.advance(30_000);
+  const { status, headers, body } = await answers[64]!;
+  assert.deepEqual([status, headers['retry-after']], [429, '2']);
+  assert.match((body as { message: string }).message, /has waited 30 s for its turn/);
+  end();
+  await Promise.all(answers);
   assert.equal((await ask('/version', { user: 'r' })).status, 200);
+});
+
+test('the body of a waiting request is not read', async (t) => {
+  const { env, port, answers, end } = await flood(t, 64);
+  const socket = connect(port, '127.0.0.1');
+  t.after(() => socket.destroy());
+  let text = '';
+  socket.on('data', (bytes) => (text += bytes));
+  // Reading would refuse this body at once, because of its announced size.
+  const head = `Host: 127.0.0.1\r\nAuthorization: Basic ${btoa('r:pw')}\r\nContent-Length: 9999999`;
+  socket.write(`PUT /2/query/node HTTP/1.1\r\n${head}\r\n\r\n`);
+  while (env.timers === 0 && text === '') await nextTurn();
+  await settled();
+  assert.equal(text, '');
+  end();
+  await Promise.all(answers);
+  while (text === '') await nextTurn();
+  assert.match(text, /^HTTP\/1.1 413/);
+});
+
+test("waits for a job with a long log do not hold up their user's other requests", async (t) => {
+  let read = 0;
+  const { env, ask } = await start(t, {
+    'job.watch': (_params, { signal }) => once(signal, 'abort'),
+    async query2(_params, { pace }) {
+      await pace(300_000);
+      read += 1;
+      return { fields: [], data: [['running', [[]]].map((value) => [0, value])] };
+    },
+  });
+  const body = { fields: ['status'], previous_job_info: ['running'] };
+  const answers: Promise<Answer>[] = [];
+  for (let sent = 1; sent <= 128; sent += 1) {
+    answers.push(ask('/2/jobs/7/wait', { body, local: `127.0.1.${sent}` }));
+    while (env.timers < sent) await nextTurn();
+    await settled();
+    assert.equal(read, sent);
+  }
+  assert.equal((await ask('/version')).status, 200);
+  await env.advance(10_000);
+  // The answers are large together, so some of them wait for memory, which needs the clock.
+  while (read < 2 * 128) await env.advance(20);
+  assert.deepEqual(new Set((await Promise.all(answers)).map(({ status }) => status)), new Set([200]));
 });
 
 test('a body with very many objects or keys is refused before it is parsed', async (t) => {

@@ -83,8 +83,8 @@ function schedulerCaller({ name, caller }: Client, message: IncomingMessage): Re
 }
 
 /**
- * @param onAdmitted Is called once the caller is authenticated and the scheduler has begun to count the
- * request.
+ * @param onAdmitted Is called once the caller is authenticated and the scheduler counts the request, as in
+ * progress or as waiting.
  */
 export async function serve(
   deps: ServeDeps,
@@ -117,6 +117,8 @@ export async function serve(
     const { pace, caller } = scheduled;
     const cluster = audit.admitted(client).paced({ pace, caller });
     streamed = resource.binary === true;
+    // The body is read only when the request has a slot, so that the queue holds little memory.
+    if (scheduled.is_queued) await pace();
     const text = streamed ? '' : await readBody(message);
     await pace();
     // Check the credentials again, because the body may have taken long to arrive.

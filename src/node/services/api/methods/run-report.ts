@@ -54,7 +54,7 @@ export async function report<R extends Report>(
     return member.placement.reportApart(view, ask, signal);
   }
   const result = await queueOf(member)
-    .run(caller, compute)
+    .run(caller, compute, { signal })
     .catch((error: Error) => {
       throw new ApiFailure('unavailable', `cannot compute the report: ${error.message}`);
     });

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { JobEvent } from '../../../base/api/api-data.ts';
 import { HttpError, shortened } from '../../../base/api/http-error.ts';
+import { releasable } from '../../../base/api/paced.ts';
 import { having, listOf, rowOf, shortOrBulk, text } from '../answer-schema.ts';
 import { objectOf } from '../body-schema.ts';
 import type { ClusterApi } from '../cluster-api.ts';
@@ -67,16 +68,23 @@ async function waitForChange(request: RapiRequest, cluster: ClusterApi) {
       if ((event as JobEvent).type === 'job') changed.resolve();
     })
     .catch(() => changed.resolve());
+  const { pace, release } = releasable(request.pace);
+  async function readNews() {
+    const row = await jobRow(request, cluster.paced({ pace }), [...fields, 'oplog']);
+    const job_info = fields.map((field) => row[field]);
+    const log_entries = (row['oplog'] as readonly (readonly LogEntry[])[])
+      .flat()
+      .filter(([at]) => at > serial);
+    const is_due = over.signal.aborted || log_entries.length > 0 || !isDeepStrictEqual(job_info, previous);
+    return is_due ? { job_info, log_entries } : null;
+  }
   try {
     for (;;) {
       changed = Promise.withResolvers();
-      const row = await jobRow(request, cluster, [...fields, 'oplog']);
-      const job_info = fields.map((field) => row[field]);
-      const log_entries = (row['oplog'] as readonly (readonly LogEntry[])[])
-        .flat()
-        .filter(([at]) => at > serial);
-      if (over.signal.aborted || log_entries.length > 0 || !isDeepStrictEqual(job_info, previous))
-        return { job_info, log_entries };
+      const news = await readNews();
+      if (news) return news;
+      // A request that holds the memory of a long log would keep its slot for the whole wait.
+      await release();
       await changed.promise;
     }
   } finally {
