@@ -23,8 +23,8 @@ import { inSync } from './support-mirror.ts';
 import { whyNoRelease } from './support-old-keeper.ts';
 import {
   installCheckout,
-  latest_release,
   level_4_release,
+  level_5_release,
   restartAgent,
   withReleasedLab,
 } from './support-upgrade.ts';
@@ -125,10 +125,10 @@ test(
 );
 
 test(
-  'under the keeper of the latest release, a slow start after a crash pauses the guests',
+  'under the keeper of release 0.2.0, a slow start after a crash pauses the guests',
   options,
   async (t) => {
-    const { lab, installation } = await withReleasedLab(t, latest_release);
+    const { lab, installation } = await withReleasedLab(t, level_5_release);
     await startGuests(lab, running);
     installCheckout(installation);
     assert.doesNotMatch(await reloadKeepsGuests(lab, running), /paus(ed|ing)/);

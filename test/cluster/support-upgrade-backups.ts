@@ -17,10 +17,10 @@ import {
 } from '../hosts/support/record-backups.ts';
 import { addRecordGuest } from '../long/add-record-guest.ts';
 import { type Lab, withLab } from './support.ts';
-import { assertUpgrades, buildRelease, withReleasedLab } from './support-upgrade.ts';
+import { assertUpgrades, buildRelease, level_5_release, withReleasedLab } from './support-upgrade.ts';
 
 /** Release 0.2.0, the last one that knows only format 1. */
-const format_1_release = '55cde38b';
+const format_1_release = level_5_release;
 
 /** Lets a new cluster of that release take over a copy of the target, whose newest backup has format 2. */
 async function assertReleaseSparesFormat2(t: TestContext, { dir }: Lab): Promise<void> {

@@ -40,10 +40,16 @@ import { inSync } from './support-mirror.ts';
 
 export const level_3_release = '8481dcb';
 export const level_4_release = '75c3c8e6';
+export const level_5_release = '55cde38b';
+export const level_5_version = '0.2.0';
 
-export const latest_release = '55cde38b';
-export const latest_version = '0.2.0';
-export const latest_level = 5;
+/**
+ * These change with every release, and the checkout may have the same feature level. A test that needs an
+ * older level, or the behaviour of a certain release, must name that release instead.
+ */
+export const latest_release = '175f6674';
+export const latest_version = '0.3.0';
+export const latest_level = 6;
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const timeout = 120_000;

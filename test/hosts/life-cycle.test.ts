@@ -1,7 +1,8 @@
 /**
  * The ordinary events of a cluster's first year, on three systemd hosts with the Debian package:
- * `apt upgrade` from the latest release, both ways of switching off, new addresses, and a power cut just
- * after a reboot. Linux guests on `mirror` lose no record.
+ * `apt upgrade`, both ways of switching off, new addresses, and a power cut just after a reboot. Linux guests
+ * on `mirror` lose no record. The cluster begins with release 0.2.0, so that the upgrade has a feature level
+ * to raise. test/long/apt-upgrade.ts begins with the latest release.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -11,7 +12,7 @@ import { type TestContext, test } from 'node:test';
 import { known_levels } from '../../src/config/levels.ts';
 import { version } from '../../src/node/base/host/version.ts';
 import { whyNoRelease } from '../cluster/support-old-keeper.ts';
-import { latest_level, latest_release, latest_version } from '../cluster/support-upgrade.ts';
+import { level_5_release, level_5_version } from '../cluster/support-upgrade.ts';
 import {
   addRepositoryScript,
   buildReleasedPackage,
@@ -42,7 +43,7 @@ async function createSite(t: TestContext): Promise<Site> {
     for (const cleanup of cleanups.toReversed()) await cleanup();
   });
   const packages = {
-    old: buildReleasedPackage(share, latest_release),
+    old: buildReleasedPackage(share, level_5_release),
     new: buildRepository(share),
   };
   makeGuestImage(join(share, 'guest.img'));
@@ -125,21 +126,18 @@ async function upgrade(site: Site): Promise<void> {
   for (const host of [host1, host2]) await aptUpgrade(host);
   await until('the versions to be listed', async () => {
     const versions = (await column(host1, 'node', 'version')).map((one) => one.replace(/(?<=-dev)\.\d+/, ''));
-    assert.deepEqual(versions, [version, version, latest_version]);
+    assert.deepEqual(versions, [version, version, level_5_version]);
   });
-  // A host that still runs the release blocks the upgrade only if this version has a newer feature level.
-  if (known_levels.newest > latest_level)
-    await assert.rejects(
-      host1.sh('skein cluster upgrade'),
-      new RegExp(`too old for feature level \\d+: host3 \\(version ${latest_version.replaceAll('.', '\\.')}`),
-    );
-  else assert.match(await host1.sh('skein cluster upgrade 2>&1'), /already at feature level/);
+  await assert.rejects(
+    host1.sh('skein cluster upgrade'),
+    new RegExp(`too old for feature level \\d+: host3 \\(version ${level_5_version.replaceAll('.', '\\.')}`),
+  );
   // The repository also has the previous version, so a host can be downgraded. As the manual requires, this
   // host runs no guest.
-  await host1.sh(`apt install --yes --allow-downgrades skein=${latest_version}`);
+  await host1.sh(`apt install --yes --allow-downgrades skein=${level_5_version}`);
   await until(
     'the previous version',
-    async () => (await column(host2, 'node', 'version'))[0] === latest_version,
+    async () => (await column(host2, 'node', 'version'))[0] === level_5_version,
   );
   await recovers(site, []);
   await host1.sh('apt upgrade --yes');
@@ -227,7 +225,7 @@ async function describeFailure({ hosts }: Site, t: TestContext): Promise<void> {
 }
 
 const steps: readonly (readonly [string, (site: Site) => Promise<void>])[] = [
-  ['a cluster of the latest release runs two guests', createCluster],
+  ['a cluster of release 0.2.0 runs two guests', createCluster],
   ['`apt upgrade` keeps the keepers and the guests', upgrade],
   ['an upgrade of all hosts at once restarts no guest', upgradeTogether],
   ['`cluster shutdown` shuts down the guests, and then the hosts', shutDownCluster],
@@ -238,7 +236,7 @@ const steps: readonly (readonly [string, (site: Site) => Promise<void>])[] = [
 ];
 
 test('guests lose no record in the ordinary events of a cluster', {
-  skip: containerSkipReason() || whyNoRelease(latest_release),
+  skip: containerSkipReason() || whyNoRelease(level_5_release),
   timeout: 2_400_000,
 }, async (t) => {
   const site = await createSite(t);

@@ -1,17 +1,20 @@
-/** Upgrades a host of the latest release whose running guest has disks in two volume groups. */
+/**
+ * Upgrades a host of release 0.2.0, the last one without storage pools. Its running guest has disks in two
+ * volume groups.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
-import { buildRelease, latest_release } from '../cluster/support-upgrade.ts';
+import { buildRelease, level_5_release } from '../cluster/support-upgrade.ts';
 import { add, commandsOn } from './support/lvm-host.ts';
 import { whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
 
 test('the volume groups of a release become storage pools', { skip: await whyNoUmlHosts() }, async (t) => {
   const installation = mkdtempSync(join(tmpdir(), 'skt-'));
   t.after(() => rmSync(installation, { recursive: true, force: true }));
-  buildRelease(installation, latest_release);
+  buildRelease(installation, level_5_release);
   const [host] = await withUmlHosts(t, 1, join(installation, 'bin/skeind'));
   const { sh, skein, shows, fails } = commandsOn(host);
   const field = (name) => skein(`instance list --no-headers -o ${name}`);

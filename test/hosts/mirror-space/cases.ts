@@ -10,7 +10,7 @@ import { it, type TestContext } from 'node:test';
 import { probeQemu } from '../../../src/drivers/hypervisor/kvm/disks/mirror-support.ts';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
-import { latest_release } from '../../cluster/support-upgrade.ts';
+import { level_5_release } from '../../cluster/support-upgrade.ts';
 import { MirroredGuest, mib, timeout_ms } from './mirrored-guest.ts';
 
 function guestWith(t: TestContext, size_mib: number): MirroredGuest {
@@ -117,10 +117,10 @@ export function testMirrorSpace(skip: string | false): void {
   });
 
   for (const role of ['primary', 'secondary'])
-    test(`the ${role} may have the gate of the latest release`, async (t) => {
+    test(`the ${role} may have the gate of release 0.2.0`, async (t) => {
       const { dir } = guestWith(t, 1);
       const archive = join(dir, 'release.tar');
-      execFileSync('git', ['archive', '-o', archive, latest_release, 'src', 'package.json'], {
+      execFileSync('git', ['archive', '-o', archive, level_5_release, 'src', 'package.json'], {
         cwd: join(import.meta.dirname, '../../..'),
       });
       execFileSync('tar', ['-xf', archive, '-C', dir]);
