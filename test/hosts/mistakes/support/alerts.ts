@@ -18,7 +18,11 @@ http.createServer((request, response) =>
   }, () => response.destroy()),
 ).listen(${port});`;
 
-export async function receiveAlerts({ lab, start, skein }: Scene): Promise<Alerts> {
+export async function receiveAlerts({
+  lab,
+  start,
+  skein,
+}: Pick<Scene, 'lab' | 'start' | 'skein'>): Promise<Alerts> {
   const alerts = new Map<string, Alert>();
   const { stdout } = start(hostArgv(lab.client!, [process.execPath, '-e', receiver]));
   createInterface(stdout).on('line', (line) => {
