@@ -9,9 +9,13 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { plan } from '../test/plan.ts';
 import { checkBoundaries, type Violation } from './boundaries.ts';
-import { lengthProblems, planProblems, scheduledMinutes } from './ci/check-plan.ts';
+import { planProblems } from './ci/check-plan.ts';
+import { durationOf } from './ci/choose.ts';
+import { damagedLines, readRecord, record_path } from './ci/record.ts';
+import { statusOf } from './ci/status.ts';
 import { checkCommentWidth } from './comment-width.ts';
 import { checkMessageMatching } from './message-matching.ts';
+import { planFiles } from './suites.ts';
 import { checkTemplateNames } from './template-names.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -60,14 +64,20 @@ function report(title: string, files: number, violations: readonly Violation[]):
   return violations.length === 0;
 }
 
-async function testPlan(): Promise<boolean> {
+function testPlan(): boolean {
   const files = source_folders.flatMap((folder) => filesIn(folder, /\.test\.ts$/));
-  const minutes = await scheduledMinutes(plan);
-  const problems = [...planProblems(plan, files), ...lengthProblems(minutes)];
+  const edited = damagedLines(root).map(
+    (line) => `The runner did not write this line of ${record_path}. Restore it with git: ${line}`,
+  );
+  const problems = [...planProblems(plan, files), ...edited];
   for (const problem of problems) console.error(problem);
-  const rows = Object.values(plan);
-  const measured = rows.filter((row) => row.cpu_seconds !== undefined).length;
-  console.log(`Test plan: ${minutes} scheduled minutes, ${measured} of ${rows.length} files measured.`);
+  const record = readRecord(root);
+  const all = planFiles().map((file) => statusOf(file, '', record));
+  const measured = all.filter(({ latest }) => latest?.seconds !== undefined);
+  const minutes = Math.ceil(durationOf(measured) / 60);
+  console.log(
+    `Test plan: ${measured.length} of ${all.length} files are measured, and take ${minutes} minutes.`,
+  );
   return problems.length === 0;
 }
 
@@ -93,7 +103,7 @@ const outcomes: readonly (readonly [string, boolean])[] = [
   ['boundaries', boundaries()],
   ['comment width', checkEveryFile('Comment width', checkCommentWidth)],
   ['matching of messages', checkEveryFile('Matching of messages', checkMessageMatching)],
-  ['test plan', await testPlan()],
+  ['test plan', testPlan()],
   ['reference', tool('reference', 'node', ['scripts/docs/generate.ts', '--check'])],
 ];
 const failed = outcomes.filter(([, ok]) => !ok).map(([title]) => title);

@@ -25,7 +25,10 @@ test('a skip in the quick suite fails only with CI=true', (t) => {
   const path = join(dir, 'example.test.ts');
   writeFileSync(path, "import { test } from 'node:test';\ntest('one', { skip: 'needs Ceph' }, () => {});\n");
   const [in_ci, elsewhere] = [runQuick(path, 'true'), runQuick(path, '')];
-  assert.match(in_ci.stdout, /it must run: one .*\nneeds Ceph\n\n0 passed, 1 failed, 0 skipped\n$/);
+  assert.match(
+    in_ci.stdout,
+    /it must run: one .*\nneeds Ceph\n\nTo repeat it: .* --no-skips .*\n+0 passed, 1 failed, 0 skipped\n$/,
+  );
   assert.match(elsewhere.stdout, /\nSkipped:\n +1 {2}needs Ceph\n\n0 passed, 0 failed, 1 skipped\n$/);
   assert.doesNotMatch(elsewhere.stdout, /ℹ/);
   assert.deepEqual([in_ci.status, elsewhere.status], [1, 0]);

@@ -1,7 +1,7 @@
 /** Which test files belong to which suite, and how each suite is run. */
 import { globSync } from 'node:fs';
 import { join, matchesGlob } from 'node:path';
-import { plan } from '../test/plan.ts';
+import { plan, type TestFile } from '../test/plan.ts';
 
 const root = join(import.meta.dirname, '..');
 
@@ -14,6 +14,14 @@ export interface Suite {
   readonly concurrency: number;
   readonly timeout_ms: number;
 }
+
+const unit_tests = [
+  'test/smoke/*.test.ts',
+  'test/conformance/**/*.test.ts',
+  'test/ui/*.test.ts',
+  'test/walk/{content,coverage}.test.ts',
+  '{src,cli,terraform,scripts,bench}/**/*.test.ts',
+];
 
 /**
  * A file belongs to the first suite here that matches it. Most tests of real agents wait, so two run at once.
@@ -35,22 +43,19 @@ export const suites: Readonly<Record<string, Suite>> = {
     concurrency: 2,
     timeout_ms: 600_000,
   },
-  // A unit test with a `fixed` row in test/plan.ts moves from the quick suite to this one. CI still runs it
-  // every time.
+  // A row in test/plan.ts moves a unit test from the quick suite to this one.
   thorough: {
-    files: Object.keys(plan).filter((file) => plan[file]!.fixed && !file.startsWith('test/')),
+    files: [
+      'sim/scenarios/scenarios.test.ts',
+      ...Object.keys(plan).filter((file) => unit_tests.some((pattern) => matchesGlob(file, pattern))),
+    ],
     concurrency: 2,
     timeout_ms: 600_000,
   },
   unit: {
-    files: [
-      'test/smoke/*.test.ts',
-      '{src,cli,terraform,scripts,bench}/**/*.test.ts',
-      'test/ui/*.test.ts',
-      'test/walk/{content,coverage}.test.ts',
-      'test/conformance/**/*.test.ts',
-    ],
-    concurrency: 2,
+    files: unit_tests,
+    // With two processes, the cores would be idle for a quarter of the time.
+    concurrency: 3,
     timeout_ms: 300_000,
   },
   swarm: { files: ['test/simulator/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
@@ -92,4 +97,22 @@ export function suiteOf(file: string): string | undefined {
   return Object.keys(suites).find((name) =>
     suites[name]!.files.some((pattern) => matchesGlob(file, pattern)),
   );
+}
+
+/** The record treats the quick suite as one more file. It includes the checks of the manual. */
+export const quick_suite: TestFile = {
+  path: 'quick-suite',
+  covers: [],
+  pages: ['**/*.md', 'docs/**'],
+  alone: true,
+  // CI has already run it through `npm cit`.
+  release_only: true,
+  get parts() {
+    return filesOf('unit');
+  },
+};
+
+/** Everything that must pass for a release. */
+export function planFiles(): readonly TestFile[] {
+  return [{ ...quick_suite }, ...Object.entries(plan).map(([path, row]) => ({ ...row, path }))];
 }

@@ -1,6 +1,6 @@
 /**
  * The only skips that CI accepts. Each rests on something that .ci/run cannot install. A test that lacks a
- * package does not belong here: add the package to .ci/run or to test/plan.ts.
+ * package does not belong here: add it to scripts/ci/install-basics.sh or to test/plan.ts.
  */
 
 export interface ExpectedSkip {

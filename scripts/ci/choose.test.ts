@@ -1,120 +1,104 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plan, type Row, type TestFile } from '../../test/plan.ts';
-import { lengthProblems, planProblems, scheduledMinutes } from './check-plan.ts';
-import {
-  type Change,
-  costOf,
-  packShares,
-  queueOf,
-  select,
-  share_s,
-  shareOfCommit,
-  testFiles,
-} from './choose.ts';
+import { planProblems } from './check-plan.ts';
+import { type Choice, ciQueue, durationOf, oldestQueue, remainingQueue } from './choose.ts';
+import type { Status } from './status.ts';
+import { status } from './testing/fixtures.ts';
 
-const file = (path: string, seconds: number, more: Partial<Row> = {}): TestFile => ({
-  path,
-  seconds,
-  covers: [],
-  ...more,
-});
-const paths = (files: readonly TestFile[]): readonly string[] => files.map(({ path }) => path);
-const changed = (...paths: readonly string[]): Change => ({
-  paths,
-  supportOf: (path) => (path === 'test/b.test.ts' ? ['test/support.ts'] : []),
+const described = (queue: readonly Choice[]) => queue.map(({ file, why }) => `${file.path}: ${why}`);
+const on = (day: number) => ({ ended: new Date(Date.UTC(2030, 0, day)).toISOString() });
+
+function queueAfter(all: readonly Status[], paths: readonly string[], budget_s = 1_000) {
+  const ownFiles = ({ path }) => (path === 'test/b.test.ts' ? [path, 'test/support.ts'] : [path]);
+  return ciQueue(all, { paths, ownFiles }, budget_s, 'commit');
+}
+
+const changedBy = (...args: Parameters<typeof queueAfter>) =>
+  queueAfter(...args).flatMap(({ file, why }) => (why === 'changed' ? [file.path] : []));
+
+test('two files run at once unless one must be alone, and an unmeasured file counts as five minutes', () => {
+  assert.equal(durationOf([status('a', {}, { seconds: 100 }), status('b', { alone: true })]), 350);
 });
 
-test('two files run at once unless one must be alone, and a need is paid for once', () => {
-  assert.equal(costOf([file('a', 100), file('b', 100)]), 100);
-  assert.equal(costOf([file('a', 100, { alone: true }), file('b', 100)]), 150);
-  assert.equal(costOf([file('a', 100, { needs: ['ceph'] }), file('b', 100, { needs: ['ceph'] })]), 150);
-});
-
-test('a change selects the files of its subject, a changed test, and the users of changed support', () => {
-  const files = [
-    file('test/a.test.ts', 10, { covers: ['lvm'] }),
-    file('test/b.test.ts', 10, { covers: ['backups'] }),
-    file('test/fixed.test.ts', 10, { covers: ['lvm'], fixed: true }),
-    file('test/long.test.ts', 10, { covers: ['lvm'], release_only: 'it is long' }),
+test('CI runs the gate, then failed files, then those of the change, and then the oldest', () => {
+  const all = [
+    status('recent', {}, on(9)),
+    status('old', {}, on(2)),
+    status('new'),
+    status('lvm', { covers: ['lvm'] }, on(9)),
+    status('lvm-passed', { covers: ['lvm'] }, { key: 'now', ...on(10) }),
+    status('broken', {}, { passed: false, ...on(9) }),
+    status('long', { covers: ['lvm'], release_only: true }),
+    status('always', { gate: true }, { key: 'now' }),
   ];
-  const selected = (...change: readonly string[]) => paths(select(files, changed(...change)).selected);
-  assert.deepEqual(selected('src/drivers/storage/lvm/deep/volumes.ts'), ['test/a.test.ts']);
-  assert.deepEqual(selected('src/node/local/backups/create.ts'), ['test/b.test.ts']);
-  assert.deepEqual(selected('cli/commands/backups/backup.ts'), ['test/b.test.ts']);
-  assert.deepEqual(selected('test/a.test.ts'), ['test/a.test.ts']);
-  assert.deepEqual(selected('test/support.ts'), ['test/b.test.ts']);
-  assert.deepEqual(selected('README.md', 'src/drivers/storage/lvm/volumes.test.ts', 'test/long.test.ts'), []);
-});
-
-test('over the budget, each subject gets its shortest file before any gets a second one', () => {
-  const files = [
-    file('lvm-long', 30, { covers: ['lvm'], alone: true }),
-    file('lvm-short', 20, { covers: ['lvm'], alone: true }),
-    file('ui-long', 90, { covers: ['ui'], alone: true }),
-    file('ui-short', 80, { covers: ['ui'], alone: true }),
-  ];
-  const { selected, over_budget } = select(files, changed('ui/app.tsx', 'src/drivers/storage/lvm/a.ts'), 100);
-  assert.deepEqual(paths(selected), ['lvm-short', 'ui-short']);
-  assert.deepEqual(paths(over_budget), ['lvm-long', 'ui-long']);
-});
-
-test('files with the same needs are packed together', () => {
-  const files = [
-    file('rbd-1', 200, { needs: ['ceph'], alone: true }),
-    file('lvm-1', 210, { needs: ['uml'], alone: true }),
-    file('rbd-2', 220, { needs: ['ceph'], alone: true }),
-    file('lvm-2', 230, { needs: ['uml'], alone: true }),
-  ];
-  assert.deepEqual(packShares(files).map(paths), [
-    ['lvm-2', 'lvm-1'],
-    ['rbd-2', 'rbd-1'],
+  assert.deepEqual(described(queueAfter(all, ['src/drivers/storage/lvm/a.ts'])), [
+    'always: gate',
+    'broken: failed before',
+    'lvm: changed',
+    'new: oldest',
+    'old: oldest',
+    'recent: oldest',
+    'lvm-passed: oldest',
   ]);
 });
 
-test('every optional file of the real plan is in exactly one share, and no share is too long', () => {
-  const files = testFiles(plan);
-  const shares = packShares(files);
-  const optional = files.filter(({ fixed, release_only }) => !fixed && release_only === undefined);
-  assert.deepEqual(paths(shares.flat()).toSorted(), paths(optional).toSorted());
-  for (const share of shares) assert.ok(costOf(share) <= share_s, paths(share).join(' '));
-});
-
-test('the hash of a commit can name every share', () => {
-  assert.deepEqual(
-    ['00000003ff', '00000004ff', '00000005ff'].map((hash) => shareOfCommit(hash, 3)),
-    [1, 2, 3],
-  );
-});
-
-test('the queue has the fixed part, the selection, and then the shares in a circle', () => {
-  const files = [
-    ...['a', 'b', 'c', 'd'].map((path) => file(path, 500, { alone: true })),
-    file('always', 10, { fixed: true }),
-    file('never', 10, { release_only: 'it is long' }),
+test('a change selects the files of its subject, a changed test, and the users of changed support', () => {
+  const all = [
+    status('test/a.test.ts', { covers: ['lvm'] }),
+    status('test/b.test.ts', { covers: ['backups'] }),
   ];
-  assert.deepEqual(
-    queueOf(files, [files[3]!], 3).map(({ file, part }) => `${file.path}: ${part}`),
-    ['always: fixed', 'd: selected', 'c: share 3', 'a: share 1', 'b: share 2'],
-  );
+  assert.deepEqual(changedBy(all, ['src/drivers/storage/lvm/deep/volumes.ts']), ['test/a.test.ts']);
+  assert.deepEqual(changedBy(all, ['src/node/local/backups/create.ts']), ['test/b.test.ts']);
+  assert.deepEqual(changedBy(all, ['cli/commands/backups/backup.ts']), ['test/b.test.ts']);
+  assert.deepEqual(changedBy(all, ['test/a.test.ts']), ['test/a.test.ts']);
+  assert.deepEqual(changedBy(all, ['test/support.ts']), ['test/b.test.ts']);
+  assert.deepEqual(changedBy(all, ['README.md', 'src/drivers/storage/lvm/volumes.test.ts']), []);
 });
 
-test('the check refuses a file without a row or a suite, and a row that is stale or too long', () => {
-  const row = { seconds: 10, covers: [] };
+test('the change gets half of the time after the gate, beginning with the shortest file of each subject', () => {
+  const all = [
+    status('gate', { gate: true, alone: true }, { seconds: 500 }),
+    status('lvm-long', { covers: ['lvm'], alone: true }, { seconds: 30 }),
+    status('lvm-short', { covers: ['lvm'], alone: true }, { seconds: 20 }),
+    status('ui-long', { covers: ['ui'], alone: true }, { seconds: 90 }),
+    status('ui-short', { covers: ['ui'], alone: true }, { seconds: 80 }),
+  ];
+  assert.deepEqual(changedBy(all, ['ui/app.tsx', 'src/drivers/storage/lvm/a.ts'], 700), [
+    'ui-short',
+    'lvm-short',
+  ]);
+});
+
+test('different commits begin with different files, all from the oldest quarter', () => {
+  const all = Array.from({ length: 12 }, (_, index) => status(`f${index}`, {}, on(index + 1)));
+  const firstOf = (salt: number) => oldestQueue(all, String(salt))[0]!.file.path;
+  assert.deepEqual(
+    new Set(Array.from({ length: 30 }, (_, salt) => firstOf(salt))),
+    new Set(['f0', 'f1', 'f2']),
+  );
+  assert.deepEqual(oldestQueue(all, 'same'), oldestQueue(all.toReversed(), 'same'));
+});
+
+test('a full run leaves out what has passed on this source, and begins with earlier failures', () => {
+  const all = [
+    status('passed', {}, { key: 'now' }),
+    status('flaky', {}, { key: 'now', failed_key: 'now' }),
+    status('outdated', {}, { seconds: 10 }),
+    status('long', { release_only: true }),
+    status('failed', {}, { key: 'now', passed: false }),
+  ];
+  assert.deepEqual(described(remainingQueue(all)), [
+    'failed: failed before',
+    'long: remaining',
+    'outdated: remaining',
+  ]);
+});
+
+test('the check refuses a file without a row or a suite, and a row without a file', () => {
+  const row = { covers: [] };
   const [known, quick] = ['test/hosts/a.test.ts', 'src/a.test.ts'];
   assert.deepEqual(planProblems({ [known]: row }, [known, quick]), []);
   assert.match(planProblems({}, [known]).join(), /a\.test\.ts has no row/);
   assert.match(planProblems({}, ['test/new/a.test.ts']).join(), /is in no suite/);
-  assert.match(planProblems({ [quick]: row }, [quick]).join(), /is in the quick suite/);
   assert.match(planProblems({ [known]: row }, []).join(), /does not exist/);
-  const long = { ...row, seconds: share_s + 1 };
-  assert.match(planProblems({ [known]: long }, [known]).join(), /exceeds a share/);
-  assert.deepEqual(planProblems({ [known]: { ...long, release_only: 'it is long' } }, [known]), []);
-});
-
-test('the check refuses a plan of more than 360 scheduled minutes', async () => {
-  const light: Row = { seconds: 360 * 60, cpu_seconds: 60, covers: [] };
-  assert.deepEqual(lengthProblems(await scheduledMinutes({ a: light, b: light })), []);
-  const alone: Row = { seconds: 1, covers: [], alone: true };
-  assert.match(lengthProblems(await scheduledMinutes({ a: light, b: alone })).join(), /take 361 minutes/);
 });

@@ -1,152 +1,116 @@
-/**
- * Chooses which files of the test plan (test/plan.ts) a CI run executes, and in which order. Everything here
- * is a pure function.
- */
+/** Chooses which files of test/plan.ts run, and in which order. Everything here is a pure function. */
+import { hash } from 'node:crypto';
 import { matchesGlob } from 'node:path';
-import { type NeedName, needs, type Row, subjects, type TestFile } from '../../test/plan.ts';
-import { in_pairs, type Overlap } from './overlap.ts';
+import { subjects, type TestFile } from '../../test/plan.ts';
+import type { Status } from './status.ts';
 
-export const selection_s = 13 * 60;
-export const share_s = 9 * 60;
-
-export interface Choice {
-  readonly file: TestFile;
-  /**
-   * The part of the run that the file belongs to. Only `fixed` and `named` files run even if the time budget
-   * is used up.
-   */
-  readonly part: 'fixed' | 'named' | 'selected' | `share ${number}` | 'failed before' | 'remaining';
+export interface Choice extends Status {
+  /** Why the file runs. Only files of the gate run whatever the time is. */
+  readonly why: 'gate' | 'named' | 'failed before' | 'changed' | 'oldest' | 'remaining';
 }
 
 export interface Change {
   readonly paths: readonly string[];
-  /** The files under test/ that a test file uses, directly or not. */
-  supportOf(path: string): readonly string[];
+  /** A test's own file, its support files and its pages. */
+  ownFiles(file: TestFile): readonly string[];
 }
 
-export function testFiles(plan: Readonly<Record<string, Row>>): readonly TestFile[] {
-  return Object.entries(plan).map(([path, row]) => ({ ...row, path }));
+/** A file that has never passed is assumed to take five minutes. */
+export function secondsOf({ latest }: Status): number {
+  return latest?.seconds ?? 300;
 }
 
-export function setupSeconds(names: Iterable<NeedName>): number {
-  return [...new Set(names)].reduce((sum, name) => sum + needs[name].seconds, 0);
+/** The time that files take if two run at once, except for those that run alone. */
+export function durationOf(all: readonly Status[]): number {
+  return all.reduce((sum, each) => sum + secondsOf(each) / (each.file.alone ? 1 : 2), 0);
 }
 
 /**
- * Returns the seconds that these files take on a fresh machine, including installation, assuming that they
- * keep it fully busy.
+ * Files that run alone come last, because a core idles while such a file waits for another to end. The
+ * longest come first, so that both cores finish together.
  */
-export function costOf(files: readonly TestFile[], { weightOf, capacity }: Overlap = in_pairs): number {
-  const running = files.reduce((sum, file) => sum + (file.seconds * weightOf(file)) / capacity, 0);
-  return running + setupSeconds(files.flatMap((file) => file.needs ?? []));
+export function inOrder(why: Choice['why'], all: readonly Status[]): readonly Choice[] {
+  return all
+    .toSorted((a, b) => Number(a.file.alone ?? 0) - Number(b.file.alone ?? 0) || secondsOf(b) - secondsOf(a))
+    .map((status) => ({ ...status, why }));
 }
 
-function isOptional(file: TestFile): boolean {
-  return !file.fixed && file.release_only === undefined;
+const hasFailed = ({ latest }: Status): boolean => latest?.passed === false;
+
+export function gateQueue(all: readonly Status[]): readonly Choice[] {
+  return inOrder(
+    'gate',
+    all.filter(({ file }) => file.gate),
+  );
 }
 
-function shortestFirst(a: TestFile, b: TestFile): number {
-  return a.seconds - b.seconds;
+/** What a full run still has to do. A flaky file is left out, because only a fix can clear it. */
+export function remainingQueue(all: readonly Status[]): readonly Choice[] {
+  const open = all.filter(({ verdict }) => verdict === undefined || verdict === 'failed');
+  const others = open.filter((status) => !hasFailed(status));
+  return [...inOrder('failed before', open.filter(hasFailed)), ...inOrder('remaining', others)];
 }
 
-/** Returns the affected test files, in one list for each changed subject, test file or support file. */
-function concerned(files: readonly TestFile[], change: Change): readonly (readonly TestFile[])[] {
+/**
+ * Sorts the files by the age of their results. CI cannot commit its own results, so the oldest quarter is
+ * shuffled by `salt`. Otherwise it would choose the same files until somebody else ran them.
+ */
+export function oldestQueue(all: readonly Status[], salt: string): readonly Choice[] {
+  const endOf = ({ latest }: Status): number => (latest ? Date.parse(latest.ended) : 0);
+  const shuffled = (a: Status, b: Status): number =>
+    hash('sha256', salt + a.file.path) < hash('sha256', salt + b.file.path) ? -1 : 1;
+  const sorted = all.toSorted((a, b) => endOf(a) - endOf(b) || shuffled(a, b));
+  const oldest = sorted.splice(0, Math.ceil(all.length / 4)).sort(shuffled);
+  return [...oldest, ...sorted].map((status) => ({ ...status, why: 'oldest' }));
+}
+
+/** Returns the affected files, in one list for each changed subject, test file, support file or page. */
+function concerned(all: readonly Status[], change: Change): readonly (readonly Status[])[] {
   const source = change.paths.filter((path) => !path.endsWith('.test.ts'));
   const touched = (pattern: string): boolean =>
     source.some((path) => matchesGlob(path, pattern) || matchesGlob(path, `${pattern}/**`));
   const by_subject = Object.entries(subjects)
     .filter(([, patterns]) => patterns.some(touched))
-    .map(([name]) => files.filter(({ covers }) => covers.some((subject) => subject === name)));
-  const uses = new Map(files.map((file) => [file, [file.path, ...change.supportOf(file.path)]]));
-  const by_test = change.paths.map((path) => files.filter((file) => uses.get(file)!.includes(path)));
+    .map(([name]) => all.filter(({ file }) => file.covers.some((subject) => subject === name)));
+  const uses = new Map(all.map((status) => [status, change.ownFiles(status.file)]));
+  const by_test = change.paths.map((path) => all.filter((status) => uses.get(status)!.includes(path)));
   return [...by_subject, ...by_test];
 }
 
+/** Takes the shortest file of each subject, then the second shortest, and so on, as far as they fit. */
+function select(all: readonly Status[], change: Change, budget_s: number): readonly Status[] {
+  const shortestFirst = (a: Status, b: Status): number => secondsOf(a) - secondsOf(b);
+  const rank = new Map<Status, number>();
+  for (const group of concerned(all, change)) {
+    for (const [index, status] of group.toSorted(shortestFirst).entries())
+      rank.set(status, Math.min(index, rank.get(status) ?? index));
+  }
+  const selected: Status[] = [];
+  for (const status of [...rank.keys()].sort((a, b) => rank.get(a)! - rank.get(b)! || shortestFirst(a, b)))
+    if (durationOf([...selected, status]) <= budget_s) selected.push(status);
+  return selected;
+}
+
 /**
- * Takes the shortest file of each subject, then the second shortest, and so on, as far as they fit into the
- * budget.
+ * The gate, the files that failed last, those that the change concerns, and then the oldest. The change gets
+ * at most half of the time that the gate leaves of `budget_s`.
  */
-export function select(
-  files: readonly TestFile[],
+export function ciQueue(
+  all: readonly Status[],
   change: Change,
-  budget_s: number = selection_s,
-): { readonly selected: readonly TestFile[]; readonly over_budget: readonly TestFile[] } {
-  const rank = new Map<TestFile, number>();
-  for (const group of concerned(files.filter(isOptional), change)) {
-    for (const [index, file] of group.toSorted(shortestFirst).entries())
-      rank.set(file, Math.min(index, rank.get(file) ?? index));
-  }
-  const selected: TestFile[] = [];
-  const over_budget: TestFile[] = [];
-  for (const file of [...rank.keys()].sort((a, b) => rank.get(a)! - rank.get(b)! || shortestFirst(a, b)))
-    (costOf([...selected, file]) <= budget_s ? selected : over_budget).push(file);
-  return { selected, over_budget };
-}
-
-/**
- * Packs the optional files into shares, which are batches of at most `limit_s`. Files that need the same
- * packages are kept together, so that few shares install them.
- */
-export function packShares(
-  files: readonly TestFile[],
-  limit_s: number = share_s,
-): readonly (readonly TestFile[])[] {
-  const key = (file: TestFile): string => (file.needs ?? []).join();
-  const shares: TestFile[][] = [];
-  const sorted = files
-    .filter(isOptional)
-    .sort((a, b) => key(b).localeCompare(key(a)) || b.seconds - a.seconds);
-  for (const file of sorted) {
-    const fitting = shares.filter((share) => costOf([...share, file]) <= limit_s);
-    const share = fitting.find((each) => each.some((other) => key(other) === key(file))) ?? fitting[0];
-    if (share) share.push(file);
-    else shares.push([file]);
-  }
-  return shares;
-}
-
-/** Picks the share that a commit runs first, from its hash. Shares are numbered from 1. */
-export function shareOfCommit(hash: string, count: number): number {
-  return (Number.parseInt(hash.slice(0, 8), 16) % count) + 1;
-}
-
-/**
- * Assigns the files to a part. Files that must run alone come last, because a core idles while such a file
- * waits for the others to end.
- */
-function partOf(part: Choice['part'], files: readonly TestFile[]): readonly Choice[] {
-  return files
-    .toSorted((a, b) => in_pairs.weightOf(a) - in_pairs.weightOf(b))
-    .map((file) => ({ file, part }));
-}
-
-export function namedQueue(files: readonly TestFile[]): readonly Choice[] {
-  return partOf('named', files);
-}
-
-/**
- * The fixed part, the selected files, and then every share, beginning with `first_share`. No file appears
- * twice.
- */
-export function queueOf(
-  files: readonly TestFile[],
-  selected: readonly TestFile[],
-  first_share: number,
+  budget_s: number,
+  salt: string,
 ): readonly Choice[] {
-  const shares = packShares(files).map((share, index) =>
-    share
-      .filter((file) => !selected.includes(file))
-      // Start the longest files first, because only short ones still fit near the end of a run.
-      .sort((a, b) => shortestFirst(b, a))
-      .map((file): Choice => ({ file, part: `share ${index + 1}` })),
-  );
+  const gate = gateQueue(all);
+  const optional = all.filter(({ file }) => !file.gate && !file.release_only);
+  const failed = optional.filter(hasFailed);
+  const untested = optional.filter((status) => status.verdict === undefined && !hasFailed(status));
+  const changed = select(untested, change, (budget_s - durationOf(gate)) / 2);
+  const others = optional.filter((status) => !hasFailed(status) && !changed.includes(status));
   return [
-    ...partOf(
-      'fixed',
-      files.filter((file) => file.fixed),
-    ),
-    ...partOf('selected', selected),
-    ...shares.slice(first_share - 1).flat(),
-    ...shares.slice(0, first_share - 1).flat(),
+    ...gate,
+    ...inOrder('failed before', failed),
+    ...inOrder('changed', changed),
+    ...oldestQueue(others, salt),
   ];
 }

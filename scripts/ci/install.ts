@@ -42,6 +42,12 @@ function keepSshServiceOff(): void {
   console.error(`Installing openssh-server. Its service stays off while ${path} exists.`);
 }
 
+/** Without root, the tests that lack a package fail and name it. */
+export function installBasics(): void {
+  if (process.getuid?.() !== 0) return;
+  execFileSync(join(import.meta.dirname, 'install-basics.sh'), { stdio: 'inherit', timeout: 1_800_000 });
+}
+
 /** @throws Error if something cannot be installed. */
 export function installNeeds(names: readonly NeedName[]): void {
   const missing = notInstalled(names.flatMap((name) => needs[name].packages));

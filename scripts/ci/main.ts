@@ -1,214 +1,222 @@
 /**
- * Runs the files of test/plan.ts that CI chooses for this commit (docs/internals/testing.md), and installs
- * what they need: `node scripts/ci/main.ts [--dry-run] [--spent SECONDS] [FILE…]`. If files are named, only
- * those run. Each result is added to the record of test results, and `--status` shows the recorded results
- * for this source tree. `--update-plan` writes the recorded times into the plan.
+ * Runs files of test/plan.ts, installs what they need, and records their results
+ * (docs/internals/testing.md).
  */
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { setPriority } from 'node:os';
+import { join, relative, resolve } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { plan, type TestFile } from '../../test/plan.ts';
-import { changeOf, headOf } from './change.ts';
-import { type Choice, namedQueue, packShares, queueOf, select, shareOfCommit, testFiles } from './choose.ts';
-import { divide, quick_suite, remainingQueue, statusLines } from './full-run.ts';
-import { installNeeds } from './install.ts';
-import { by_load, in_pairs } from './overlap.ts';
-import { readRecord, recorder } from './record.ts';
-import { type Outcome, runFile, testArguments } from './run-file.ts';
-import { imaginedMachine, type Machine, runQueue } from './schedule.ts';
-import { type Source, sourceOf } from './source.ts';
-import { withMeasurements } from './update-plan.ts';
+import { planFiles } from '../suites.ts';
+import { newGroup } from './cgroup.ts';
+import { changedPaths, headOf } from './change.ts';
+import {
+  type Choice,
+  ciQueue,
+  durationOf,
+  gateQueue,
+  inOrder,
+  oldestQueue,
+  remainingQueue,
+  secondsOf,
+} from './choose.ts';
+import { type Inputs, readInputs } from './inputs.ts';
+import { installBasics, installNeeds } from './install.ts';
+import { addResult, damagedLines, readRecord, record_path } from './record.ts';
+import { runFile } from './run-file.ts';
+import { runQueue } from './schedule.ts';
+import { type Status, statusLines, statusOf, statusSummary } from './status.ts';
 
-const root = join(import.meta.dirname, '../..');
-const record_dir = process.env.SKEIN_CI_RECORD || join(root, '.ci/record');
-/**
- * What .ci/run spends before this program, on installation, the quick suite (ten minutes) and
- * `npm run check`.
- */
-const usually_spent_s = 12 * 60;
+const usage = `Usage: npm run test:plan -- [--dry-run] [FILE… | --gate | --ci SECONDS | --oldest | --status]
+  (nothing)     run all files that have not passed on this source
+  FILE…         run these files of test/plan.ts
+  --gate        run the files that every run of CI includes
+  --ci SECONDS  run what CI chooses, if it has already spent this time
+  --oldest      test the last commit at low priority, oldest results first, until it is stopped
+  --status      list the recorded results, and succeed only if all files have passed on this source
+  --dry-run     print the files in their order, and run nothing`;
 
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
+const checkout = join(import.meta.dirname, '../..');
+/** CI starts only files that should end by minute 40, and stops those that still run at minute 42. */
+const ci_ends_s = 40 * 60;
+const ci_stops_s = 42 * 60;
 
 function refuse(message: string): never {
-  process.stderr.write(`${message}\n`);
+  console.error(message);
   process.exit(2);
 }
 
-function clock(seconds: number): string {
-  return `${Math.floor(seconds / 60)}:${String(Math.floor(seconds % 60)).padStart(2, '0')}`.padStart(6);
-}
-
-function sayFiles(title: string, files: readonly TestFile[]): void {
-  if (files.length > 0) say(`\n${title}: ${files.map(({ path }) => path).join(' ')}`);
-}
-
-function numberOf(name: string, text: string): number {
-  const number = Number(text);
-  return number >= 0 ? number : refuse(`${name} is "${text}", but it must be a number that is not negative.`);
-}
-
-/** The files of a full run, or of its part in SKEIN_CI_PART. */
-function fullRunOf(files: readonly TestFile[]): readonly TestFile[] {
-  const all = [quick_suite, ...files];
-  const wanted = process.env.SKEIN_CI_PART || '1/1';
-  const [part = 0, count = 0] = /^(\d{1,2})\/(\d{1,2})$/.exec(wanted)?.slice(1).map(Number) ?? [];
-  if (part < 1 || part > count)
-    refuse(`SKEIN_CI_PART is "${wanted}", but it must be a part and the number of parts, such as 2/6.`);
-  return divide(all, count)[part - 1]!;
-}
-
-function chooseQueue(files: readonly TestFile[]): readonly Choice[] {
-  const wanted = process.env.SKEIN_CI_SHARE;
-  const count = packShares(files).length;
-  const share = wanted ? Number(wanted) : shareOfCommit(headOf(root) ?? '0', count);
-  if (!Number.isInteger(share) || share < 1 || share > count)
-    refuse(`SKEIN_CI_SHARE is "${wanted}", but it must be "all" or a number from 1 to ${count}.`);
-  const change = changeOf(root);
-  const { selected, over_budget } = select(files, change);
-  say(`${change.paths.length} paths have changed since ${change.base?.slice(0, 8) ?? 'no known commit'}.`);
-  say(`The rotation begins with share ${share} of ${count} (SKEIN_CI_SHARE=${share}).`);
-  sayFiles('Concerned by the change, but over the budget of the selection', over_budget);
-  say('');
-  return queueOf(files, selected, share);
-}
-
-function realMachine(spent_s: number, source: Source | undefined, outcomes: Map<string, Outcome>): Machine {
-  const addResult = recorder(record_dir);
-  const now = (): number => spent_s + process.uptime();
-  const running = new Map<Choice, Promise<Choice>>();
-  /** The CPU to which each running file binds its first host of User-Mode Linux. */
-  const first_cpus = new Map<Choice, number>();
-  async function run(choice: Choice): Promise<Choice> {
-    const { path, seconds } = choice.file;
-    const began = now();
-    say(`${clock(began)}  Starting ${path} (${choice.part})`);
-    const first_cpu = [...first_cpus.values()].includes(0) ? 1 : 0;
-    if (choice.file.needs?.includes('uml')) first_cpus.set(choice, first_cpu);
-    const outcome = await runFile(path, Math.max(600, 4 * seconds), {
-      SKEIN_TEST_FIRST_CPU: String(first_cpu),
-    });
-    first_cpus.delete(choice);
-    outcomes.set(path, outcome);
-    if (outcome.failed > 0) say(outcome.output);
-    const verdict = outcome.failed > 0 ? 'FAILED' : 'Passed';
-    const taken_s = now() - began;
-    const cpu = outcome.cpu_seconds === undefined ? '' : `, CPU time: ${Math.round(outcome.cpu_seconds)} s`;
-    say(`${clock(now())}  ${verdict} ${path} in ${Math.round(taken_s)} s (planned: ${seconds} s${cpu})`);
-    if (source !== undefined && sourceOf(root)?.tree === source.tree)
-      addResult({
-        source: source.tree,
-        path,
-        passed: outcome.failed === 0,
-        ended: new Date().toISOString(),
-        seconds: taken_s,
-        cpu_seconds: outcome.cpu_seconds,
-      });
-    else say('        This result is not recorded, because the source has changed or is not a git checkout.');
-    return choice;
+function readArguments() {
+  const flag = { type: 'boolean' } as const;
+  const options = { help: flag, 'dry-run': flag, gate: flag, oldest: flag, status: flag };
+  try {
+    return parseArgs({ options: { ...options, ci: { type: 'string' } }, allowPositionals: true });
+  } catch (error) {
+    return refuse(`${(error as Error).message}\n${usage}`);
   }
-  return {
-    now,
+}
+
+const { values, positionals } = readArguments();
+if (values.help) {
+  console.log(usage);
+  process.exit(0);
+}
+if ([values.gate, values.ci, values.oldest, values.status, positionals[0]].filter(Boolean).length > 1)
+  refuse(`Choose only one of these ways to select files.\n${usage}`);
+if (!/^\d+$/.test(values.ci ?? '0')) refuse(`--ci is "${values.ci}", but it must be a number of seconds.`);
+
+const now = (): number => Number(values.ci ?? 0) + process.uptime();
+const interrupted = new AbortController();
+const totals = { passed: 0, failed: 0, skipped: 0 };
+const failed_files = new Set<string>();
+
+function say(text: string): void {
+  const seconds = Math.floor(now());
+  console.log(
+    `${String(Math.floor(seconds / 60)).padStart(3)}:${String(seconds % 60).padStart(2, '0')}  ${text}`,
+  );
+}
+
+function inputsOf(root: string): Inputs {
+  return (
+    readInputs(root) ?? refuse('Results belong to the files that git knows, so this needs a git checkout.')
+  );
+}
+
+function statusesOf(root: string): readonly Status[] {
+  const [inputs, record] = [inputsOf(root), readRecord(checkout)];
+  return planFiles().map((file) => statusOf(file, inputs.keyOf(file), record));
+}
+
+function chooseQueue(all: readonly Status[]): readonly Choice[] {
+  if (values.gate) return gateQueue(all);
+  if (values.oldest) return oldestQueue(all, String(Date.now()));
+  if (values.ci !== undefined) {
+    const change = { paths: changedPaths(checkout), ownFiles: inputsOf(checkout).ownFiles };
+    return ciQueue(all, change, ci_ends_s - Number(values.ci), headOf(checkout) ?? '');
+  }
+  if (positionals.length === 0) return remainingQueue(all);
+  const named = (path: string): Status =>
+    all.find(({ file }) => file.path === path) ??
+    refuse(`${path} is not a file of test/plan.ts. If it is in the quick suite, use: npm test -- FILE`);
+  const paths = positionals.map((path) => relative(checkout, resolve(path)));
+  return inOrder('named', [...new Set(paths)].map(named));
+}
+
+async function runChoice(root: string, choice: Choice, first_cpu: number): Promise<void> {
+  const { file, key, latest, why } = choice;
+  const signals = [interrupted.signal];
+  if (values.ci !== undefined && why !== 'gate')
+    signals.push(AbortSignal.timeout(Math.ceil(1000 * (ci_stops_s - now()))));
+  const signal = AbortSignal.any(signals);
+  // A signal that has arrived during an installation is handled only now.
+  await setTimeout(10);
+  if (signal.aborted) return;
+  const limit_s = latest?.seconds === undefined ? 3_600 : Math.max(600, 4 * latest.seconds);
+  // The swarm's own default would add eight minutes to the gate.
+  const env = { SKEIN_TEST_FIRST_CPU: String(first_cpu), SKEIN_SWARM_S: '60' };
+  say(`Starting ${file.path} (${why})`);
+  const outcome = await runFile(file.path, limit_s, { root, env, signal });
+  if (signal.aborted) return say(`Stopped ${file.path} before its end, so it has no result.`);
+  const { seconds, cpu_seconds, failed } = outcome;
+  for (const count of ['passed', 'failed', 'skipped'] as const) totals[count] += outcome[count];
+  say(`${failed > 0 ? 'FAILED' : 'Passed'} ${file.path} in ${Math.ceil(seconds)} s`);
+  if (failed === 0 && latest?.failed_key === key)
+    say(`${file.path} is FLAKY, because it has failed on this source.`);
+  if (failed > 0) {
+    failed_files.add(file.path);
+    console.log(outcome.output);
+  }
+  if (inputsOf(root).keyOf(file) === key)
+    addResult(checkout, { path: file.path, key, passed: failed === 0, seconds, cpu_seconds });
+  else say('This result is not recorded, because the source has changed since the build.');
+}
+
+async function runAll(root: string, queue: readonly Choice[], isWanted = (): boolean => true): Promise<void> {
+  if (queue.length === 0) return;
+  // The tests run the bundles, and the results of stale bundles must not count for this source.
+  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: root, stdio: 'inherit', timeout: 3_600_000 });
+  await setTimeout(10);
+  /** The running file that binds its host of User-Mode Linux to the first CPU. */
+  let on_first_cpu: Choice | undefined;
+  await runQueue(queue, {
+    mayStart: (choice) =>
+      !interrupted.signal.aborted &&
+      isWanted() &&
+      (values.ci === undefined || choice.why === 'gate' || now() + secondsOf(choice) <= ci_ends_s),
     install(needs) {
-      say(`${clock(now())}  Installing what is missing for: ${needs.join(', ')}`);
+      say(`Installing what is missing for: ${needs.join(', ')}`);
       installNeeds(needs);
     },
-    start: (choice) => void running.set(choice, run(choice)),
-    async nextEnded() {
-      const choice = await Promise.race(running.values());
-      running.delete(choice);
-      return choice;
+    async run(choice) {
+      if (choice.file.needs?.includes('uml')) on_first_cpu ??= choice;
+      await runChoice(root, choice, on_first_cpu === undefined || on_first_cpu === choice ? 0 : 1);
+      if (on_first_cpu === choice) on_first_cpu = undefined;
     },
-  };
+  });
 }
 
-function sayOutcomes(outcomes: ReadonlyMap<string, Outcome>): boolean {
-  let passed = 0;
-  let failed = 0;
-  let skipped = 0;
-  for (const [path, outcome] of outcomes) {
-    passed += outcome.passed;
-    failed += outcome.failed;
-    skipped += outcome.skipped;
-    if (outcome.failed === 0) continue;
-    say(`\n${outcome.output.slice(-3_000)}\nTo repeat it: npm test -- ${testArguments(path).join(' ')}`);
+/** Tests the last commit in a clone, so that the checkout can be edited and built meanwhile. */
+async function runOldest(): Promise<void> {
+  setPriority(19);
+  const group = newGroup('cpu', process.pid);
+  group?.lowerPriority();
+  process.once('exit', () => group?.remove());
+  mkdirSync(join(checkout, 'build'), { recursive: true });
+  while (!interrupted.signal.aborted) {
+    const commit = headOf(checkout) ?? refuse('This checkout has no commit to test.');
+    const clone = mkdtempSync(join(checkout, 'build/oldest-'));
+    const run = (program: string, ...args: readonly string[]): unknown =>
+      execFileSync(program, args, { cwd: clone, timeout: 600_000 });
+    try {
+      // Sandboxed programs run as other users, and `mkdtemp` admits only the owner.
+      run('chmod', '755', '.');
+      run('git', 'clone', '--quiet', '--shared', '--no-checkout', checkout, '.');
+      run('git', 'checkout', '--quiet', '--detach', commit);
+      run('cp', '--archive', '--link', join(checkout, 'node_modules'), '.');
+      say(`Testing commit ${commit.slice(0, 8)}`);
+      const committed = statusesOf(clone).filter(
+        ({ file }) => file.parts || existsSync(join(clone, file.path)),
+      );
+      await runAll(clone, chooseQueue(committed), () => headOf(checkout) === commit);
+    } finally {
+      rmSync(clone, { recursive: true, force: true });
+    }
   }
-  say(`\n${passed} passed, ${failed} failed, ${skipped} skipped`);
-  return failed === 0;
 }
-
-const { values, positionals } = parseArgs({
-  options: {
-    help: { type: 'boolean', default: false },
-    'dry-run': { type: 'boolean', default: false },
-    spent: { type: 'string' },
-    status: { type: 'boolean', default: false },
-    'update-plan': { type: 'boolean', default: false },
-  },
-  allowPositionals: true,
-});
-if (values.help) {
-  say('Usage: npm run test:plan -- [--dry-run] [--spent SECONDS] [--status] [--update-plan] [FILE…]');
-  say('docs/internals/testing.md describes the options and the variables.');
-  process.exit(0);
-}
-const files = testFiles(plan);
-const source = sourceOf(root);
 
 if (values.status) {
-  if (source === undefined) refuse('This is not a git checkout, so no results are recorded for it.');
-  const [wanted, record] = [fullRunOf(files), readRecord(record_dir)];
-  say(statusLines(wanted, record, source).join('\n'));
-  process.exit(remainingQueue(wanted, record, source).length === 0 ? 0 : 1);
-}
-
-if (values['update-plan']) {
-  const path = join(root, 'test/plan.ts');
-  const text = withMeasurements(readFileSync(path, 'utf8'), readRecord(record_dir));
-  writeFileSync(path, text);
-  const measured = text.match(/, cpu_seconds: \d/g)?.length ?? 0;
-  say(`${measured} of the ${files.length} rows in test/plan.ts are now measured. The others are estimates.`);
-  process.exit(0);
-}
-
-const named = positionals.map(
-  (path) => files.find((file) => file.path === path) ?? refuse(`${path} has no row in test/plan.ts.`),
-);
-const full =
-  named.length === 0 && (process.env.SKEIN_CI_SHARE === 'all' || Boolean(process.env.SKEIN_CI_PART));
-const dry_run = values['dry-run'];
-const spent_s = numberOf('--spent', values.spent ?? String(dry_run && !full ? usually_spent_s : 0));
-const budget_s =
-  60 * numberOf('SKEIN_CI_MINUTES', process.env.SKEIN_CI_MINUTES || (full ? 'Infinity' : '45'));
-process.env.SKEIN_SWARM_S ??= '60';
-
-const queue = full
-  ? remainingQueue(fullRunOf(files), readRecord(record_dir), source)
-  : named.length > 0
-    ? namedQueue(named)
-    : chooseQueue(files);
-// Build first. The tests run the bundles, and the results of stale bundles must not count for this source.
-if (!dry_run && queue.length > 0)
-  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: root, stdio: 'inherit', timeout: 600_000 });
-const outcomes = new Map<string, Outcome>();
-const machine = dry_run
-  ? imaginedMachine(spent_s, 1, ({ file, part }, at_s) =>
-      say(
-        `${clock(at_s)}  ${part.padEnd(13)} ${file.path} (${[`${file.seconds} s`, ...(file.needs ?? [])].join(', ')})`,
-      ),
-    )
-  : realMachine(spent_s, source, outcomes);
-const left_out = await runQueue(queue, machine, budget_s, full ? by_load : in_pairs);
-say(
-  `${clock(machine.now())}  ${queue.length - left_out.length} of ${full ? queue.length : files.length} files ${dry_run ? 'would run' : 'have run'}.`,
-);
-for (const [part, choices] of Map.groupBy(left_out, (choice) => choice.part))
-  sayFiles(
-    `Left out for lack of time (${part})`,
-    choices.map(({ file }) => file),
+  const all = statusesOf(checkout);
+  console.log([...statusLines(all, Date.now()), statusSummary(all)].join('\n'));
+  for (const line of damagedLines(checkout))
+    console.log(`This edited line of the record is ignored: ${line}`);
+  process.exitCode = all.every(({ verdict }) => verdict === 'passed') ? 0 : 1;
+} else if (values['dry-run']) {
+  const budget_s = values.ci === undefined ? Number.POSITIVE_INFINITY : ci_ends_s - Number(values.ci);
+  const queue = chooseQueue(statusesOf(checkout)).filter(
+    ({ why }, index, all) => why === 'gate' || durationOf(all.slice(0, index + 1)) <= budget_s,
   );
-if (full && !dry_run && source !== undefined)
-  say(`\n${statusLines([quick_suite, ...files], readRecord(record_dir), source).at(-1)}`);
-if (!dry_run) process.exitCode = sayOutcomes(outcomes) ? 0 : 1;
+  for (const { why, file, latest } of queue)
+    console.log(
+      `${why.padEnd(14)} ${file.path} (${latest?.seconds ? `${latest.seconds} s` : 'not measured'})`,
+    );
+  console.log(
+    `These would take about ${Math.ceil(durationOf(queue) / 60)} min, if an unmeasured file takes five.`,
+  );
+} else {
+  const queue = chooseQueue(statusesOf(checkout));
+  // .ci/run has done this before the quick suite.
+  if (values.ci === undefined) installBasics();
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, () => interrupted.abort());
+  await (values.oldest ? runOldest() : runAll(checkout, queue));
+  const all = statusesOf(checkout);
+  console.log(`\n${statusSummary(all)}\nThe results are in ${record_path}. Commit it to keep them.`);
+  if (failed_files.size > 0) console.log(`Failed in this run: ${[...failed_files].join(' ')}`);
+  console.log(`\n${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
+  const is_full_run = Object.keys(values).length === 0 && positionals.length === 0;
+  const is_incomplete = is_full_run
+    ? all.some(({ verdict }) => verdict !== 'passed')
+    : interrupted.signal.aborted && !values.oldest;
+  process.exitCode = totals.failed > 0 || is_incomplete ? 1 : 0;
+}

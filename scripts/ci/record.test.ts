@@ -1,78 +1,97 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { appendFileSync, cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { needsPrograms } from '../../src/drivers/testing/needs.ts';
-import { type Result, readRecord, recorder, verdicts } from './record.ts';
-import { sourceOf } from './source.ts';
+import { addResult, damagedLines, readRecord, record_path } from './record.ts';
+import { statusLines, statusOf, statusSummary } from './status.ts';
+import { checkoutFor, status } from './testing/fixtures.ts';
 
-function directory(t: TestContext): string {
-  const dir = mkdtempSync(join(tmpdir(), 'skein-record-'));
-  t.after(() => rmSync(dir, { recursive: true }));
-  return dir;
+function recordFor(t: TestContext) {
+  const { root, write } = checkoutFor(t);
+  write(record_path);
+  return {
+    root,
+    add: (key: string, passed: boolean, seconds = 1, path = 'a') =>
+      addResult(root, { path, key, passed, seconds }),
+    verdict: (key: string) => statusOf({ path: 'a', covers: [] }, key, readRecord(root)).verdict,
+    text: () => readFileSync(join(root, record_path), 'utf8'),
+    replace: (text: string) => write(record_path, text),
+  };
 }
 
-function result(path: string, passed: boolean, day: number): Result {
-  return { source: 'tree', path, passed, ended: `2030-01-0${day}T00:00:00.000Z`, seconds: 1 };
-}
-
-test('records are merged by copying their files, and the latest result of a file counts', (t) => {
-  const [here, there] = [join(directory(t), 'record'), directory(t)];
-  assert.deepEqual(readRecord(here), []);
-  const [addHere, addThere] = [recorder(here), recorder(there)];
-  addHere(result('a', false, 1));
-  addThere(result('a', true, 2));
-  addThere(result('b', true, 3));
-  addHere(result('b', false, 4));
-  cpSync(there, here, { recursive: true });
-  assert.deepEqual(Object.fromEntries(verdicts(readRecord(here), 'tree')), { a: true, b: false });
-  assert.equal(verdicts(readRecord(here), 'another tree').size, 0);
+test('a result counts only for the source on which it ran', (t) => {
+  const { add, verdict } = recordFor(t);
+  assert.equal(verdict('one'), undefined);
+  add('one', true);
+  assert.deepEqual([verdict('one'), verdict('two')], ['passed', undefined]);
+  add('one', false);
+  assert.equal(verdict('one'), 'failed');
 });
 
-test('a damaged line credits nothing, and costs no other result', (t) => {
-  const dir = directory(t);
-  recorder(dir)(result('a', true, 1));
-  appendFileSync(join(dir, readdirSync(dir)[0]!), '{"path":"b","passed":true}\n{"source":"tr');
-  recorder(dir)(result('c', true, 2));
-  assert.deepEqual(readRecord(dir), [result('a', true, 1), result('c', true, 2)]);
+test('a file that failed and then passed unchanged stays flaky until it is changed', (t) => {
+  const { add, verdict } = recordFor(t);
+  add('one', false);
+  add('one', true);
+  add('one', true);
+  assert.equal(verdict('one'), 'flaky');
+  add('two', true);
+  assert.equal(verdict('two'), 'passed');
+  add('one', true);
+  assert.equal(verdict('one'), 'flaky');
 });
 
-test('a changed, new or missing file makes another source, which belongs to no commit', {
-  skip: await needsPrograms('git'),
-}, (t) => {
-  const root = directory(t);
-  const settings = ['user.name=Test', 'user.email=test@example.org', 'commit.gpgsign=false'];
-  const git = (...args: readonly string[]): string =>
-    execFileSync('git', [...settings.flatMap((setting) => ['-c', setting]), ...args], {
-      cwd: root,
-      encoding: 'utf8',
-      timeout: 60_000,
-    }).trim();
-  const write = (name: string, text: string): void => writeFileSync(join(root, name), text);
-  assert.equal(sourceOf(root), undefined);
-  git('init', '-q');
-  write('.gitignore', 'ignored\n');
-  write('code', 'one');
-  git('add', '--all');
-  git('commit', '-qm', 'First');
-  write('ignored', '');
-  const clean = { tree: git('rev-parse', 'HEAD^{tree}'), commit: git('rev-parse', 'HEAD') };
-  assert.deepEqual(sourceOf(root), clean);
+test('a file has no duration until it passes, and a failure keeps the duration of the last pass', (t) => {
+  const { root, add } = recordFor(t);
+  add('one', false, 2);
+  assert.equal(readRecord(root).get('a')?.seconds, undefined);
+  add('two', true, 99.5);
+  add('three', false, 2);
+  assert.equal(readRecord(root).get('a')?.seconds, 100);
+});
 
-  for (const change of [
-    () => write('code', 'two'),
-    () => write('new', ''),
-    () => rmSync(join(root, 'code')),
-  ]) {
-    change();
-    const dirty = sourceOf(root)!;
-    assert.notEqual(dirty.tree, clean.tree);
-    assert.equal(dirty.commit, undefined);
-    assert.equal(git('diff', '--cached', '--name-only'), '');
-    write('code', 'one');
-    rmSync(join(root, 'new'), { force: true });
-  }
-  assert.deepEqual(sourceOf(root), clean);
+test('merged records keep the results of both machines, and a pass on one does not hide a failure', (t) => {
+  t.mock.timers.enable({ apis: ['Date'] });
+  const [here, there] = [recordFor(t), recordFor(t)];
+  there.add('one', false);
+  there.add('one', true, 1, 'b');
+  t.mock.timers.tick(1_000);
+  here.add('one', true);
+  here.replace(here.text() + there.text());
+  assert.equal(here.verdict('one'), 'flaky');
+  here.add('one', true, 1, 'c');
+  assert.deepEqual(here.text().match(/(?<="path":")\w/g), ['a', 'b', 'c']);
+  assert.equal(here.verdict('one'), 'flaky');
+});
+
+test('an edited or incomplete line is reported and counts for nothing', (t) => {
+  const { root, add, text, replace } = recordFor(t);
+  add('one', true, 500);
+  add('one', true, 7, 'b');
+  assert.deepEqual(damagedLines(root), []);
+  replace(`${text().replace('"seconds":500', '"seconds":50')}null\n{"path":"c`);
+  assert.equal(damagedLines(root).length, 3);
+  assert.deepEqual([...readRecord(root).keys()], ['b']);
+});
+
+test('the status lists every file with its verdict, and the age of outdated results', () => {
+  const all = [
+    status('failed', {}, { key: 'now', passed: false }),
+    status('flaky', {}, { key: 'now', failed_key: 'now' }),
+    status('older', {}, { passed: false }),
+    status('old', {}, { ended: '2030-01-03T19:00:00Z' }),
+    status('new'),
+    status('good', {}, { key: 'now', failed_key: 'old' }),
+  ];
+  assert.deepEqual(statusLines(all, Date.parse('2030-01-04T00:00:00Z')), [
+    'passed     good',
+    'never run  new',
+    'outdated   old (passed, 5 h ago)',
+    'outdated   older (failed, 3 days ago)',
+    'FLAKY      flaky',
+    'FAILED     failed',
+  ]);
+  assert.equal(
+    statusSummary(all),
+    'On this source, 1 of 6 files have passed. Failed: 1, flaky: 1, outdated: 2, never run: 1.',
+  );
 });

@@ -1,59 +1,79 @@
 /**
- * The record of test results: a folder with one file of JSON lines for each run. It names no machine and no
- * path outside of the checkout, so two records are merged by copying their files into one folder.
+ * The record has the latest result of each test file, as one line of JSON. It is committed, so a run can be
+ * continued in any checkout. Only this module writes it.
  */
-import { randomUUID } from 'node:crypto';
-import { appendFileSync, globSync, mkdirSync, readFileSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { z } from 'zod';
 
-const result_schema = z.object({
-  /** The git tree of what was tested, with the changes that were not committed. */
-  source: z.string(),
-  path: z.string(),
-  passed: z.boolean(),
-  ended: z.iso.datetime(),
-  seconds: z.number(),
-  /** Undefined if the machine could not measure the CPU time. */
-  cpu_seconds: z.number().optional(),
-});
+export const record_path = 'test/record.jsonl';
 
-export type Result = Readonly<z.infer<typeof result_schema>>;
+export interface Result {
+  readonly path: string;
+  /** The hash of what the file depended on (inputs.ts). */
+  readonly key: string;
+  readonly passed: boolean;
+  readonly ended: string;
+  /** In the record, the times are those of the latest pass, because a failure may end a file early. */
+  readonly seconds?: number | undefined;
+  readonly cpu_seconds?: number | undefined;
+  /** The key with which the file last failed. It stays after a pass, which reveals a flaky file. */
+  readonly failed_key?: string | undefined;
+}
 
-function parseLine(line: string): readonly Result[] {
+export type Results = ReadonlyMap<string, Result>;
+
+/** Each line ends with a checksum, so that an edited figure is noticed. */
+function lineOf({ path, key, passed, ended, seconds, cpu_seconds, failed_key }: Result): string {
+  const fields = { path, key, passed, ended, seconds, cpu_seconds, failed_key };
+  return JSON.stringify({ ...fields, checksum: hash('sha256', JSON.stringify(fields)).slice(0, 8) });
+}
+
+function parse(line: string): Result | undefined {
   try {
-    return [result_schema.parse(JSON.parse(line))];
+    const result = JSON.parse(line) as Result;
+    return lineOf(result) === line ? result : undefined;
   } catch {
-    // A run that was killed may leave half a line. That line's test file then runs again.
-    return [];
+    return undefined;
   }
 }
 
-/** Reads all results, oldest first. */
-export function readRecord(dir: string): readonly Result[] {
-  return globSync('*.jsonl', { cwd: dir })
-    .flatMap((name) => readFileSync(join(dir, name), 'utf8').split('\n'))
-    .flatMap(parseLine)
-    .sort((a, b) => Date.parse(a.ended) - Date.parse(b.ended));
+function linesOf(root: string): readonly string[] {
+  const path = join(root, record_path);
+  return existsSync(path) ? (readFileSync(path, 'utf8').match(/[^\r\n]+/g) ?? []) : [];
 }
 
-/** Returns a function that adds a result to the file of this run. */
-export function recorder(dir: string): (result: Result) => void {
-  const file = join(dir, `${new Date().toISOString().slice(0, 10)}-${randomUUID()}.jsonl`);
-  return (result) => {
-    mkdirSync(dir, { recursive: true });
-    appendFileSync(file, `${JSON.stringify(result)}\n`, { flush: true });
-  };
+/** The lines that the runner did not write. They count for nothing. */
+export function damagedLines(root: string): readonly string[] {
+  return linesOf(root).filter((line) => parse(line) === undefined);
 }
 
-/**
- * Returns whether each file passed when it last ran on the tree `source`, or on any tree if `source` is
- * undefined.
- */
-export function verdicts(record: readonly Result[], source?: string): ReadonlyMap<string, boolean> {
-  return new Map(
-    record
-      .filter((result) => source === undefined || result.source === source)
-      .map(({ path, passed }) => [path, passed]),
-  );
+function combine(earlier: Result | undefined, later: Result): Result {
+  const { seconds, cpu_seconds } = later.passed ? later : (earlier ?? later);
+  const has_failed_before = earlier?.failed_key === later.key;
+  const failed_key =
+    !later.passed || has_failed_before ? later.key : (later.failed_key ?? earlier?.failed_key);
+  return { ...later, seconds, cpu_seconds, failed_key };
+}
+
+/** Reads the record. A merge of two branches may leave several lines for a file, which are combined. */
+export function readRecord(root: string): Map<string, Result> {
+  const record = new Map<string, Result>();
+  const results = linesOf(root).flatMap((line) => parse(line) ?? []);
+  for (const result of results.sort((a, b) => Date.parse(a.ended) - Date.parse(b.ended)))
+    record.set(result.path, combine(record.get(result.path), result));
+  return record;
+}
+
+export function addResult(root: string, result: Omit<Result, 'ended' | 'failed_key'>): void {
+  const record = readRecord(root);
+  const whole = (seconds?: number): number | undefined =>
+    result.passed && seconds !== undefined ? Math.ceil(seconds) : undefined;
+  const times = { seconds: whole(result.seconds), cpu_seconds: whole(result.cpu_seconds) };
+  const ended = new Date().toISOString();
+  record.set(result.path, combine(record.get(result.path), { ...result, ...times, ended }));
+  const lines = [...record.values()].map((each) => `${lineOf(each)}\n`);
+  const path = join(root, record_path);
+  writeFileSync(`${path}.${process.pid}`, lines.sort().join(''), { flush: true });
+  renameSync(`${path}.${process.pid}`, path);
 }

@@ -9,9 +9,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import type { Said } from '../../cli/htools/testing/world.ts';
+import { installedOrUnpacked } from './testdata.ts';
 
 /** The location in Debian's package ganeti-testsuite. */
-const packaged = '/usr/share/ganeti/testsuite/test';
+const packaged = installedOrUnpacked('/usr/share/ganeti/testsuite/test');
 const variable = 'SKEIN_HTOOLS_TESTDATA';
 
 export const samples_missing =
@@ -37,7 +38,7 @@ function suiteFolder(): string | null {
   const given = process.env[variable];
   const holds = (folder: string): boolean => existsSync(join(folder, 'data', 'htools', 'hroller-full.data'));
   if (given !== undefined && !holds(given)) throw new Error(`${variable}=${given}: no data/htools in it`);
-  return given ?? (holds(packaged) ? packaged : null);
+  return given ?? packaged.find(holds) ?? null;
 }
 
 /** The folder of the sample clusters; null when there is none. */

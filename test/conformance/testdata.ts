@@ -3,9 +3,18 @@
  * it is read where a package or a person installed it, and is never copied into this project.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { type Case, parseCases } from './datadriven.ts';
+
+/** Where a package's folder may be. scripts/ci/install-basics.sh unpacks packages into the test cache. */
+export function installedOrUnpacked(folder: string): readonly string[] {
+  return [
+    folder,
+    join(process.env.SKEIN_TEST_CACHE || join(tmpdir(), 'skein-test-cache'), 'testdata', folder),
+  ];
+}
 
 /**
  * The library's folder in Debian packages: first in golang-etcd-server-dev of Debian 12, then in later
@@ -16,7 +25,7 @@ const packaged = [
   '/usr/share/gocode/src/go.etcd.io/etcd/raft/v3',
   '/usr/share/gocode/src/go.etcd.io/raft/v3',
   '/usr/share/gocode/src/go.etcd.io/raft',
-];
+].flatMap(installedOrUnpacked);
 
 const variable = 'SKEIN_RAFT_TESTDATA';
 

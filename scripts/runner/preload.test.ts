@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
-const preload = join(import.meta.dirname, 'light-test-runner.ts');
+const preload = join(import.meta.dirname, 'preload.ts');
 
 test('an error that nobody caught still fails, whatever it came out of', (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'light-'));
