@@ -34,7 +34,7 @@ test('what came with a level is refused below it, and the level does not fall wh
 test('an agent takes no part in a cluster whose level it does not know, and says what to install', () => {
   needKnownLevel(undefined);
   needKnownLevel(known_levels.newest);
-  assert.throws(() => needKnownLevel(known_levels.newest + 1), /supports 1 to 6; install a newer version/);
+  assert.throws(() => needKnownLevel(known_levels.newest + 1), /supports 1 to 7; install a newer version/);
   assert.throws(() => needKnownLevel(1, { oldest: 2, newest: 3 }), UnknownLevel);
   assert.throws(
     () => needKnownLevel(2, { oldest: 1, newest: 1 }),

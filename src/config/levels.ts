@@ -24,7 +24,7 @@ export interface KnownLevels {
 export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 
 /** The feature levels that this release supports. */
-export const known_levels: KnownLevels = { oldest: 1, newest: 6 };
+export const known_levels: KnownLevels = { oldest: 1, newest: 7 };
 
 /**
  * The feature level that introduced each field or behavior that is not covered by the level of a command or a
@@ -93,6 +93,9 @@ const since = {
   'the repair of partial failures': 6,
   'the reason of a failed job': 6,
   'mirroring the local disks of a running instance': 6,
+  'the former disks of an instance': 7,
+  'a proof that a copy exists': 7,
+  'the protection of replicas that differ': 7,
 };
 
 type Feature = keyof typeof since;

@@ -80,6 +80,7 @@ export const table_names = [
   'replica_generations',
   'pending_removals',
   'pool_markers',
+  'former_disks',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -10,6 +10,9 @@
 
 import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
+import type { JobCommand } from '../config/copies/permitted.ts';
+import type { CopyQuestion } from '../config/copies/questions.ts';
+import type { Answer } from '../config/copies/rule.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/sites/standby-check.ts';
@@ -134,6 +137,8 @@ export interface OpsPorts {
    * step.
    */
   ping(node_uuid: string, signal: AbortSignal): Promise<void>;
+  /** Like {@link OpsPorts.ping}, but the node looks at copies of a guest's data before it answers. */
+  observe(node_uuid: string, question: CopyQuestion, signal: AbortSignal): Promise<readonly Answer[]>;
   /**
    * Waits a few seconds for a node to apply the current packet filters of its guests' NICs, and returns
    * messages that say why it has not. It never rejects.
@@ -440,7 +445,7 @@ export interface StepOptions<V extends VerbName> {
   /** If true, the loss of the node does not fail the opcode, and the step returns null. */
   readonly tolerate_lost?: boolean;
   /** Computes configuration changes to commit in one entry with the step's result. */
-  readonly commit?: (result: NodeVerbs[V]['result']) => readonly Command[];
+  readonly commit?: (result: NodeVerbs[V]['result']) => readonly JobCommand[];
 }
 
 /** The interface through which an opcode does everything that has an effect or can vary between runs. */
@@ -468,9 +473,9 @@ export interface OpContext {
    */
   commit(
     name: string,
-    commands: readonly Command[],
-    undo?: readonly Command[],
-    extra?: readonly Command[],
+    commands: readonly JobCommand[],
+    undo?: readonly JobCommand[],
+    extra?: readonly JobCommand[],
   ): Promise<readonly unknown[]>;
   /**
    * Runs `fn` and records its result, such as a choice, a time or an ID. A replay returns the recorded result

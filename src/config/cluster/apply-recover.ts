@@ -6,6 +6,7 @@
  */
 
 import * as z from 'zod';
+import { forgetFormerVolumes } from '../copies/former-disks.ts';
 import { endDoubts, epochs_per_generation, recoverMirrors } from '../disks/apply-mirror.ts';
 import * as is from '../field-schemas.ts';
 import { cluster_key, meta_key } from '../keys.ts';
@@ -43,6 +44,8 @@ export const recover_commands = {
         draft.put('nodes', other.uuid, touched({ ...other, ...lost }, time));
       }
       recoverMirrors(draft, node, time);
+      // No host deletes what a job from before the recovery has left, so none would report these as gone.
+      forgetFormerVolumes(draft, () => true);
       // An instance's epoch is a counter that rises with each change of its owner node. The lost voters may
       // have assigned epochs that are not in this Raft log. Skip far ahead, so that no epoch is used twice.
       for (const instance of [...draft.values('instances')]) {

@@ -9,6 +9,8 @@
 
 import { because } from '../../errors/error-info.ts';
 import { unseenNodes } from '../cluster/apply-recover.ts';
+import { noteFormerDisks } from '../copies/former-disks.ts';
+import { checkDifference } from '../copies/secondary.ts';
 import { detachedTemplate, isShared } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { checkLevel } from '../levels.ts';
@@ -55,6 +57,10 @@ export function detachDisk(
   if (disk?.instance !== instance.uuid)
     refuse('invalid', `instance ${instance.name} has no disk ${uuid} to detach`);
   checkCopy(draft, instance, copy?.uuid);
+  if (copy !== undefined) {
+    checkDifference(draft, instance, 'drop');
+    noteFormerDisks(draft, instance, [disk], [copy.uuid], time);
+  }
   const detached = detachedFrom(instance, disk);
   const { mirror: _ends, ...kept } = { ...disk, name, mode, instance: '', iv_name: '', detached };
   // The copy is a file, so it leaves a pool of logical volumes.

@@ -5,6 +5,7 @@
  */
 
 import * as z from 'zod';
+import { checkSecondary } from '../copies/secondary.ts';
 import { usesDrbd } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { checkLevel } from '../levels.ts';
@@ -13,7 +14,7 @@ import type { DiskMirror } from '../model.ts';
 import { command } from '../store/declare-command.ts';
 import { touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
-import { keepSoundCopy } from './apply-mirror.ts';
+import { carryDifference } from './comparisons.ts';
 
 export const disk_commands = {
   /** Records a larger size for a disk of the instance `uuid`. Its replicas are grown afterwards. */
@@ -51,8 +52,9 @@ export const disk_commands = {
           'invalid',
           `${disk.iv_name} of ${name} cannot grow to ${size} MiB: expected more than its current ${disk.size} MiB, and at most ${limits.disk_mib} MiB`,
         );
-      keepSoundCopy(draft, instance);
+      checkSecondary(draft, instance, 'outdate');
       const mirror = disk.mirror && grown(disk.mirror, owner.node, disk.dev_type, command.zeroed === true);
+      if (mirror) carryDifference(draft, disk, mirror.since);
       draft.put(
         'disks',
         disk.uuid,

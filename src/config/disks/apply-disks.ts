@@ -4,6 +4,7 @@
  */
 
 import * as z from 'zod';
+import { checkSecondary } from '../copies/secondary.ts';
 import { hasDisks, isReplicated } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { checkNewDisks } from '../instances/apply-instance.ts';
@@ -17,7 +18,6 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { attachDisk, detachDisk } from './apply-detached.ts';
 import { releaseIfInSync } from './apply-kept.ts';
-import { keepSoundCopy } from './apply-mirror.ts';
 import * as schemas from './disk-schemas.ts';
 import { deleteDisk } from './generations.ts';
 
@@ -81,7 +81,7 @@ export const disks_commands = {
       const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !kept.includes(disk.uuid));
       // If the only good replicas are on the secondary node, a new disk would make them useless, because that
       // node would lack the new disk.
-      if (added.length > 0) keepSoundCopy(draft, instance);
+      if (added.length > 0) checkSecondary(draft, instance, 'outdate');
       checkNewDisks(draft, {
         instance: { ...instance, disks: added.map((disk) => disk.uuid) },
         disks: added,

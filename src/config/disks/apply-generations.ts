@@ -5,12 +5,12 @@
  */
 
 import * as z from 'zod';
+import { checkDifference, checkSecondary } from '../copies/secondary.ts';
 import * as is from '../field-schemas.ts';
 import type { Disk, DiskMirror, ReplicaFault } from '../model.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
-import { keepSoundCopy } from './apply-mirror.ts';
 import { replicaFault } from './disk-schemas.ts';
 import {
   faultOn,
@@ -117,7 +117,8 @@ export const generation_commands = {
       const { node } = instance.owner;
       const [problem] = outdatedReplicas(draft, instance, node);
       if (problem !== undefined) refuse('denied', problem);
-      keepSoundCopy(draft, instance);
+      checkSecondary(draft, instance, 'outdate');
+      checkDifference(draft, instance, 'resync');
       const { even: _differs, doubted: _disproven, ...known } = disk.mirror;
       const epoch = if_epoch + 1;
       const mirror: DiskMirror = { ...known, epoch, since: epoch, in_sync: [node] };

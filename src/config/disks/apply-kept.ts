@@ -5,6 +5,7 @@
  * it from `kept`.
  */
 
+import { disksOf } from '../copies/survivors.ts';
 import { usesDrbd } from '../disk-templates.ts';
 import { checkLevel, levelHas } from '../levels.ts';
 import { limits } from '../limits.ts';
@@ -12,6 +13,7 @@ import type { Disk, DiskMirror, Instance, KeptReplica, Node } from '../model.ts'
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
+import { protectsDifferences, recordedDifference } from './comparisons.ts';
 import { withReplicaOn } from './drbd.ts';
 import { choosableNodes, currentNodes, forgetGenerations } from './generations.ts';
 import { isKeptOn, isOutOfSyncOn, isReleasedOn } from './kept-replicas.ts';
@@ -46,9 +48,6 @@ export function formerReplicas(
   return { ...(stale.length > 0 && { stale }), ...(kept.length > 0 && { kept }) };
 }
 
-const disksOf = (draft: Draft, { disks }: Instance): readonly Disk[] =>
-  disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
-
 /**
  * Releases the kept replicas for deletion once every disk of the instance has two good replicas. All are
  * released together, because the instance could not be recovered from only some of its disks.
@@ -61,6 +60,7 @@ export function releaseIfInSync(draft: Draft, instance: Instance, time: number):
     )
   )
     return;
+  if (protectsDifferences(draft) && recordedDifference(draft, instance) !== null) return;
   for (const disk of disks) {
     const { kept, ...mirror } = disk.mirror!;
     if (kept !== undefined) draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
@@ -83,8 +83,13 @@ export function promoteKept(draft: Draft, instance: Instance, node: Node, time: 
   const has_none = !is_secondary && !is_chosen && !disks.some(({ mirror }) => isKeptOn(mirror, node.uuid));
   if (has_none || disks.some(({ mirror }) => isReleasedOn(mirror, node.uuid)))
     refuse('invalid', `node ${node.name} has no kept replica of instance ${instance.name}`);
+  continueOn(draft, instance, node, time);
+}
+
+/** Makes the replicas on `node` the only current ones, and keeps all others. */
+export function continueOn(draft: Draft, instance: Instance, node: Node, time: number): void {
   const nodes = [node.uuid];
-  for (const disk of disks) {
+  for (const disk of disksOf(draft, instance)) {
     const epoch = disk.mirror!.epoch + 1;
     const former = formerReplicas({ ...disk, mirror: disk.mirror! }, instance.name, nodes, 'all', time);
     const logical_id = usesDrbd(disk.dev_type) ? withReplicaOn(disk.logical_id, node.uuid) : disk.logical_id;

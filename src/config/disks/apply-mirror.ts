@@ -12,10 +12,10 @@
  */
 
 import * as z from 'zod';
-import { because } from '../../errors/error-info.ts';
+import { checkDifference, checkSecondary } from '../copies/secondary.ts';
 import { isReplicated, usesDrbd } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
-import { contestedCopy, openChoice, outdatedPrimary, soundNodeIn } from '../ha/good-replica.ts';
+import { contestedCopy, openChoice } from '../ha/good-replica.ts';
 import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance, Node } from '../model.ts';
@@ -24,10 +24,11 @@ import { type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
 import { formerReplicas, releaseIfInSync } from './apply-kept.ts';
+import { carryDifference } from './comparisons.ts';
 import { withReplicaOn } from './drbd.ts';
 import { faultOn, faultText, forgetGenerations, noteUnwritten } from './generations.ts';
 import { isKeptOn, isReusable } from './kept-replicas.ts';
-import { isSwitched, switchedText, switchedTo } from './switched.ts';
+import { isSwitched } from './switched.ts';
 
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
 
@@ -61,7 +62,7 @@ export const mirror_commands = {
     },
     apply(draft, command): void {
       const instance = inEpoch(draft, command.uuid, command.if_epoch);
-      keepSoundCopy(draft, instance);
+      checkSecondary(draft, instance, 'outdate');
       const { activated } = command;
       if (activated) checkLevel('syncing a stopped instance', draft.cluster().feature_level);
       for (const { uuid, if_epoch } of command.disks) {
@@ -122,7 +123,7 @@ export const mirror_commands = {
       const disk = diskOf(draft, instance, command.disk, command.if_disk_epoch);
       if (disk.mirror.nodes.length < 2)
         refuse('invalid', `${disk.iv_name} of ${instance.name} has no secondary replica`);
-      if (isSwitched(disk.mirror, instance.owner.node)) keepSoundCopy(draft, instance);
+      if (isSwitched(disk.mirror, instance.owner.node)) checkSecondary(draft, instance, 'outdate');
       const { even: _written_since, activated: _by_a_guest, ...known } = disk.mirror;
       const mirror = { ...known, in_sync: known.nodes };
       draft.put('disks', disk.uuid, touched({ ...disk, mirror }, command.time));
@@ -148,12 +149,12 @@ export const mirror_commands = {
     apply(draft, command): void {
       const instance = inEpoch(draft, command.uuid, command.if_epoch);
       if (command.keep) checkLevel('a kept replica', draft.cluster().feature_level);
-      const outdated = outdatedPrimary(draft, instance);
-      if (outdated !== null) refuse('denied', outdated, because('replica-outdated'));
       // After a recovery, an administrator may have to choose between a failed primary replica and a possibly
       // outdated secondary. Replacing the secondary is one of the two choices, so it is allowed then.
       // Automatic repair never makes that choice.
-      if (openChoice(draft, instance) === null) keepSoundCopy(draft, instance);
+      checkSecondary(draft, instance, 'discard');
+      const is_chosen = command.node === null || !command.keep || openChoice(draft, instance) !== null;
+      if (!is_chosen) checkDifference(draft, instance, 'drop');
       const { owner } = instance;
       const node = command.node === null ? null : draft.node(command.node);
       if (node !== null) checkHolder(node);
@@ -207,26 +208,6 @@ export const mirror_commands = {
 };
 
 /**
- * Protects the only good replicas of an instance. Call this before making the owner's replicas the only ones
- * in sync, because the secondary replicas are then overwritten or removed.
- * @throws a refusal if one of the owner's replicas has failed, and the secondary has all writes, or had them
- * until the cluster was recovered
- */
-export function keepSoundCopy(draft: Draft, instance: Instance): void {
-  const choice = openChoice(draft, instance);
-  if (choice !== null) refuse('denied', choice);
-  const sound = soundNodeIn(draft, instance);
-  if (sound === null) return;
-  if (switchedTo(draft, instance) !== null) refuse('denied', switchedText(draft, instance, sound));
-  const outdated = outdatedPrimary(draft, instance);
-  if (outdated !== null) refuse('denied', outdated, because('replica-outdated'));
-  refuse(
-    'denied',
-    `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; fail the instance over first, or mark ${sound.name} offline`,
-  );
-}
-
-/**
  * Updates the mirrored disks when `node` becomes the instance's owner. Normally only that node's replicas
  * stay in sync. After a migration (`together`), both stay in sync, because the guest is paused and its writes
  * are on both nodes. If the new owner later has to continue without the secondary, it first marks that
@@ -242,7 +223,7 @@ export function promoteMirrors(
 ): void {
   checkCopies(draft, instance, node);
   const stays = node.uuid === instance.owner.node;
-  if (stays) keepSoundCopy(draft, instance);
+  if (stays) checkSecondary(draft, instance, 'outdate');
   for (const disk of mirroredDisks(draft, instance)) {
     const { own_failed, ...sound } = disk.mirror;
     // With DRBD, the owner itself reports when it continues without the secondary. Until then, the secondary
@@ -334,6 +315,7 @@ export function recoverMirrors(draft: Draft, survivor: string, time: number): vo
       since: epoch,
       in_sync: isSwitched(mirror, owner.node) ? mirror.in_sync : [owner.node],
     };
+    carryDifference(draft, disk, epoch);
     draft.put('disks', disk.uuid, touched({ ...disk, mirror: { ...known, ...changes } }, time));
   }
   endDoubts(draft, survivor, time);

@@ -5,6 +5,9 @@
 
 import * as z from 'zod';
 import { because } from '../../errors/error-info.ts';
+import { noteFormerDisks } from '../copies/former-disks.ts';
+import { checkDifference } from '../copies/secondary.ts';
+import { disksOf } from '../copies/survivors.ts';
 import { usesDiskGate } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { checkEpoch } from '../instances/epoch.ts';
@@ -17,6 +20,7 @@ import { refuse } from '../store/refused.ts';
 import type { Infer } from '../table-schema.ts';
 import { unusedDisk } from './apply-detached.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
+import { recordedDifference } from './comparisons.ts';
 import { newDisk } from './disk-schemas.ts';
 import { deleteDisk } from './generations.ts';
 
@@ -52,6 +56,9 @@ export const move_commands = {
         );
       const former = moves.map(({ from }) => from);
       refuseWithSnapshots(draft, instance, 'move these disks', former);
+      if (recordedDifference(draft, instance)) checkDifference(draft, instance, 'drop');
+      const copies = moves.map(({ to }) => to.uuid);
+      noteFormerDisks(draft, instance, disksOf(draft, { disks: former }), copies, time);
       for (const one of moves) {
         const disk = draft.get('disks', one.from);
         if (disk === undefined || !instance.disks.includes(one.from))
@@ -68,7 +75,9 @@ export const move_commands = {
     level: 6,
     fields: { uuid: is.id, if_serial: is.count, to: diskCopy },
     apply(draft, command): void {
-      replaceDisk(draft, unusedDisk(draft, command), command.to, command.time);
+      const disk = unusedDisk(draft, command);
+      noteFormerDisks(draft, null, [disk], [command.to.uuid], command.time);
+      replaceDisk(draft, disk, command.to, command.time);
     },
   }),
 };

@@ -7,6 +7,9 @@
 import * as z from 'zod';
 import { because } from '../../errors/error-info.ts';
 import { refuseUnseen } from '../cluster/apply-recover.ts';
+import { formerDisksOf, noteFormerDisks } from '../copies/former-disks.ts';
+import { checkDifference } from '../copies/secondary.ts';
+import { disksOf } from '../copies/survivors.ts';
 import * as is from '../field-schemas.ts';
 import { isDataLost } from '../ha/protected.ts';
 import { checkNewDisks, giveTo, ownerNode } from '../instances/apply-instance.ts';
@@ -64,8 +67,11 @@ export const new_disks_commands = {
         refuseUnseen(draft, before.owner.node, owner.evidence);
         checkLost(draft, before, owner.evidence);
       }
-      if (owner === undefined) refuseWithSnapshots(draft, before, 'be converted');
-      else followNewDisks(draft, before, disks);
+      if (owner === undefined) {
+        refuseWithSnapshots(draft, before, 'be converted');
+        checkDifference(draft, before, 'drop');
+        noteFormerDisks(draft, before, disksOf(draft, before), after.disks, time);
+      } else followNewDisks(draft, before, disks);
       for (const uuid of before.disks) deleteDisk(draft, uuid);
       for (const disk of disks)
         draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
@@ -92,6 +98,14 @@ function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {
   // rewritten from the backups that this site has received.
   if (replica?.role === 'standby' && replica.seed === undefined && replica.points.length > 0) return;
   const disks = instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
+  const [former] = formerDisksOf(draft.values('former_disks'), instance.uuid).flatMap(({ volumes }) =>
+    volumes.flatMap(({ node }) => draft.get('nodes', node ?? '') ?? []).filter(({ offline }) => !offline),
+  );
+  if (former !== undefined)
+    refuse(
+      'invalid',
+      `node ${former.name} still has former disks of instance ${instance.name}; to use them: skein instance failover --from-kept-replica -n ${former.name} ${instance.name}`,
+    );
   // `kind` says how the old guest is known to have stopped. `boot` means that its host has restarted. The
   // host and its data are therefore back, even though that is not recorded yet.
   if (kind !== 'boot' && isDataLost(instance, disks, (uuid) => draft.get('nodes', uuid))) return;

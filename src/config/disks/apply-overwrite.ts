@@ -5,14 +5,15 @@
 
 import * as z from 'zod';
 import { because } from '../../errors/error-info.ts';
+import { checkSecondary } from '../copies/secondary.ts';
 import * as is from '../field-schemas.ts';
-import { outdatedPrimary } from '../ha/good-replica.ts';
 import { checkEpoch } from '../instances/epoch.ts';
 import { renewGenerationId } from '../instances/generation-id.ts';
 import { command } from '../store/declare-command.ts';
 import { touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
-import { keepSoundCopy, leaveOwnerAlone } from './apply-mirror.ts';
+import { leaveOwnerAlone } from './apply-mirror.ts';
+import { forgetComparisons } from './comparisons.ts';
 
 export const overwrite_commands = {
   /**
@@ -27,6 +28,7 @@ export const overwrite_commands = {
       checkEpoch(instance, if_epoch);
       const { overwritten_by: _earlier, ...rest } = instance;
       if (by === null) {
+        if (instance.overwritten_by !== undefined) forgetComparisons(draft, instance);
         draft.put('instances', uuid, touched(rest, time));
         return;
       }
@@ -36,9 +38,7 @@ export const overwrite_commands = {
           `instance ${instance.name} must be stopped before its disks are overwritten`,
           because('instance-running', { instance: instance.name }),
         );
-      const outdated = outdatedPrimary(draft, instance);
-      if (outdated !== null) refuse('denied', outdated, because('replica-outdated'));
-      keepSoundCopy(draft, instance);
+      checkSecondary(draft, instance, 'restore');
       leaveOwnerAlone(draft, instance, time);
       draft.put('instances', uuid, touched({ ...rest, overwritten_by: by }, time));
       renewGenerationId(draft, uuid, time);

@@ -3,6 +3,7 @@
  * is dropped when the level is lowered.
  */
 
+import { former_disk_commands } from '../copies/former-disks.ts';
 import { setsFastPath } from '../disk-templates.ts';
 import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';
@@ -27,6 +28,7 @@ export const commands = mergeUnique([
   detached_commands,
   disk_commands,
   disks_commands,
+  former_disk_commands,
   generation_commands,
   mirror_commands,
   move_commands,

@@ -1,9 +1,14 @@
 /**
- * The results of comparing the two replicas of a disk. A difference prevents a migration, but no failover.
+ * The results of comparing the two replicas of a disk. A difference prevents a migration and a resync, but
+ * no failover.
  */
+
+import { usesDiskGate } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
+import { levelHas } from '../levels.ts';
 import type { Disk, Instance } from '../model.ts';
 import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { comparisonOutcome } from './disk-schemas.ts';
@@ -60,8 +65,19 @@ export interface ComparisonProblem {
   readonly remedy: string;
 }
 
+/** Says how to continue from the secondary replicas instead. */
+function otherChoice(state: Reader, { name, disks, owner }: Instance): string {
+  const mirrors = disks.flatMap((uuid) => state.get('disks', uuid)?.mirror ?? []);
+  const node = state.get('nodes', mirrors[0]?.nodes.find((each) => each !== owner.node) ?? '');
+  if (node === undefined) return '';
+  if (mirrors.every(({ in_sync }) => in_sync.includes(node.uuid)))
+    return ` Otherwise try the other replica with "skein instance failover ${name}".`;
+  return ` Otherwise use the other replica, which lacks the latest writes: "skein instance failover --from-kept-replica -n ${node.name} ${name}".`;
+}
+
 /** The worst problem among the instance's disks. */
-export function comparisonProblem(state: Reader, { name, disks }: Instance): ComparisonProblem | null {
+export function comparisonProblem(state: Reader, instance: Instance): ComparisonProblem | null {
+  const { name, disks } = instance;
   let failure: ComparisonProblem | null = null;
   for (const [index, uuid] of disks.entries()) {
     const { differs_at = null, error = null } = comparisonOf(state, state.get('disks', uuid)) ?? {};
@@ -69,7 +85,7 @@ export function comparisonProblem(state: Reader, { name, disks }: Instance): Com
       return {
         differs: true,
         text: `the replicas of disk/${index} differ, first at byte ${differs_at}`,
-        remedy: `Check the data in the guest. If it is good, run "skein instance replace-disks --on-secondary ${name}".`,
+        remedy: `Check the data in the guest. If it is good, run "skein instance replace-disks --on-secondary ${name}".${otherChoice(state, instance)}`,
       };
     if (error !== null)
       failure ??= {
@@ -79,4 +95,31 @@ export function comparisonProblem(state: Reader, { name, disks }: Instance): Com
       };
   }
   return failure;
+}
+
+/**
+ * Returns the difference that makes either replica possibly the only good one, or null. The replicas of DRBD
+ * can differ harmlessly, in pages that the guest changed while they were written.
+ */
+export function recordedDifference(state: Reader, instance: Instance): ComparisonProblem | null {
+  const problem = usesDiskGate(instance.disk_template) ? comparisonProblem(state, instance) : null;
+  return problem?.differs ? problem : null;
+}
+
+/** Whether the commands of the Raft log protect replicas that differ. Below that level, only hosts and jobs do. */
+export const protectsDifferences = (draft: Draft): boolean =>
+  levelHas(draft.cluster().feature_level, 'the protection of replicas that differ');
+
+/** Keeps a difference when the same two replicas get a new `since`, which would otherwise void it. */
+export function carryDifference(draft: Draft, disk: Disk, since: number): void {
+  const found = comparisonOf(draft, disk);
+  if (protectsDifferences(draft) && found?.differs_at != null)
+    draft.put('replica_comparisons', disk.uuid, { ...found, since });
+}
+
+/** Forgets what was found in data that has been overwritten completely. */
+export function forgetComparisons(draft: Draft, { disks }: Instance): void {
+  if (!protectsDifferences(draft)) return;
+  for (const uuid of disks)
+    if (draft.get('replica_comparisons', uuid)) draft.delete('replica_comparisons', uuid);
 }

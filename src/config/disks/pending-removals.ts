@@ -2,6 +2,7 @@
  * A node that is down cannot be told that a job is about to remove disks. These commands keep that notice for
  * it, so that it deletes the volumes when it is back (docs/internals/deletion.md).
  */
+import { forgetFormerVolumes } from '../copies/former-disks.ts';
 import * as is from '../field-schemas.ts';
 import { command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
@@ -32,6 +33,7 @@ export const removal_commands = {
 };
 
 export function forgetRemovals(draft: Draft, node_uuid: string): void {
+  forgetFormerVolumes(draft, ({ node }) => node === node_uuid);
   for (const { id, node } of [...draft.values('pending_removals')])
     if (node === node_uuid) draft.delete('pending_removals', id);
 }

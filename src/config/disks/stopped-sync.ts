@@ -3,6 +3,7 @@
  * "Stopped instances"). The function has no side effects.
  */
 
+import { secondaryRefusal } from '../copies/secondary.ts';
 import { cluster_key } from '../keys.ts';
 import { levelHas } from '../levels.ts';
 import type { Instance } from '../model.ts';
@@ -14,6 +15,13 @@ import { outdatedReplicas } from './generations.ts';
  * prevents it.
  */
 export function stoppedSyncObstacle(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
+  const obstacle = stoppedRecordObstacle(state, instance);
+  if (obstacle !== null || secondaryRefusal(state, instance, 'resync') === null) return obstacle;
+  return `its secondary replica may be the only good one (skein instance why ${instance.name})`;
+}
+
+/** Like {@link stoppedSyncObstacle}, for recording replicas as in sync when nothing has to be copied. */
+export function stoppedRecordObstacle(state: Pick<TableReader, 'get'>, instance: Instance): string | null {
   if (!levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'syncing a stopped instance'))
     return 'the cluster has not been upgraded (skein cluster upgrade)';
   if (instance.forthcoming) return 'it has no disks yet';

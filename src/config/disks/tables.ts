@@ -14,7 +14,24 @@ export const disk_tables = {
   replica_comparisons: table<ReplicaComparison>({ level: 5, disposable: true }),
   replica_generations: table<ReplicaGenerations>({ level: 6, disposable: true }),
   pending_removals: table<PendingRemoval>({ level: 6, disposable: true }),
+  former_disks: table<FormerDisks>({ level: 7, disposable: true }),
 };
+
+/** The disks that one move or conversion has replaced, as long as a host has one of their volumes. */
+export interface FormerDisks {
+  readonly id: string;
+  /** The UUID of the instance, or '' for a detached disk. */
+  readonly instance: string;
+  readonly log_index: number;
+  readonly time: number;
+  /** The UUIDs of all disks that the instance had. */
+  readonly order: readonly string[];
+  readonly disks: readonly Disk[];
+  /** The volumes that had every write, and are not deleted yet. `node` is null on shared storage. */
+  readonly volumes: readonly { readonly disk: string; readonly node: string | null }[];
+  /** The UUIDs of the disks that got the data. After a move between nodes, they are those of `disks`. */
+  readonly successors: readonly string[];
+}
 
 export interface PendingRemoval extends Infer<typeof schemas.pendingRemoval> {
   /** The cluster's generation at the time of the notice. */

@@ -8,6 +8,9 @@ import * as z from 'zod';
 import { because, invalidParameter } from '../../errors/error-info.ts';
 import { forgetBackupStatus } from '../backups/apply-backup.ts';
 import { refuseUnseen } from '../cluster/apply-recover.ts';
+import { forgetFormerVolumes, noteFormerDisks } from '../copies/former-disks.ts';
+import { returnToFormer } from '../copies/return-to-former.ts';
+import { disksOf } from '../copies/survivors.ts';
 import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
 import { checkDrbdDisks } from '../disks/apply-drbd.ts';
 import { promoteKept } from '../disks/apply-kept.ts';
@@ -221,6 +224,8 @@ export const instance_commands = {
        * An operator has decided to continue from the older disk replicas that `node` has kept as a fallback.
        */
       from_kept: z.exactOptional(z.literal(true)),
+      /** An operator has decided to return to these former disks, which are on `node` (feature level 7). */
+      former: z.exactOptional(is.name),
       /**
        * After a migration: not all memory has arrived, so the source process must stay until `migration-end`.
        */
@@ -234,6 +239,12 @@ export const instance_commands = {
       const { kind } = command.evidence;
       // After the source of a post-copy migration has paused, the guest can continue only on the target.
       if (command.postcopy !== true) refuseIfShuttingDown(draft, before, node);
+      if (command.former !== undefined) {
+        const restored = returnToFormer(draft, before, command.former, node, command.time);
+        const owner = giveTo(draft, restored, node, command, null);
+        renewGenerationId(draft, before.uuid, command.time);
+        return owner;
+      }
       if (node.uuid !== before.owner.node && kind !== 'migrated' && isLocal(before.disk_template)) {
         refuse(
           'invalid',
@@ -244,6 +255,8 @@ export const instance_commands = {
       else if (command.doubted === true) promoteDoubted(draft, before, node, command.time);
       else promoteMirrors(draft, before, node, kind === 'migrated' && command.alone !== true, command.time);
       const switched = kind === 'migrated' ? migrationTo(before, node) : null;
+      if (switched !== null && isLocal(before.disk_template))
+        noteFormerDisks(draft, before, disksOf(draft, before), before.disks, command.time);
       const owner = giveTo(draft, before, node, command, switched);
       if (command.from_kept || command.doubted) renewGenerationId(draft, before.uuid, command.time);
       if (switched !== null && command.postcopy === true) {
@@ -278,6 +291,8 @@ export const instance_commands = {
       if (isLocal(before.disk_template)) needSnapshotsOn(draft, before, node);
       refuseIfShuttingDown(draft, before, node);
       checkCopies(draft, before, node);
+      // The move overwrites what an earlier one has left there.
+      forgetFormerVolumes(draft, (volume) => volume.node === node.uuid && before.disks.includes(volume.disk));
       const begun: Migration = {
         job: command.job,
         node: node.uuid,

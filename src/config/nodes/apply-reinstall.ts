@@ -6,7 +6,9 @@
  */
 
 import { because } from '../../errors/error-info.ts';
+import { secondaryRefusal } from '../copies/secondary.ts';
 import { endDoubts, promoteMirrors } from '../disks/apply-mirror.ts';
+import { carryDifference, protectsDifferences } from '../disks/comparisons.ts';
 import { nodesInSync } from '../ha/protected.ts';
 import { giveTo } from '../instances/apply-instance.ts';
 import type { Disk, DiskMirror, Instance, Node, TableName } from '../model.ts';
@@ -85,8 +87,10 @@ function distrustReplica(draft: Draft, disk: Disk, former: Node, time: number): 
   const instance = draft.instance(disk.instance);
   const owner = draft.node(instance.owner.node);
   const has_failed = instance.disks.some((uuid) => draft.get('disks', uuid)?.mirror?.own_failed);
-  const is_dispensable = owner.uuid !== former.uuid && isUsable(owner) && !has_failed;
+  const is_needed = protectsDifferences(draft) && secondaryRefusal(draft, instance, 'drop') !== null;
+  const is_dispensable = owner.uuid !== former.uuid && isUsable(owner) && !has_failed && !is_needed;
   const epoch = known.epoch + 1;
+  carryDifference(draft, disk, epoch);
   const mirror: DiskMirror = {
     ...known,
     epoch,
@@ -108,6 +112,7 @@ const referring_tables = [
   'backup_targets',
   'replica_generations',
   'pending_removals',
+  'former_disks',
 ] as const satisfies readonly TableName[];
 
 function renameReferences(draft: Draft, from: string, to: string): void {

@@ -8,6 +8,8 @@
  */
 
 import type { Command } from '../../config/commands.ts';
+import type { CopyQuestion } from '../../config/copies/questions.ts';
+import type { Answer } from '../../config/copies/rule.ts';
 import type { Job } from '../../config/model.ts';
 import type { RemoteDirectory } from '../../drivers/backup-store/types.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
@@ -143,6 +145,8 @@ export interface PeerMethods {
    * details as the job step `node.verify`.
    */
   'node.verify': { params: { index?: number }; result: NodeVerifyReport };
+  /** Looks at copies of a guest's data, before another one is given up. Releases up to 0.3.0 lack this method. */
+  'copies.observe': { params: CopyQuestion; result: readonly Answer[] };
   'storage.providers': { params: None; result: readonly ProviderReport[] };
   /** `pool` is a named pool. Without it, the cluster's shared directory is meant. */
   'storage.has-marker': { params: { name: string; pool?: string }; result: boolean };

@@ -185,7 +185,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
   const markPools = createDefaultMarking({ ...node, measures: host.measures, isCurrent, propose });
   const remains = createRemainsLoop({ ...node, isCurrent });
-  const stale_snapshots = createStaleCopyRemover({ ...node, isCurrent, propose });
+  const stale_snapshots = createStaleCopyRemover({ ...node, ask, isCurrent, propose });
   if (drivers.guest_networks) recordNetworkEvents({ ...deps, node_uuid }, drivers.guest_networks.problems);
   const networks =
     drivers.guest_networks && startNetworkLoop({ ...deps, node_uuid, isCurrent }, drivers.guest_networks);

@@ -5,6 +5,7 @@
 
 import type { State } from '../../config/api.ts';
 import type { ApplyResult, Command } from '../../config/commands.ts';
+import { answersOfOldHost } from '../../config/copies/questions.ts';
 import type { Evidence } from '../../config/model.ts';
 import { encodeCommand } from '../../config/store/codec.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
@@ -149,6 +150,14 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     verifyNode: (node_uuid, signal) =>
       untilAnswered(node_uuid, 'node.verify', signal, (member, options) =>
         mesh.call(member, 'node.verify', { index: state.index }, options),
+      ),
+    observe: (node_uuid, question, signal) =>
+      untilAnswered(node_uuid, 'ping', signal, (member, options) =>
+        mesh
+          .call(member, 'copies.observe', question, options)
+          .catch(
+            (error: unknown) => answersOfOldHost(state, node_uuid, question, error) ?? Promise.reject(error),
+          ),
       ),
     async ping(node_uuid, signal) {
       // `member.peers` serves as the ping, because older releases have it too and it answers from memory.

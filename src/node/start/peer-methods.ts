@@ -10,6 +10,7 @@ import { serveBackupDirectories } from '../local/backups/stores.ts';
 import { serveDiskReads } from '../local/disks/disk-copy.ts';
 import { serveMovingReplicas } from '../local/disks/moving-replicas.ts';
 import { hasMarker, marker_method } from '../local/disks/node-storage.ts';
+import { observeCopies } from '../local/disks/observe-copies.ts';
 import { serveBackupReads } from '../local/exports/backup-read.ts';
 import { serveExports } from '../local/exports/export-server.ts';
 import { serveConsoles } from '../local/guests/console-server.ts';
@@ -62,6 +63,7 @@ export function serveNodeMethods({
   });
   mesh.handle('bmc.check', (_from, { node }) => catchUp().then(() => bmcProblem(world, node)));
   mesh.handle(marker_method, async (_from, { name, pool }) => hasMarker(world, String(name), pool));
+  mesh.handle('copies.observe', (_from, question) => observeCopies(world, question));
   mesh.handle('os.list', () => drivers.os.list());
   mesh.handle('storage.providers', async () =>
     (await Promise.all([...drivers.storage.values()].map((driver) => driver.providers?.() ?? []))).flat(),

@@ -17,6 +17,9 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from '../../config/commands.ts';
+import type { JobCommand } from '../../config/copies/permitted.ts';
+import { askAndJudge } from '../../config/copies/questions.ts';
+import { type Loss, type Permit, permitWithoutProof } from '../../config/copies/rule.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Step } from '../../config/model.ts';
 import type { ErrorInfo } from '../../errors/error-info.ts';
@@ -39,7 +42,7 @@ export interface RunContext extends OpContext {
    * evidence. If `make` returns null, nothing is recorded and the result is null. A replay returns the
    * recorded result and does not call `make`.
    */
-  commitNow(name: string, make: () => readonly Command[] | null): Promise<readonly unknown[] | null>;
+  commitNow(name: string, make: () => readonly JobCommand[] | null): Promise<readonly unknown[] | null>;
   /** The name of the recorded step that a replay asks for next; null if nothing is recorded from here on. */
   upcoming(): string | null;
   /**
@@ -77,6 +80,13 @@ export interface RunContext extends OpContext {
    * true. Throws if cancellation was requested.
    */
   probe(node_uuid: string): Promise<boolean>;
+  /**
+   * Returns the permit for the next step to give up a copy, after it has asked the hosts of the surviving
+   * copies. Like {@link probe}, it is not recorded, and is repeated until the next step is.
+   * @param describe Must read the current state.
+   * @throws OpError with the refusal.
+   */
+  permit(describe: () => Loss): Promise<Permit>;
   /**
    * Waits a few seconds for a node to apply the current packet filters of its guests' NICs. Returns messages
    * that say why it has not applied them. No step is recorded.
@@ -262,29 +272,38 @@ function cancelableWaits(
   journal: StepJournal,
   job: number,
   op: number,
-): Pick<RunContext, 'pause' | 'until' | 'probe'> {
+): Pick<RunContext, 'pause' | 'until' | 'probe' | 'permit'> {
   const { ports } = session;
   const { checkCanceled } = journal;
   const notify = (progress: Progress) => session.progress({ job, op, step: 'wait', progress });
+  /** Resolves to null if the node is lost. */
+  async function answerOf<T>(node: string, ask: (signal: AbortSignal) => Promise<T>): Promise<T | null> {
+    const what = `${nodeName(ports.state, node)} to answer`;
+    const stopNotice = tellWait(ports, { what, timeout_ms: Number.POSITIVE_INFINITY }, notify);
+    const signal = journal.past_no_return
+      ? session.signal
+      : AbortSignal.any([session.signal, journal.canceled]);
+    try {
+      return await session.wait(ask(signal));
+    } catch (error) {
+      checkCanceled();
+      if (!(error instanceof NodeCallError)) throw error;
+      if (error.code === 'node-lost') return null;
+      throw new OpError('OpExecError', `waiting for ${what} failed: ${error.message}`, 'environment_error');
+    } finally {
+      stopNotice();
+    }
+  }
   return {
-    probe: async (node) => {
-      if (journal.upcoming()) return true;
-      const what = `${nodeName(ports.state, node)} to answer`;
-      const stopNotice = tellWait(ports, { what, timeout_ms: Number.POSITIVE_INFINITY }, notify);
-      const signal = journal.past_no_return
-        ? session.signal
-        : AbortSignal.any([session.signal, journal.canceled]);
-      try {
-        await session.wait(ports.ping(node, signal));
-        return true;
-      } catch (error) {
-        checkCanceled();
-        if (!(error instanceof NodeCallError)) throw error;
-        if (error.code === 'node-lost') return false;
-        throw new OpError('OpExecError', `waiting for ${what} failed: ${error.message}`, 'environment_error');
-      } finally {
-        stopNotice();
-      }
+    probe: async (node) =>
+      Boolean(journal.upcoming()) || (await answerOf(node, (signal) => ports.ping(node, signal))) !== null,
+    permit: async (describe) => {
+      if (journal.upcoming()) return permitWithoutProof('asked', 'what an earlier leader has given up');
+      const verdict = await askAndJudge(describe(), (node, question) =>
+        answerOf(node, (signal) => ports.observe(node, question, signal)),
+      );
+      if (verdict.kind === 'permit') return verdict;
+      throw new OpError('OpPrereqError', verdict.message, 'wrong_state', verdict.info);
     },
     pause: async (delay_ms) => {
       checkCanceled();

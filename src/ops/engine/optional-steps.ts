@@ -4,7 +4,7 @@
  * release, which lacks the step, can then still resume the job.
  */
 
-import type { Command } from '../../config/commands.ts';
+import type { JobCommand } from '../../config/copies/permitted.ts';
 import type { RunContext } from './op-context.ts';
 
 /**
@@ -17,7 +17,7 @@ export const mayTakeStep = (ctx: RunContext, name: string): boolean => (ctx.upco
 export async function commitIfAny(
   ctx: RunContext,
   name: string,
-  make: () => readonly Command[],
+  make: () => readonly JobCommand[],
 ): Promise<void> {
   if (!mayTakeStep(ctx, name)) return;
   await ctx.commitNow(name, () => {

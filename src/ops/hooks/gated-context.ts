@@ -64,6 +64,7 @@ export function gatedContext(inner: RunContext, before: () => Promise<void> | nu
     // A probe checks that a node answers right before the next step is sent to it, so the hooks must run
     // before the probe and not in between.
     probe: first(inner.probe),
+    permit: first(inner.permit),
     sleep: first(inner.sleep),
     learn: behind(inner.learn) as OpContext['learn'],
     time: behind(inner.time),

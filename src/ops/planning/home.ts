@@ -3,7 +3,7 @@
  * job that drains or undrains a node. All operations that empty a node and refill it use these functions.
  */
 import type { StateView } from '../../config/api.ts';
-import type { Command } from '../../config/commands.ts';
+import type { JobCommand } from '../../config/copies/permitted.ts';
 import type { Named } from '../../placement/maintenance/maintenance-plan.ts';
 import { runChild } from '../engine/child-jobs.ts';
 import type { RunContext } from '../engine/op-context.ts';
@@ -13,7 +13,12 @@ import { OpError } from '../types.ts';
  * Returns the commands that record an instance's home node. Returns none if the instance no longer exists, or
  * if its home is another drained node, to which it should still return.
  */
-export function rememberHome(state: StateView, uuid: string, home: string, time: number): readonly Command[] {
+export function rememberHome(
+  state: StateView,
+  uuid: string,
+  home: string,
+  time: number,
+): readonly JobCommand[] {
   const instance = state.get('instances', uuid);
   if (instance === undefined || instance.home === home) return [];
   const other = instance.home === undefined ? undefined : state.get('nodes', instance.home);
@@ -24,7 +29,7 @@ export function rememberHome(state: StateView, uuid: string, home: string, time:
  * Returns the commands that clear the home node of these instances, so that they stay where they are.
  * Instances that no longer exist are skipped.
  */
-export function forgetHome(state: StateView, uuids: readonly string[], time: number): readonly Command[] {
+export function forgetHome(state: StateView, uuids: readonly string[], time: number): readonly JobCommand[] {
   return uuids
     .filter((uuid) => state.get('instances', uuid)?.home !== undefined)
     .map((uuid) => ({ type: 'instance-set', time, uuid, if_epoch: null, changes: { home: null } }));

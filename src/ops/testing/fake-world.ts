@@ -188,6 +188,16 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
         needAlive(uuid);
       },
+      async observe(uuid, { copies }, signal) {
+        await this.ping(uuid, signal);
+        return copies.map(({ id, generation }) => ({
+          id,
+          node: uuid,
+          generation,
+          owner_epoch: 0,
+          problem: null,
+        }));
+      },
       filterProblems: async (uuid) => hooks.filterProblems?.(uuid) ?? [],
       async verifyNode(uuid) {
         needAlive(uuid);

@@ -13,9 +13,14 @@ export interface PlacedDisk {
   readonly spec: DiskSpec;
 }
 
+/** Says why a node has not deleted a volume. It does so by itself once another copy is proven to be current. */
+export interface Kept {
+  readonly kept: string;
+}
+
 export const disk_verbs = {
   'disk.create': verb<{ disk: string }>({ lease: true, attempt_minutes: 10 }),
-  'disk.remove': verb<{ template: string; disk: DiskSpec }>({ lease: false, deletes: true }),
+  'disk.remove': verb<{ template: string; disk: DiskSpec }, Kept | null>({ lease: false, deletes: true }),
   /**
    * Creates a disk that belongs to no instance yet. It is empty, or a copy of the disk `from`. That disk must
    * be on this node, and its guest must not be running. `instance` is '' if `from` is detached.
@@ -28,7 +33,7 @@ export const disk_verbs = {
    * Removes these disks from this node, except for those that belong to an instance. It returns true, because
    * a result of null means that the node was lost.
    */
-  'disk.discard': verb<{ disks: readonly PlacedDisk[] }, true>({ lease: false }),
+  'disk.discard': verb<{ disks: readonly PlacedDisk[] }, Kept | true>({ lease: false }),
   /** Why the instance's disks, or only `disks`, cannot be replaced while its guest runs; null if they can. */
   'disk.may-mirror': verb<{ instance: string; disks?: readonly string[] }, { problem: string | null }>({
     lease: false,

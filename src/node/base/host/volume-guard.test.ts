@@ -29,7 +29,7 @@ function rig(): { guard: VolumeGuard; storage: StorageDriver; calls: string[]; f
 
 test('a volume is created only after its deletion has ended, and other volumes do not wait', async () => {
   const { guard, storage, calls, finish } = rig();
-  const deleted = guard.delete(disk, () => true);
+  const deleted = guard.delete(disk, { holds: () => true });
   await finish();
   void storage.create(spec);
   void storage.copy({ ...spec, uuid: 'disk-2' }, { kind: 'file', path: '/' }, undefined as never);
@@ -43,7 +43,7 @@ test('a deletion that has waited for a creation decides again', async () => {
   const { guard, storage, calls, finish } = rig();
   let is_unwanted = true;
   void storage.create(spec);
-  const deleted = guard.delete(disk, () => is_unwanted);
+  const deleted = guard.delete(disk, { holds: () => is_unwanted });
   is_unwanted = false;
   await finish();
   assert.deepEqual(calls, ['create']);

@@ -11,18 +11,17 @@ import type { StorageDriver } from '../../../drivers/storage/types.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
 import { createTurns } from '../../../runtime/turns.ts';
 import { type Drivers, storageOf } from './drivers.ts';
+import type { HeldPermit } from './permits.ts';
 
 export interface VolumeGuard {
   /** The storage drivers that all other code uses. Their `remove` method always rejects. */
   readonly storage: Drivers['storage'];
   /**
-   * Deletes the volume of a disk or a snapshot. Resolves to false, without deleting it, if `isUnwanted`
-   * returns false.
-   * @param isUnwanted Must read the current state. It is called last, with no await between it and the
-   * driver's call.
+   * Deletes the volume of a disk or a snapshot. Resolves to false, without deleting it, if the permit no longer
+   * holds. That is checked last, with no await between it and the driver's call.
    * @param remove Replaces the driver's `remove`, for a snapshot that is part of its disk's volume.
    */
-  delete(volume: PlacedDisk, isUnwanted: () => boolean, remove?: () => Promise<void>): Promise<boolean>;
+  delete(volume: PlacedDisk, permit: HeldPermit, remove?: () => Promise<void>): Promise<boolean>;
   /**
    * Runs `use` while the volume cannot be created, deleted or, if it is mirrored, activated. `use` must not
    * start these operations itself.
@@ -59,10 +58,10 @@ export function guardVolumes(drivers: Pick<Drivers, 'storage' | 'mirror'>, epoch
 
   return {
     storage: new Map([...drivers.storage].map(([template, driver]) => [template, guarded(template, driver)])),
-    delete: ({ template, spec }, isUnwanted, remove = () => storageOf(drivers, template).remove(spec)) =>
+    delete: ({ template, spec }, permit, remove = () => storageOf(drivers, template).remove(spec)) =>
       turns.take(spec.uuid, async () => {
-        if (usesDiskGate(template) && isUnwanted()) await drivers.mirror.forget(spec.uuid, epochOf);
-        if (!isUnwanted()) return false;
+        if (usesDiskGate(template) && permit.holds()) await drivers.mirror.forget(spec.uuid, epochOf);
+        if (!permit.holds()) return false;
         await remove();
         return true;
       }),

@@ -101,6 +101,7 @@ export function createLeaderView(deps: LeaderViewDeps): LeaderView {
       wall_s: env.wall_s(),
       cluster,
       groups: state.list('groups'),
+      records: state,
       ...candidates(seen, [...jobs.now().occupied, ...deps.underRepair()]),
       clocks_off: deps.clocksOff(),
       job_ended_at_ms: jobs.look(seen.now_ms, seen.heard),

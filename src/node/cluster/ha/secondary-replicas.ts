@@ -7,13 +7,15 @@
  * long time. Nothing is replaced during a mass failure. The primary node is the source of the data, so it
  * must be healthy and below its limit of concurrent resyncs.
  */
+
 import { byUuid } from '../../../config/by-uuid.ts';
+import { secondaryRefusal } from '../../../config/copies/secondary.ts';
+import type { Reader } from '../../../config/copies/survivors.ts';
 import { isReusable } from '../../../config/disks/kept-replicas.ts';
-import { contestedCopy, soundNode } from '../../../config/ha/good-replica.ts';
 import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { autorepairPolicy, permitsFixStorage } from '../../../config/ha/protected.ts';
 import { instancePriority } from '../../../config/ha/start-order.ts';
-import type { DiskMirror, Instance, Job, Node } from '../../../config/model.ts';
+import type { DiskMirror, Instance, Job, Node, TableName } from '../../../config/model.ts';
 import { hasPoolsOf } from '../../../config/storage/pools.ts';
 import { lastingProblem } from '../../../ops/opcodes/disk/disk-problems.ts';
 import { evidenceFor, isHealthy, silentMs } from './evidence.ts';
@@ -137,9 +139,9 @@ function mayBegin(
   if (owner.boot !== instance.owner.boot || world.busy.has(instance.uuid)) return false;
   if (isReportedDown(instance, live, world.now_ms, world.job_ended_at_ms)) return false;
   const diskOf = (uuid: string) => byUuid(world.disks, uuid);
-  // If the primary replica has failed, the secondary may have the only good data, so it must not be replaced.
-  if (soundNode(instance, diskOf, (uuid) => nodes.get(uuid)) !== null) return false;
-  if (contestedCopy(instance, diskOf) !== null) return false;
+  const get = (table: TableName, key: string) =>
+    table === 'disks' ? diskOf(key) : table === 'nodes' ? nodes.get(key) : world.records?.get(table, key);
+  if (secondaryRefusal({ get } as Reader, instance, 'drop') !== null) return false;
   // The instance has reverted to a former replica that was kept as a fallback. A new secondary would cause
   // the other kept replicas to be deleted before an administrator has checked the data.
   if (copies.some(({ nodes: all, kept }) => all.length === 1 && kept !== undefined)) return false;

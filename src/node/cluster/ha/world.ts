@@ -2,7 +2,9 @@
  * The input from which automatic repair decides (decide.ts): the leader's view of the nodes, the
  * configuration that determines whether an instance may fail over, and what the leader remembers of its term.
  */
+
 import type { Cluster, Disk, NodeGroup } from '../../../config/model.ts';
+import type { TableReader } from '../../../config/store/table-reader.ts';
 import type { HaView } from './ha-types.ts';
 import type { HaMemory } from './observe.ts';
 
@@ -13,6 +15,8 @@ export interface HaWorld extends HaView {
   readonly groups: readonly NodeGroup[];
   /** This includes at least the disks of all `instances`. */
   readonly disks: readonly Disk[];
+  /** Reads the tables that this view has no list of, such as the comparisons of replicas. */
+  readonly records?: Pick<TableReader, 'get'>;
   /**
    * The instances whose repair job is starting their guest, or is about to. It may be absent if there are
    * none.

@@ -5,6 +5,7 @@
 
 import { join } from 'node:path';
 import { poolKey, sharedPoolKey } from '../../../config/cluster/storage-dirs.ts';
+import { isKnownDisk } from '../../../config/copies/volumes.ts';
 import { poolOf, usesProviders, volumePath } from '../../../config/disk-templates.ts';
 import { diskLabel } from '../../../config/disks/apply-detached.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
@@ -18,7 +19,6 @@ import { fieldsOf, infoOf, type Remark, remarkReason, remarkText } from '../../.
 import { storesReasons } from '../../../ops/engine/op-result.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { Actions, ActionWorld } from '../../base/steps/types.ts';
-import { isKnownDisk } from '../disks/leftovers.ts';
 import { lookAtDirectories } from '../disks/node-storage.ts';
 import { sizesHere } from '../disks/volume-groups.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';

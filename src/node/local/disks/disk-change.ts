@@ -4,6 +4,7 @@
  * (docs/reference/instance-operations.md).
  */
 
+import { isKnownDisk } from '../../../config/copies/volumes.ts';
 import { isShared, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
@@ -14,8 +15,8 @@ import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/typ
 import { deactivateDisks } from '../guests/disk-activation.ts';
 import { needNoGuest } from '../guests/instance.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
+import { deleteVolume } from './delete-volume.ts';
 import { evictClients, hasClients } from './disk-clients.ts';
-import { isKnownDisk } from './leftovers.ts';
 
 export const makeDisk: Actions['disk.make'] = async (world, args, ctx) => {
   const { disk, from, rate_mib_s } = args;
@@ -74,6 +75,10 @@ async function endWriters(world: ActionWorld, instance: Instance, from: PlacedDi
 }
 
 export const discardDisks: Actions['disk.discard'] = async (world, { disks }) => {
-  for (const disk of disks) await world.volumes.delete(disk, () => !isKnownDisk(world.state, disk.spec));
+  // A job also sends this step before it replaces the disks, so that the host stores its undo.
+  for (const disk of disks.filter(({ spec }) => !isKnownDisk(world.state, spec))) {
+    const kept = await deleteVolume(world, disk, 'unused', () => true);
+    if (kept !== null) return { kept: kept.message };
+  }
   return true;
 };

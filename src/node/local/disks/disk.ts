@@ -19,6 +19,7 @@ import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
 import { replicaProblem } from '../mirror/generations/check.ts';
 import { needNoOrphan } from '../mirror/guest-here.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
+import { deleteVolume } from './delete-volume.ts';
 import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
 import { ownerFence } from './provider-disks.ts';
 
@@ -163,7 +164,7 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
 export const removeDisk: Actions['disk.remove'] = async (world, { template, disk }, { signal }) => {
   // Delete the volume only while this job step has not been aborted, because after that the job's locks no
   // longer protect the disk.
-  await world.volumes.delete({ template, spec: disk }, () => !signal.aborted);
+  const kept = await deleteVolume(world, { template, spec: disk }, 'removal', () => !signal.aborted);
   signal.throwIfAborted();
-  return null;
+  return kept && { kept: kept.message };
 };

@@ -48,7 +48,7 @@ async function rig() {
   const removed: string[] = [];
   const forgotten: string[] = [];
   const trouble = { of: '', duringLookup: (): unknown => null };
-  const current = { now: true };
+  const current = { now: true, is_alone: false };
   const driver = {
     async info(disk: DiskSpec) {
       trouble.duringLookup();
@@ -85,6 +85,16 @@ async function rig() {
         volumes: guardVolumes(drivers),
         node_uuid: 'node-1',
         isCurrent: () => current.now,
+        async ask(node, _method, { copies }) {
+          if (current.is_alone) throw new Error('unreachable');
+          return copies.map(({ id, generation }) => ({
+            id,
+            node,
+            generation,
+            owner_epoch: 0,
+            problem: null,
+          }));
+        },
         propose: async (command) => accept(state, command),
       }),
     };

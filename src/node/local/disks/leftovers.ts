@@ -4,27 +4,18 @@
  * cluster state shows that the job has ended. It then drops the job's entries from its step journal, the
  * local file that records how to undo each step.
  *
- * A disk is removed only if a step of a finished job began to create it here, and the state has neither the
- * disk nor its path. The disk was in the configuration before that step began, and UUIDs are never reused. So
- * a disk that is missing from the state after its job has ended belongs to no instance and never will. No
- * `cluster recover`, which raises the cluster's `generation`, may have run since the step began, because a
- * recovered cluster may lack instances that existed before.
- *
- * A new replica of an existing disk is the exception: the state has that disk whether or not the job has
- * succeeded. The replica is removed if the current state lists no replica of any kind on this node, and no
- * later job is creating one here.
- *
- * A step that replaces the disks of an instance records both the old and the new disks. Those that are not in
- * the state are removed. If this host was down at that step, the table `pending_removals` has that record.
- *
- * After a migration, completed or not, only the primary node's copy of a disk is valid. The copy on this host
- * is removed if the current state assigns the instance to another node. The state must be up to date, because
- * a state that is still being replayed may date from before the instance came here.
+ * A volume is considered only if a step of a finished job has created it here, or has announced its removal.
+ * If this host was down at that step, the table `pending_removals` has that record. No `cluster recover`,
+ * which raises the cluster's `generation`, may have run since the step began, because a recovered cluster may
+ * lack instances that existed before. The rule for giving up copies then decides (delete-volume.ts). A volume
+ * that the state still uses here is forgotten, and one that lacks only a proof is tried again.
  */
 
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
+import { formerRecordOf } from '../../../config/copies/former-disks.ts';
+import { isBeingCreated, isInUse, isKnownDisk, lossOfVolume } from '../../../config/copies/volumes.ts';
 import { volume as disk_spec } from '../../../config/disks/disk-schemas.ts';
 import type { PendingRemoval } from '../../../config/disks/tables.ts';
 import { cluster_key, jobKey, meta_key } from '../../../config/keys.ts';
@@ -32,20 +23,18 @@ import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { startTask, type Task } from '../../../runtime/task.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
-import type { VolumeGuard } from '../../base/host/volume-guard.ts';
 import type { Journal, Undo } from '../../base/steps/journal.ts';
 import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
 import { adoptionOf } from './adoption.ts';
+import { type DeletionDeps, deleteVolume } from './delete-volume.ts';
 import { settleDisks } from './live-conversion.ts';
 import { endIfStuck } from './stuck-move.ts';
 
-export interface LeftoversDeps {
-  readonly env: Pick<Env, 'after' | 'log' | 'fatal' | 'wall_s'>;
+export interface LeftoversDeps extends DeletionDeps {
+  readonly env: Pick<Env, 'after' | 'log' | 'fatal' | 'now_ms' | 'wall_s'>;
   readonly journal: Pick<Journal, 'jobs' | 'undos' | 'forget'>;
   readonly state: Pick<StateView, 'get' | 'find' | 'list'>;
   readonly drivers: Pick<Drivers, 'storage' | 'hypervisors' | 'backup' | 'mirror'>;
-  readonly volumes: Pick<VolumeGuard, 'delete'>;
-  readonly node_uuid: string;
   /**
    * Returns whether the applied state is up to date: the node has a valid lease, and has applied the Raft log
    * up to the index that the lease names.
@@ -60,16 +49,6 @@ export interface Leftovers {
   stop(): void;
 }
 
-/**
- * Returns whether the configuration has this disk, attached or detached, or another disk with the same path.
- */
-export function isKnownDisk(
-  state: Pick<StateView, 'get' | 'find'>,
-  { uuid, logical_id }: Pick<DiskSpec, 'uuid' | 'logical_id'>,
-): boolean {
-  return state.get('disks', uuid) !== undefined || state.find('disks', `path ${logical_id[1]}`).length > 0;
-}
-
 /** The delay before a failed cleanup is retried, for example because the storage was unreachable. */
 const retry_ms = 30_000;
 /**
@@ -80,13 +59,13 @@ const still_running_ms = 1_000;
 
 /** The delay before a postponed cleanup is retried, for example because the state was not up to date. */
 const wait_ms = 1_000;
+const proof_retry_ms = 5_000;
 
 const adopted = z.object({
   disk: z.object({ template: z.string(), spec: disk_spec }),
   volume: disk_spec.shape.logical_id,
 });
 const removal = z.object({ template: z.string(), disk: disk_spec });
-const creation = z.object({ disk: z.string() });
 const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });
 const migrated = z.object({ instance: z.string().optional() });
 const helper = z.object({ name: z.string(), hypervisor: z.string(), id: z.string() });
@@ -99,6 +78,8 @@ const moved = z.object({
 const migration_verbs: ReadonlySet<string> = new Set(['instance.stay', 'instance.unreceive']);
 
 class NotYet extends Error {}
+/** A volume is kept, because no other copy is proven to be current. */
+class Unproven extends Error {}
 
 export function createLeftovers(deps: LeftoversDeps): Leftovers {
   const { env, journal, state, drivers } = deps;
@@ -123,8 +104,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     if (migration_verbs.has(verb)) {
       const { instance } = migrated.parse(args);
       if (instance !== undefined && deps.isCurrent()) await deactivateIfElsewhere(deps, instance);
-      for (const { template, spec } of several.parse(args).disks)
-        await remove(template, spec, () => belongsElsewhere(spec.uuid) || !isKnownDisk(state, spec));
+      for (const { template, spec } of several.parse(args).disks) await remove(template, spec);
     } else if (verb === 'disk.settle') {
       await settleDisks(deps, moved.parse(args)).catch(async (error: unknown) => {
         if (has_failed) await endIfStuck(deps, moved.parse(args));
@@ -132,7 +112,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
       });
     } else if (verb === 'disk.remove') {
       const { template, disk } = removal.parse(args);
-      await remove(template, disk, () => !isKnownDisk(state, disk) || isUnlistedReplica(disk.uuid));
+      await remove(template, disk);
     } else if (verb === 'export.discard') {
       // A later export uses the same directory, and begins with a step on this node.
       if (![...journal.jobs()].every(isOver)) throw new NotYet();
@@ -143,56 +123,36 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
         await adoptionOf(drivers, disk.template).giveBack(disk.spec, volume);
     } else if (verb === 'disk.discard') {
       for (const { template, spec } of several.parse(args).disks)
-        await remove(template, spec, () => !isKnownDisk(state, spec));
+        if (!isKnownDisk(state, spec)) await remove(template, spec);
     }
   }
 
-  /** Returns whether the disk belongs to another node and is not being migrated to this node. */
-  function belongsElsewhere(disk: string): boolean {
-    const known = state.get('disks', disk);
-    const instance = state.get('instances', known?.instance ?? '');
-    const holder = instance?.owner.node ?? known?.detached?.node;
-    if (!holder) return false;
-    if (!deps.isCurrent()) throw new NotYet();
-    return holder !== deps.node_uuid && instance?.migration?.node !== deps.node_uuid;
-  }
-
-  /**
-   * Returns whether the disk is mirrored but the state lists no replica on this node. A replica that was
-   * replaced but not yet deleted (`stale`) counts as listed, because it may be kept on purpose until its
-   * successor is in sync. mirror/stale-replicas.ts decides when to remove it.
-   */
-  function isUnlistedReplica(disk: string): boolean {
-    const mirror = state.get('disks', disk)?.mirror;
-    if (mirror === undefined || [...mirror.nodes, ...(mirror.stale ?? [])].includes(deps.node_uuid))
-      return false;
-    if (!deps.isCurrent() || isBeingCreated(disk)) throw new NotYet();
-    return true;
-  }
-
-  /**
-   * Returns whether a job is creating the disk on this node. A job creates a replica before it records the
-   * replica in the state, and its `disk.create` step stays in the state for all that time.
-   */
-  function isBeingCreated(disk: string): boolean {
-    return state
-      .list('steps')
-      .some(
-        ({ node, verb, args }) =>
-          node === deps.node_uuid && verb === 'disk.create' && creation.parse(args).disk === disk,
-      );
-  }
-
-  async function remove(template: string, disk: DiskSpec, isLeftover: () => boolean): Promise<void> {
-    if (!isLeftover()) return;
-    const { exists } = await storageOf(drivers, template).info(disk);
+  async function remove(template: string, spec: DiskSpec): Promise<void> {
+    const { uuid: disk } = spec;
+    const node = deps.node_uuid;
+    const isFormer = (): boolean => formerRecordOf(state, disk, node) !== undefined;
+    // An older state may date from before the disk came here. A disk that it lacks altogether never returns,
+    // because the disk was in the state before the job's step began, and UUIDs are never reused.
+    const isDecided = (): boolean => deps.isCurrent() || !(state.get('disks', disk) || isFormer());
+    const isStillUsed = (): boolean => {
+      const mirror = state.get('disks', disk)?.mirror;
+      // mirror/stale-replicas.ts removes a replica that was replaced.
+      if (mirror?.nodes.includes(node) || mirror?.stale?.includes(node)) return true;
+      if (!isDecided() || (mirror && isBeingCreated(state, disk, node))) throw new NotYet();
+      return isInUse(lossOfVolume(state, node, spec, 'unused'));
+    };
+    if (isStillUsed()) return;
+    const { exists } = await storageOf(drivers, template).info(spec);
     // Delete the volume even if it does not seem to exist, because its creation may have been interrupted
     // halfway.
-    const deleted = await deps.volumes.delete({ template, spec: disk }, isLeftover);
-    if (deleted && exists)
+    const kept = await deleteVolume(deps, { template, spec }, 'unused', isDecided);
+    if (kept !== null && isStillUsed()) return;
+    if (kept !== null && exists) throw new Unproven(kept.message);
+    if (isFormer()) await deps.propose({ type: 'former-volume-gone', time: env.wall_s(), disk, node });
+    if (kept === null && exists)
       env.log('warn', 'removing a leftover disk of a job: it belongs to no instance on this node', {
-        disk: disk.uuid,
-        path: disk.logical_id[1],
+        disk,
+        path: spec.logical_id[1],
       });
   }
 
@@ -217,7 +177,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     } catch (error) {
       if (error instanceof NotYet) return wait_ms;
       tasks.get(job)!.fail(error, { job });
-      return retry_ms;
+      return error instanceof Unproven ? proof_retry_ms : retry_ms;
     }
     const gone = await journal
       .forget(job)

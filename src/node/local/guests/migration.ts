@@ -25,6 +25,7 @@ import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import { startRefused } from '../../base/steps/start-refused.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { sendChanges } from '../backups/migrate-changes.ts';
+import { deleteVolume } from '../disks/delete-volume.ts';
 import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
 import { withOwnMedia, withoutOwnMedia } from '../images/media.ts';
 import { withSeedContents } from '../images/seed-volume.ts';
@@ -207,7 +208,7 @@ export const unreceiveInstance: Actions['instance.unreceive'] = async (
     if (!is_gone) return null;
   }
   if (!is_in_use) await deactivateInstance(world, instance);
-  for (const disk of disks) await world.volumes.delete(disk, () => !signal.aborted && !isOwner());
+  for (const disk of disks) await deleteVolume(world, disk, 'abandoned-move', () => !signal.aborted);
   signal.throwIfAborted();
   return null;
 };

@@ -46,6 +46,8 @@ export interface MirrorView {
    * not offline. The instance's secondaries may then not be marked out of sync.
    */
   readonly needs_second: boolean;
+  /** Whether the secondary replica may be the only good one, so that a resync must not overwrite it. */
+  readonly is_protected?: boolean;
   /** Whether the secondary's host is about to be switched off, or the cluster is about to lose its quorum. */
   readonly secondary_leaves?: boolean;
   /**
@@ -113,6 +115,7 @@ export function decideMirror(view: MirrorView): MirrorAct {
   if (needs_new_job && may_release) return 'renew';
   if (is_job_lost && !view.in_sync && !view.needs_second) return 'alone';
   if (!view.has_second || stays_alone) return null;
+  if (view.is_protected && !view.in_sync) return gate.mode === 'release' ? null : 'alone';
   if (!view.follows) return 'ask';
   if (gate.compares === view.in_sync) return 'compare';
   if (gate.mode === 'release' && !view.may_copy) return null;

@@ -4,7 +4,7 @@
  * step, a guest that fails to start on its host could not be started on the other host either.
  */
 import { isUnwritten } from '../../../config/disks/generations.ts';
-import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
+import { stoppedRecordObstacle } from '../../../config/disks/stopped-sync.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
@@ -77,4 +77,4 @@ export async function restoreSecondaries(
 
 const mayRestore = ({ state }: ActionWorld, instance: Instance): boolean =>
   levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the repair of partial failures') &&
-  stoppedSyncObstacle(state, instance) === null;
+  stoppedRecordObstacle(state, instance) === null;

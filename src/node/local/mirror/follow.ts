@@ -5,8 +5,8 @@
  * the instance is left here from an earlier ownership, because that guest has the replica open.
  */
 
-import { faultOn, isAbsent } from '../../../config/disks/generations.ts';
-import { contestedCopy } from '../../../config/ha/good-replica.ts';
+import { judge, witnessesOf } from '../../../config/copies/rule.ts';
+import { lossOfSecondary } from '../../../config/copies/secondary.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { FollowAsk, SyncAsk } from '../../base/peer-calls.ts';
@@ -64,18 +64,14 @@ export function serveFollow(deps: FollowDeps): Follower {
       throw new Error(`disk ${uuid} of ${name} has no replica on this node`);
     if (mirror.epoch !== epoch)
       throw new Error(`disk ${uuid} of ${name} is in epoch ${mirror.epoch} here, not in ${epoch}`);
-    const is_source_outdated = mirrored.instance.disks.some((one) => {
-      const fault = faultOn(state.get('disks', one)?.mirror, owner.node);
-      return fault !== undefined && !isAbsent(fault);
-    });
-    if (is_source_outdated && !mirror.in_sync.includes(node_uuid))
-      throw new Error(
-        `the primary replica of ${name} is outdated, so it is not copied; see skein instance why ${name}`,
-      );
-    if (contestedCopy(mirrored.instance, (one) => state.get('disks', one)) !== null)
-      throw new Error(
-        `the replica of ${name} on this node may be the only good one, so it is not overwritten; see skein instance why ${name}`,
-      );
+    if (mirror.in_sync.includes(node_uuid)) return mirrored;
+    // The request is the answer of the primary's host, which has checked its replicas before it copies them.
+    const loss = lossOfSecondary(state, mirrored.instance, 'resync');
+    const verdict = judge(
+      loss,
+      witnessesOf(loss).map((copy) => ({ ...copy, owner_epoch: owner.epoch, problem: null })),
+    );
+    if (verdict.kind === 'refusal') throw new Error(verdict.message);
     return mirrored;
   }
 

@@ -1,8 +1,10 @@
 /** Tests that obsolete replicas are deleted, but never a new replica that has taken their place. */
+
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../../config/commands.ts';
 import { accept, instanceAdd, now, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
+import { realAfter } from '../../../runtime/real-after.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import { guardVolumes } from '../../base/host/volume-guard.ts';
 import { createMirrorLoop } from './loop.ts';
@@ -33,7 +35,8 @@ async function removedBy(whileForgetting: Command | null): Promise<readonly stri
     node_uuid: 'node-2',
     boot: 1,
     mayStart: () => null,
-    env: { after: () => () => undefined, now_ms: () => 0, wall_s: () => now, log: () => undefined },
+    env: { after: realAfter, now_ms: () => 0, wall_s: () => now, log: () => undefined },
+    ask: async (node) => [{ id: disk, node, generation: 0, owner_epoch: 1, problem: null }],
     drivers: { hypervisors: new Map() },
     volumes: guardVolumes({
       mirror: {

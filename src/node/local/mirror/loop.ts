@@ -9,6 +9,7 @@
 
 import { default_ha } from '../../../config/defaults.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { instancePriority } from '../../../config/ha/start-order.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -25,7 +26,7 @@ import { isSecondaryLeaving, type MirroredDisk, mirroredDisks } from './disks.ts
 import { FailedPrimaries } from './failed-primary/handler.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 import { type LoopControl, reconcileDisk } from './reconcile-disk.ts';
-import { removeStaleReplicas, staleReplicas } from './stale-replicas.ts';
+import { startStaleReplicaRemover } from './stale-replicas.ts';
 import { type OutOfSyncInstance, whoseTurn } from './turns.ts';
 
 export interface MirrorLoop {
@@ -72,6 +73,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     wake,
   };
 
+  const remover = startStaleReplicaRemover(deps);
   const failed_primaries = new FailedPrimaries(deps, control);
 
   const memoryOf: MemoryOf = (disk) => {
@@ -79,16 +81,11 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     memories.set(disk, memory);
     return memory;
   };
-  const hasWork = (): boolean => ownMirrored(deps).length > 0 || staleReplicas(deps).length > 0;
+  const hasWork = (): boolean => ownMirrored(deps).length > 0;
   const gateStatuses = (): Promise<readonly MirrorStatus[]> =>
     within(env.after, drivers.mirror.status(), poll_timeout_ms, 'querying the disk gate');
 
   async function poll(): Promise<void> {
-    // A failure to remove a replaced replica is only logged, and does not count as a failure of this task.
-    // The replica may be on a failed disk, which is reported separately.
-    await removeStaleReplicas(deps).catch((error: Error) => {
-      if (!signal.aborted) env.log('warn', 'cannot remove a stale replica yet', { error: error.message });
-    });
     const owned = ownMirrored(deps);
     const known = new Set(owned.flatMap(({ disks }) => disks));
     for (const disk of memories.keys()) if (!known.has(disk)) memories.delete(disk);
@@ -98,7 +95,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       .filter((guest) => !failed_primaries.handle({ ...guest, memoryOf }));
     if (found.length === 0) return;
     const statuses = await gateStatuses();
-    turns = whoseTurn(found.flatMap(({ disks }) => outOfSync(disks, statuses, memoryOf)));
+    const resyncing = found.filter(({ disks }) => !disks[0] || !recordedDifference(state, disks[0].instance));
+    turns = whoseTurn(resyncing.flatMap(({ disks }) => outOfSync(disks, statuses, memoryOf)));
     await Promise.all(found.map((guest) => reconcileGuest(guest, statuses)));
   }
 
@@ -181,6 +179,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     });
 
   function wake(): void {
+    remover.resume();
     if (hasWork()) task.wake();
   }
   wake();
@@ -196,7 +195,10 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
         });
     },
     wake,
-    stop: task.stop,
+    stop() {
+      task.stop();
+      remover.stop();
+    },
   };
 }
 

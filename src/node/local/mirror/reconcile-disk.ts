@@ -3,6 +3,7 @@
  * choose an action, and carries out that action with a time limit.
  */
 
+import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { faultOn } from '../../../config/disks/generations.ts';
 import { soundNodeIn } from '../../../config/ha/good-replica.ts';
 import type { MirrorJob } from '../../../drivers/mirror/types.ts';
@@ -165,6 +166,7 @@ async function viewOf(
     may_copy: loop.mayResync(disk.instance),
     newly_failed: isNewlyFailed(mirrored, memory),
     needs_second: soundNodeIn(state, instance) !== null,
+    is_protected: recordedDifference(state, instance) !== null,
     secondary_leaves: isSecondaryLeaving(state, mirrored),
     job: jobs === null ? 'unknown' : (job?.state ?? 'none'),
   };

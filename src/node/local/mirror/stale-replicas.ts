@@ -5,19 +5,21 @@
 
 import { isReleasedOn } from '../../../config/disks/kept-replicas.ts';
 import type { Disk } from '../../../config/model.ts';
+import { startTask, type Task } from '../../../runtime/task.ts';
 import { within } from '../../../runtime/within.ts';
+import { deleteVolume } from '../disks/delete-volume.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
 
-export function staleReplicas({
-  state,
-  node_uuid,
-}: Pick<MirrorLoopDeps, 'state' | 'node_uuid'>): readonly Disk[] {
+const retry_ms = 1_000;
+
+function staleReplicas({ state, node_uuid }: Pick<MirrorLoopDeps, 'state' | 'node_uuid'>): readonly Disk[] {
   return state.find('disks', `stale ${node_uuid}`).filter(({ mirror }) => isReleasedOn(mirror, node_uuid));
 }
 
-export async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'ask' | 'boot'>): Promise<void> {
-  const { env, state, volumes } = deps;
+async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'boot'>): Promise<void> {
+  const { env, state } = deps;
+  let refusal: string | undefined;
   for (const disk of staleReplicas(deps)) {
     const instance = state.get('instances', disk.instance);
     const spec = instance && diskSpecs(state, instance).find(({ uuid }) => uuid === disk.uuid);
@@ -26,8 +28,12 @@ export async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'ask' | 'bo
     // have been applied meanwhile, and a new replica may be in its place.
     const isStale = (): boolean =>
       deps.mayStart() === null && staleReplicas(deps).some(({ uuid }) => uuid === disk.uuid);
-    const deletion = volumes.delete({ template: disk.dev_type, spec }, isStale);
-    if (!(await within(env.after, deletion, act_timeout_ms, `removing disk ${disk.uuid}`))) return;
+    const deletion = deleteVolume(deps, { template: disk.dev_type, spec }, 'unused', isStale);
+    const kept = await within(env.after, deletion, act_timeout_ms, `removing disk ${disk.uuid}`);
+    if (kept !== null) {
+      refusal ??= kept.message;
+      continue;
+    }
     await deps.propose({
       type: 'mirror-copy-gone',
       time: env.wall_s(),
@@ -35,4 +41,26 @@ export async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'ask' | 'bo
       node: deps.node_uuid,
     });
   }
+  if (refusal !== undefined) throw new Error(refusal);
+}
+
+/** This is a task of its own, because the wait for another host must not delay the handling of stalled writes. */
+export function startStaleReplicaRemover(deps: Omit<MirrorLoopDeps, 'boot'>): Task {
+  // A failure is only logged, and does not count as a failure of the task. The replica may be on a failed disk,
+  // which is reported separately.
+  let last_error = '';
+  const task = startTask(deps.env, 'stale-replicas', {
+    first_ms: null,
+    every_ms: () => (staleReplicas(deps).length === 0 ? null : last_error === '' ? 0 : retry_ms),
+    async run() {
+      const error = await removeStaleReplicas(deps).then(
+        () => '',
+        ({ message }: Error) => message,
+      );
+      if (error !== '' && error !== last_error && !task.signal.aborted)
+        deps.env.log('warn', 'cannot remove a stale replica yet', { error });
+      last_error = error;
+    },
+  });
+  return task;
 }

@@ -11,7 +11,7 @@ import { startTask, type Task } from '../../../runtime/task.ts';
 import { type RemovalDeps, removeVolumes } from './volumes.ts';
 
 export interface StaleCopyDeps extends RemovalDeps {
-  readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
+  readonly env: Pick<Env, 'after' | 'log' | 'now_ms' | 'wall_s'>;
   readonly state: Pick<StateView, 'get' | 'find'>;
   /** Returns whether the applied state is up to date, and not an old state from a replay of the Raft log. */
   isCurrent(): boolean;
@@ -33,6 +33,7 @@ export function createStaleCopyRemover(deps: StaleCopyDeps): { wake(): void; sto
       !task.signal.aborted && deps.isCurrent() && state.get('snapshots', uuid)?.copies[node_uuid] === 'stale';
     if (await removeVolumes(deps, snapshot, isStale))
       await deps.propose({ type: 'snapshot-copy', time: env.wall_s(), uuid, node: node_uuid, status: null });
+    else if (isStale()) throw new Error('no other copy of it is known to exist');
   }
 
   const task: Task = startTask(env, 'stale-snapshots', {

@@ -4,11 +4,13 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { lossOfSnapshotCopy } from '../../../config/copies/volumes.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Snapshot } from '../../../config/model.ts';
 import type { SnapshotVolume } from '../../../config/snapshots/snapshot-schemas.ts';
 import type { DiskAccess, DiskSpec, SnapshotPair, StorageDriver } from '../../../drivers/storage/types.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
+import { obtainPermit, type PermitDeps } from '../../base/host/permits.ts';
 import type { VolumeGuard } from '../../base/host/volume-guard.ts';
 
 export interface VolumeDeps {
@@ -16,7 +18,8 @@ export interface VolumeDeps {
   readonly drivers: Pick<Drivers, 'storage'>;
 }
 
-export interface RemovalDeps extends VolumeDeps {
+export interface RemovalDeps extends VolumeDeps, PermitDeps {
+  readonly state: Pick<StateView, 'get'>;
   readonly volumes: Pick<VolumeGuard, 'delete'>;
   readonly node_uuid: string;
 }
@@ -68,21 +71,21 @@ export async function withOpenVolume<T>(
 }
 
 /**
- * Deletes the snapshot's volumes on this host, including those that an interrupted attempt has left. A copy
- * that the Raft log lists as complete is never removed. Resolves to false if a volume was kept for that
- * reason, or because `isUnwanted` returned false.
+ * Deletes the snapshot's volumes on this host, including those that an interrupted attempt has left.
+ * Resolves to false if a volume was kept, because there is no permit or because `isUnwanted` returned false.
  */
 export async function removeVolumes(
   deps: RemovalDeps,
   snapshot: Snapshot,
   isUnwanted: () => boolean = () => true,
 ): Promise<boolean> {
-  const mayDelete = (): boolean =>
-    deps.state.get('snapshots', snapshot.uuid)?.copies[deps.node_uuid] !== 'complete' && isUnwanted();
+  const describe = () => lossOfSnapshotCopy(deps.state, deps.node_uuid, snapshot);
   for (const [index, volume] of hostVolumes(deps, snapshot).entries()) {
     const placed = { template: snapshot.volumes[index]!.dev_type, spec: volume.snapshot };
     const own = inDisk(snapshot, volume);
-    if (!(await deps.volumes.delete(placed, mayDelete, own && (() => own.remove(volume))))) return false;
+    const permit = await obtainPermit(deps, describe, isUnwanted);
+    if (permit.kind === 'refusal') return false;
+    if (!(await deps.volumes.delete(placed, permit, own && (() => own.remove(volume))))) return false;
   }
   return true;
 }

@@ -9,8 +9,11 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
+import { waysBack } from '../../../config/copies/return-to-former.ts';
+import { secondaryRefusal } from '../../../config/copies/secondary.ts';
 import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
+import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { isOutOfSyncOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import { waitForSite, waitForTurn } from '../../../config/ha/cold-start.ts';
@@ -164,7 +167,7 @@ function staying(
     lines.push(
       `its admin state is down, so it does not fail over automatically; to run it on another node: skein instance failover ${instance.name}, then skein instance startup ${instance.name}`,
     );
-  lines.push(...outOfSyncLines(state, instance, disks), ...kept(state, instance));
+  lines.push(...outOfSyncLines(state, instance, disks), ...kept(state, instance), ...former(state, instance));
   const cluster = state.get('cluster', 'cluster');
   const group = (node && state.get('groups', node.group)) ?? null;
   const policy =
@@ -223,6 +226,8 @@ function outOfSyncLines(state: StateView, instance: Instance, disks: readonly Di
     return [
       `its replica on ${name(doubted)} may be missing the last writes before the cluster was recovered; to use it anyway and lose those writes: skein instance failover --ignore-consistency ${instance.name}`,
     ];
+  const forbidden = recordedDifference(state, instance) && secondaryRefusal(state, instance, 'resync');
+  if (forbidden) return [remark('replica-out-of-sync', forbidden.message)];
   const is_stopped = instance.admin_state !== 'up' && usesDiskGate(instance.disk_template);
   const obstacle = is_stopped ? stoppedSyncObstacle(state, instance) : null;
   const reasons = disks.flatMap(({ iv_name, mirror }): readonly Remark[] => {
@@ -258,6 +263,10 @@ function lastReplica(state: StateView, { name, owner }: Instance, disks: readonl
       `if the primary replica is lost for good, to use the one on ${secondary.name} and lose the writes that it lacks: skein instance failover --from-kept-replica -n ${secondary.name} ${name}`,
     ),
   ];
+}
+
+function former(state: StateView, instance: Instance): readonly Remark[] {
+  return waysBack(state, instance).map((text) => remark('replica-kept', text));
 }
 
 function kept(state: StateView, instance: Instance): readonly Remark[] {

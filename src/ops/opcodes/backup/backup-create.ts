@@ -5,7 +5,7 @@
 
 import { duplicateWarning } from '../../../config/backups/backups.ts';
 import { runOfName } from '../../../config/burnin/names.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, optional, parser } from '../../params.ts';
@@ -72,10 +72,10 @@ export const backupCreate: Opcode<CreateParams> = {
       return { instance: uuid, name, node: owner.node, problem: obstacle(ctx, given) };
     });
     const { job } = ctx;
-    const failed = (error: string): Command[] => [
+    const failed = (error: string): JobCommand[] => [
       { type: 'backup-failed', time: ctx.wall(), instance, target, job, error: error.slice(0, error_chars) },
     ];
-    const succeeded = ({ time, id, kind, size_bytes }: CreatedBackup): Command[] => [
+    const succeeded = ({ time, id, kind, size_bytes }: CreatedBackup): JobCommand[] => [
       {
         type: 'backup-succeeded',
         time: ctx.wall(),

@@ -13,6 +13,7 @@ import {
   hasBucketInHost,
 } from '../../../config/backups/backups.ts';
 import { levelHasCommand } from '../../../config/commands.ts';
+import { asAsked, withoutData } from '../../../config/copies/permitted.ts';
 import { levelHas } from '../../../config/levels.ts';
 import { invalidParameter } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -153,7 +154,7 @@ export const backupTargetAdd: Opcode<AddParams> = {
     await ctx.commit(
       'add',
       [{ type: 'backup-target-add', time, target }],
-      [{ type: 'backup-target-remove', time, name: target.name }],
+      [withoutData({ type: 'backup-target-remove', time, name: target.name })],
     );
     if (found !== null) await ctx.log(found.read_only, 'warning');
     return null;
@@ -314,7 +315,7 @@ export const backupTargetRemove: Opcode<ReturnType<typeof parseName>> = {
   summary: ({ target }) => summary('OP_BACKUP_TARGET_REMOVE', target),
   locks: ({ target }) => [cluster_shared, targetLock(target, true)],
   async run(ctx: RunContext, { target }) {
-    await ctx.commit('remove', [{ type: 'backup-target-remove', time: ctx.wall(), name: target }]);
+    await ctx.commit('remove', [asAsked({ type: 'backup-target-remove', time: ctx.wall(), name: target })]);
     ctx.pointOfNoReturn();
     return null;
   },

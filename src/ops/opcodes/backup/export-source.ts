@@ -1,6 +1,6 @@
 /** Checks, stops and restarts an instance whose disks are copied to an export or to another cluster. */
 
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
@@ -80,7 +80,7 @@ async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: n
  * Returns the commands to commit together with the end of the copy. An instance that will be removed is
  * marked as down in the same Raft log entry, so it cannot run again once the copy counts as complete.
  */
-export function staysDown(ctx: RunContext, facts: InstanceFacts, given: ExportSource): readonly Command[] {
+export function staysDown(ctx: RunContext, facts: InstanceFacts, given: ExportSource): readonly JobCommand[] {
   return given.remove_instance && facts.admin_state === 'up'
     ? [setAdminState(ctx, facts.uuid, 'down', 'admin')]
     : [];

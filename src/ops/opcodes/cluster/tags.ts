@@ -1,7 +1,8 @@
 /** Sets, removes and reads the tags of the cluster, a node group, a node, an instance or a network. */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Command, TagKind } from '../../../config/commands.ts';
+import type { TagKind } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import type { LockRequest, OpInput } from '../../../config/model.ts';
 import { checkTag } from '../../../config/validate.ts';
 import { because } from '../../../errors/error-info.ts';
@@ -163,7 +164,7 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
       // placement rules.
       if (problem !== null && add.length > 0) throw wrongInput(problem);
       if (problem !== null) await ctx.log(`placement ignores these rules: ${problem}`, 'warning');
-      const command: Command = { type: 'tags', time: ctx.wall(), kind: given.kind, uuid, add, remove };
+      const command: JobCommand = { type: 'tags', time: ctx.wall(), kind: given.kind, uuid, add, remove };
       await ctx.commit('tags', [command]);
       for (const warning of ignoredTags(add)) await ctx.log(warning, 'warning');
       return null;

@@ -115,7 +115,10 @@ for (const change of changes)
     test(`${title}: a new leader asks again before the commit "${commit}"`, async () => {
       const { result, in_sync } = await dieAtCommit(change, 'lose', hooks);
       assert.deepEqual(in_sync, [node_uuid(1), node_uuid(2)]);
-      assert.match(String(result), /would leave only one replica in sync/);
+      const refusal = title.startsWith('FAILOVER')
+        ? /would leave only one replica in sync/
+        : /the replica of web on node n2 is kept, because disk\/0 of web on node n1 cannot be checked/;
+      assert.match(String(result), refusal);
     });
 
     test(`${title}: a new leader does not ask after the commit "${commit}"`, async () => {

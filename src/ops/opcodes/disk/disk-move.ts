@@ -2,7 +2,7 @@
  * Moves a detached disk to another storage pool. No lock protects such a disk, so the copy replaces it only
  * if it has not been attached in the meantime. Ganeti does not have this opcode.
  */
-import type { Command } from '../../../config/commands.ts';
+import { type JobCommand, withoutData } from '../../../config/copies/permitted.ts';
 import type { Disk } from '../../../config/model.ts';
 import { isOnNode, poolOnNode } from '../../../config/storage/pools.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -57,8 +57,9 @@ export const diskMove: Opcode<Given> = {
   },
 };
 
-function switchTo(ctx: RunContext, { uuid, serial_no }: Disk, copy: NewDisk): Command {
-  return { type: 'disk-move', time: ctx.wall(), uuid, if_serial: serial_no, to: asCopy(copy) };
+/** The entry loses nothing, because the host deletes the former volume only with a permit of its own. */
+function switchTo(ctx: RunContext, { uuid, serial_no }: Disk, copy: NewDisk): JobCommand {
+  return withoutData({ type: 'disk-move', time: ctx.wall(), uuid, if_serial: serial_no, to: asCopy(copy) });
 }
 
 export function planDetachedMove(ctx: RunContext, given: Given) {

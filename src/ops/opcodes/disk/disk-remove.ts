@@ -2,6 +2,7 @@
  * Deletes a detached disk. It is removed from the configuration first, so that a half-deleted disk cannot be
  * attached. Ganeti does not have this opcode.
  */
+import { asAsked } from '../../../config/copies/permitted.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -33,7 +34,7 @@ export const diskRemove: Opcode<ReturnType<typeof parse>> = {
     const former = placed('', [disk]);
     await announceRemoval(ctx, former, [node]);
     await ctx.commit('remove', [
-      { type: 'disk-remove', time: ctx.wall(), uuid: disk.uuid, if_serial: disk.serial_no },
+      asAsked({ type: 'disk-remove', time: ctx.wall(), uuid: disk.uuid, if_serial: disk.serial_no }),
     ]);
     ctx.pointOfNoReturn();
     await removeFormer(ctx, former, node, []);

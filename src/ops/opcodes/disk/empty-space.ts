@@ -5,12 +5,13 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
-import { needLastReplica } from './last-replica.ts';
+import { permitFor } from './secondary-permit.ts';
 
 type Grow = Extract<Command, { type: 'disk-grow' }>;
 
@@ -27,9 +28,9 @@ export function emptyDiskCommands(
   { uuid, owner }: InstanceFacts,
   disks: readonly string[],
   time: number,
-): readonly Command[] {
+): readonly JobCommand[] {
   const subject = { time, uuid, if_epoch: owner.epoch };
-  return disks.flatMap((disk): readonly Command[] => [
+  return disks.flatMap((disk): readonly JobCommand[] => [
     { type: 'mirror-in-sync', ...subject, disk, if_disk_epoch: 1 },
     { type: 'mirror-even', ...subject, disks: [{ uuid: disk, if_epoch: 1 }] },
   ]);
@@ -74,9 +75,8 @@ export async function commitMirrorGrowth(
           { instance: uuid, hypervisor },
           { tolerate_lost: true },
         );
-  if (is_enlarged || !ctx.state.get('disks', disk)?.mirror?.even)
-    await needLastReplica(ctx, facts, owner.node);
-  await ctx.commitNow('grow', (): readonly Command[] => {
+  if (is_enlarged || !ctx.state.get('disks', disk)?.mirror?.even) await permitFor(ctx, facts, 'resync');
+  await ctx.commitNow('grow', (): readonly JobCommand[] => {
     const { epoch, even, in_sync } = ctx.state.get('disks', disk)!.mirror!;
     const subject = { time: ctx.wall(), uuid, if_epoch: owner.epoch };
     if (is_enlarged && even)

@@ -80,7 +80,8 @@ export async function removeFormer(
         { disks: former },
         { tolerate_lost: true },
       );
-      return done === true;
+      if (done !== null && done !== true) await ctx.log(done.kept, 'warning');
+      return done !== null;
     } catch (error) {
       if (!(error instanceof OpError)) throw error;
       await ctx.log(

@@ -6,8 +6,8 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { permitted } from '../../../config/copies/permitted.ts';
 import { hasDisks, isLocal, isReplicated, templatesWhere } from '../../../config/disk-templates.ts';
-import { openChoice, soundNodeIn } from '../../../config/ha/good-replica.ts';
 import type { Instance, LockRequest, Node, Params } from '../../../config/model.ts';
 import { followsDryShutdown } from '../../engine/dry-run.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -43,6 +43,7 @@ import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { checkLiveConversion, convertLive } from './live-convert.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks, requestsLike } from './new-disks.ts';
+import { permitFor, refuseIfForbidden } from './secondary-permit.ts';
 import { unusedSubDirectory } from './sub-directory.ts';
 import { fitNewDisks, needRecordedSizes } from './whole-volumes.ts';
 
@@ -108,8 +109,16 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   }
   const { uuid, owner, name } = facts;
   const { disk_template } = given;
+  const permit = await permitFor(ctx, facts, 'drop');
   await ctx.commit('switch', [
-    { type: 'instance-disks', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk_template, disks },
+    permitted(permit, {
+      type: 'instance-disks',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: owner.epoch,
+      disk_template,
+      disks,
+    }),
   ]);
   ctx.pointOfNoReturn();
   if (facts.forthcoming) return;
@@ -141,10 +150,7 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
       `cannot be converted: disk template ${disk_template} is not enabled: expected one of ${enabled.join(', ')}`,
     );
   const instance = needInstance(state, facts.uuid);
-  const sound = soundNodeIn(state, instance);
-  if (sound !== null) refuse(`has a failed disk on its primary node; fail it over to ${sound.name} first`);
-  const choice = openChoice(state, instance);
-  if (choice !== null) throw new OpError('OpPrereqError', choice, 'wrong_state');
+  refuseIfForbidden(ctx, instance, 'drop');
   const changed = { ...instance, disk_template };
   checkHvConflicts(clusterOf(state), changed);
   const ignored = checkPolicy(state, instance, changed, given.ignore_ipolicy);

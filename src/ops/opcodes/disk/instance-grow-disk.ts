@@ -28,7 +28,7 @@ import {
 import { holdQuotaFor } from '../project/project-limits.ts';
 import { checkPrimaryReplicas } from './check-primary.ts';
 import { commitMirrorGrowth, skipsEmptySpace } from './empty-space.ts';
-import { needLastReplica } from './last-replica.ts';
+import { permitFor } from './secondary-permit.ts';
 import { waitForSync } from './secondary-replica.ts';
 import { fitGrownDisk, hasWholeExtents } from './whole-volumes.ts';
 
@@ -89,7 +89,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     // Growing may leave only the primary replica in sync, so check that its node answers. Replicas that are
     // recorded as identical (`even`) grow in the same way and stay in sync, so they need no such check.
     if (mirror !== undefined && mirror.even === undefined && !facts.forthcoming)
-      await needLastReplica(ctx, facts, owner.node);
+      await permitFor(ctx, facts, 'resync');
     if (size > spec.size && plan.skips_empty) await commitMirrorGrowth(ctx, facts, nodes, spec.size, grow);
     else if (size > spec.size) await ctx.commit('grow', [{ ...grow, time: ctx.wall() }]);
     ctx.pointOfNoReturn();

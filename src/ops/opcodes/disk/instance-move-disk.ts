@@ -4,6 +4,7 @@
  * does not have this opcode.
  */
 
+import { permitted } from '../../../config/copies/permitted.ts';
 import { usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import { limits } from '../../../config/limits.ts';
@@ -21,6 +22,7 @@ import { announceRemoval, removeFormer } from './former-disks.ts';
 import { mustStop, type SettleArgs, settleAndRemove } from './live-convert.ts';
 import { asCopy, type MovePlan, type MoveRequest, planMove } from './move-plan.ts';
 import { checkStorage, makeNewDisks, type NewDisk } from './new-disks.ts';
+import { permitFor } from './secondary-permit.ts';
 import { awaitSecondCopy, canCopy } from './secondary-replica.ts';
 import { fitNewDisks, needRecordedSizes } from './whole-volumes.ts';
 
@@ -128,8 +130,16 @@ async function switchDisks(ctx: RunContext, plan: MovePlan, copies: readonly New
     to: asCopy(copies[at]!),
     ...(epoch !== undefined && !live && { if_disk_epoch: epoch }),
   }));
+  const permit = await permitFor(ctx, plan.facts, 'drop');
   await ctx.commit('switch', [
-    { type: 'instance-disks-move', time: ctx.wall(), uuid, if_epoch: owner.epoch, moves, live },
+    permitted(permit, {
+      type: 'instance-disks-move',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: owner.epoch,
+      moves,
+      live,
+    }),
   ]);
   ctx.pointOfNoReturn();
 }

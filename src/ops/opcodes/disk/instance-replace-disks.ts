@@ -5,9 +5,12 @@
  * until then (docs/internals/deletion.md).
  */
 
+import { permitted } from '../../../config/copies/permitted.ts';
+import type { SecondaryChange } from '../../../config/copies/secondary.ts';
 import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
 import { failed_volume } from '../../../config/disks/drbd.ts';
 import { isKeptOn, isReusable } from '../../../config/disks/kept-replicas.ts';
+import { openChoice } from '../../../config/ha/good-replica.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -37,8 +40,8 @@ import { carrySnapshots, snapshotsToCarry } from '../snapshot/snapshot-copies.ts
 import { nodeName } from '../snapshot/snapshot-lookup.ts';
 import { checkPrimaryReplicas } from './check-primary.ts';
 import { lastingProblem } from './disk-problems.ts';
-import { needLastReplica } from './last-replica.ts';
 import { replacePrimary } from './replace-primary.ts';
+import { permitFor, refuseIfForbidden } from './secondary-permit.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -184,17 +187,17 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     await checkPrimaryReplicas(ctx, facts.uuid);
     if (in_place) await removeFormer(ctx, plan);
     await makeCopies(ctx, new_disks, to.uuid);
-    if (!in_place) await needLastReplica(ctx, facts, facts.owner.node);
+    const permit = await permitFor(ctx, facts, changeOf(ctx, given));
     // After this commit, the former replica is no longer valid.
     await ctx.commit('second', [
-      {
+      permitted(permit, {
         type: 'mirror-secondary',
         time: ctx.wall(),
         uuid: facts.uuid,
         if_epoch: facts.owner.epoch,
         node: to.uuid,
         ...(keeps && ({ keep: 'all' } as const)),
-      },
+      }),
     ]);
     ctx.pointOfNoReturn();
     await ctx.log(
@@ -206,6 +209,15 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     return null;
   },
 };
+
+/**
+ * A user who rebuilds the secondary, releases it early, or replaces it when asked to choose has decided for the
+ * primary replicas. Repair never makes that choice.
+ */
+function changeOf({ state }: RunContext, given: ReplaceParams): SecondaryChange {
+  const is_choice = given.early_release || openChoice(state, needInstance(state, given.instance)) !== null;
+  return given.mode === 'replace_on_secondary' || (is_choice && !given.skein_repair) ? 'discard' : 'drop';
+}
 
 /** Whether DRBD has detached a volume of the secondary. */
 function hasFailedVolume({ ports }: RunContext, { owner, disks }: Instance): boolean {
@@ -221,9 +233,16 @@ function hasFailedVolume({ ports }: RunContext, { owner, disks }: Instance): boo
 async function removeFormer(ctx: RunContext, { facts, to, keeps }: Plan): Promise<void> {
   const { uuid, name: instance, owner } = facts;
   const keep = keeps && ({ keep: 'earlier' } as const);
-  await needLastReplica(ctx, facts, owner.node);
+  const permit = await permitFor(ctx, facts, 'discard');
   await ctx.commit('without', [
-    { type: 'mirror-secondary', time: ctx.wall(), uuid, if_epoch: owner.epoch, node: null, ...keep },
+    permitted(permit, {
+      type: 'mirror-secondary',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: owner.epoch,
+      node: null,
+      ...keep,
+    }),
   ]);
   // Canceling the job now would leave the instance without a secondary replica.
   ctx.pointOfNoReturn();
@@ -265,6 +284,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   const mirrorOf = (disk: string) => ctx.state.get('disks', disk)?.mirror;
   const fails = lastingProblem(instance, mirrorOf, ctx.ports.live(facts.owner.node)) !== null;
   if (given.skein_repair && !fails && from !== null && ctx.ports.evidence(from) === null) return null;
+  if (changeOf(ctx, given) === 'drop') refuseIfForbidden(ctx, instance, 'drop');
   const keeps = !given.early_release && levelHas(clusterOf(ctx.state).feature_level, 'a kept replica');
   const disks = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);
   const replicas = { primary: facts.owner.node, template: facts.disk_template, disks };

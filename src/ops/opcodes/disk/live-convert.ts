@@ -4,6 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { permitted } from '../../../config/copies/permitted.ts';
 import { isLocal, isReplicated, isShared } from '../../../config/disk-templates.ts';
 import { templateThatNeedsStop } from '../../../config/disks/live-conversion.ts';
 import { tooFewHosts } from '../../../config/ha/protected.ts';
@@ -15,6 +16,7 @@ import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from './new-disks.ts';
+import { permitFor } from './secondary-permit.ts';
 
 export type SettleArgs = NodeVerbs['disk.settle']['args'];
 
@@ -53,8 +55,17 @@ export async function convertLive(
     args: { instance: uuid, volumes: disks.map((disk) => disk.uuid) },
   } as const;
   await ctx.step('mirror', node, 'disk.mirror', { instance: uuid, epoch, disks: made }, { undo: settle });
+  const permit = await permitFor(ctx, facts, 'drop');
   await ctx.commit('switch', [
-    { type: 'instance-disks', time: ctx.wall(), uuid, if_epoch: epoch, disk_template, disks, live: true },
+    permitted(permit, {
+      type: 'instance-disks',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: epoch,
+      disk_template,
+      disks,
+      live: true,
+    }),
   ]);
   ctx.pointOfNoReturn();
   await ctx.log(`converted instance ${name} to disk template ${disk_template}`);

@@ -2,7 +2,6 @@
 
 import { usesDrbd } from '../../../config/disk-templates.ts';
 import { type DiskCopy, isSuspect } from '../../../config/disks/apply-move.ts';
-import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { Disk } from '../../../config/model.ts';
 import { diskSerial } from '../../../config/sites/standby.ts';
@@ -23,6 +22,7 @@ import { mustStop } from './live-convert.ts';
 import type { NewDisk } from './new-disks.ts';
 import { carriedParams, needLevel } from './own-params.ts';
 import { needPoolFor } from './requested-pool.ts';
+import { refuseIfForbidden } from './secondary-permit.ts';
 import { diskHomeOf } from './sub-directory.ts';
 
 export interface MoveRequest {
@@ -91,14 +91,7 @@ export function planMove(ctx: RunContext, given: MoveRequest): MovePlan {
   if (facts.admin_state === 'up' && usesDrbd(template))
     throw mustStop(facts, 'DRBD devices cannot be replaced under a guest', 'moved');
   if (!facts.forthcoming) needGoodReplicas(facts, all);
-  // The copies would lose this finding, and only the administrator can tell which replica is right.
-  const compared = comparisonProblem(state, instance);
-  if (compared?.differs)
-    throw new OpError(
-      'OpPrereqError',
-      `instance ${facts.name}: ${compared.text}. ${compared.remedy}`,
-      'wrong_state',
-    );
+  refuseIfForbidden(ctx, instance, 'drop');
   const second = all[0]!.mirror?.nodes.find((node) => node !== owner.node) ?? null;
   const nodes = second === null ? null : [owner.node, second];
   const { first: _may_move, ...home } = diskHomeOf(state, instance);

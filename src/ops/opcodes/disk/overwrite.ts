@@ -1,19 +1,10 @@
 /** The steps around overwriting the disks of a stopped instance, for a rollback or a restore in place. */
 
+import { permitted, withoutData } from '../../../config/copies/permitted.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { checkPrimaryReplicas } from './check-primary.ts';
-
-function mark(
-  ctx: RunContext,
-  name: string,
-  { uuid, owner }: InstanceFacts,
-  by: string | null,
-): Promise<unknown> {
-  return ctx.commit(name, [
-    { type: 'instance-overwrite', time: ctx.wall(), uuid, if_epoch: owner.epoch, by },
-  ]);
-}
+import { permitFor } from './secondary-permit.ts';
 
 /**
  * Marks the secondary replicas as out of sync and blocks every start, runs `write`, and allows starts again
@@ -29,12 +20,18 @@ export async function overwriteDisks(
   write: () => Promise<unknown>,
 ): Promise<void> {
   await checkPrimaryReplicas(ctx, facts.uuid);
-  await mark(ctx, 'overwrite-begin', facts, by);
+  const { uuid, owner } = facts;
+  const permit = await permitFor(ctx, facts, 'restore');
+  await ctx.commit('overwrite-begin', [
+    permitted(permit, { type: 'instance-overwrite', time: ctx.wall(), uuid, if_epoch: owner.epoch, by }),
+  ]);
   await write();
   await endOverwrite(ctx, facts);
 }
 
 /** Records that the disks are complete, so that the instance may start again. */
-export async function endOverwrite(ctx: RunContext, facts: InstanceFacts): Promise<void> {
-  await mark(ctx, 'overwrite-end', facts, null);
+export async function endOverwrite(ctx: RunContext, { uuid, owner }: InstanceFacts): Promise<void> {
+  await ctx.commit('overwrite-end', [
+    withoutData({ type: 'instance-overwrite', time: ctx.wall(), uuid, if_epoch: owner.epoch, by: null }),
+  ]);
 }

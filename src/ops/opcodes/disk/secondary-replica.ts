@@ -1,5 +1,6 @@
 /** Waits for the secondary replicas of mirrored disks to be in sync, and explains why they are not. */
 
+import { secondaryRefusal } from '../../../config/copies/secondary.ts';
 import { isReplicated, usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
@@ -112,6 +113,8 @@ function hindrance(ctx: RunContext, uuid: string, holds_lock: boolean): string |
   const disks = disksOf(ctx, uuid);
   if (nodesInSync(disks) === null || disks.some(({ mirror }) => mirror?.nodes.length === 1))
     return 'it has no secondary replica';
+  const forbidden = secondaryRefusal(ctx.state, instance, 'resync');
+  if (forbidden !== null) return forbidden.message;
   const obstacle = isStoppedMirror(instance) ? stoppedSyncObstacle(ctx.state, instance) : null;
   if (obstacle !== null)
     return `it is stopped, and its secondary replica does not resync because ${obstacle}`;

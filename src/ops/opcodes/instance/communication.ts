@@ -2,8 +2,9 @@
  * Implements Ganeti's instance communication: an extra NIC, which is recognized by its name, in a network
  * that every node group is connected to.
  */
+
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import type { Instance, Nic } from '../../../config/model.ts';
 import { communication_address, communication_link } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -61,7 +62,7 @@ export function communicationChanges(
 }
 
 /** Returns the command that connects a node group to the communication network. Both are given by UUID. */
-export function connection(time: number, uuid: string, group: string): Command {
+export function connection(time: number, uuid: string, group: string): JobCommand {
   return {
     type: 'network-connect',
     time,
@@ -75,7 +76,7 @@ export function connection(time: number, uuid: string, group: string): Command {
  * Returns the commands that create the communication network if it does not exist, and connect all groups
  * that are not connected yet. Call it inside `ctx.learn`.
  */
-export function networkCommands(ctx: RunContext, name: string): readonly Command[] {
+export function networkCommands(ctx: RunContext, name: string): readonly JobCommand[] {
   const time = ctx.wall();
   const found = findNetwork(ctx.state, name);
   const uuid = found?.uuid ?? ctx.draw.uuid();

@@ -6,6 +6,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from '../../../config/commands.ts';
+import { for_preview, type JobCommand, permitted } from '../../../config/copies/permitted.ts';
+import { type Permit, permitWithoutProof } from '../../../config/copies/rule.ts';
 import { detachedTemplate, hasDisks, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Attached, Detached } from '../../../config/disks/apply-detached.ts';
 import { dataDisks, stateDisks } from '../../../config/disks/state-disks.ts';
@@ -46,6 +48,7 @@ import { emptyDiskCommands, skipsEmptySpace } from '../disk/empty-space.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../disk/new-disks.ts';
 import { carriedParams, changeOwnParams, needLevelForParams } from '../disk/own-params.ts';
+import { permitFor } from '../disk/secondary-permit.ts';
 import { inDiskOrder, missingStateDisks, needsStateDisk, stateDiskChanges } from '../disk/state-disks.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { fitNewDisks } from '../disk/whole-volumes.ts';
@@ -247,7 +250,7 @@ export function planDevices(
   };
   if (attach.length + detach.length === 0) return plan;
   const handing = { ...plan, handed: { attach, detach }, loose, sources };
-  refuseEarly(ctx, { type: 'batch', time: ctx.wall(), commands: deviceCommands(ctx, handing) });
+  refuseEarly(ctx, { type: 'batch', time: ctx.wall(), commands: deviceCommands(ctx, handing, for_preview) });
   return handing;
 }
 
@@ -490,17 +493,26 @@ function holders({ facts, second }: DevicePlan): readonly string[] {
   return [...new Set([facts.owner.node, ...others, ...(second === null ? [] : [second])])];
 }
 
+/** The user has asked for the loss of a removed disk, but a detached one must keep its data. */
+export async function permitDevices(ctx: RunContext, plan: DevicePlan | null): Promise<Permit> {
+  const drops_replicas = plan?.handed?.detach.some(({ copy }) => copy !== undefined);
+  return plan && drops_replicas
+    ? permitFor(ctx, plan.facts, 'drop')
+    : permitWithoutProof('asked', 'removed disks');
+}
+
 export function deviceCommands(
   ctx: RunContext,
   { facts, disks, nics, handed, retire, empty = [] }: DevicePlan,
-): readonly Command[] {
+  permit: Permit,
+): readonly JobCommand[] {
   const { uuid, owner } = facts;
   const time = ctx.wall();
   return [
     ...(retire ? [{ type: 'devices-retire', time, uuid, if_epoch: owner.epoch, ...retire } as const] : []),
     ...(disks === null
       ? []
-      : [{ type: 'disks-set', time, uuid, if_epoch: owner.epoch, disks, ...handed } as const]),
+      : [permitted(permit, { type: 'disks-set', time, uuid, if_epoch: owner.epoch, disks, ...handed })]),
     ...emptyDiskCommands(facts, empty, time),
     ...(nics === null ? [] : [{ type: 'instance-nics', time, uuid, nics } as const]),
   ];

@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
+import { asAsked, type JobCommand } from '../../../config/copies/permitted.ts';
 import { isTakenInPlace, listTemplates } from '../../../config/disk-templates.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import { because, type ErrorInfo } from '../../../errors/error-info.ts';
@@ -71,7 +71,7 @@ function needReleasable(state: StateView, facts: InstanceFacts, if_node: string 
 /**
  * Reserves the instance's IP addresses. The guest keeps them under Ganeti, so no other instance may get them.
  */
-function reserveAddresses(ctx: RunContext, uuid: string): readonly Command[] {
+function reserveAddresses(ctx: RunContext, uuid: string): readonly JobCommand[] {
   return needInstance(ctx.state, uuid).nics.flatMap((nic) => {
     const reserve = addressesOf(nic);
     if (nic.network === null || reserve.length === 0) return [];
@@ -106,7 +106,7 @@ export const instanceRelease: Opcode<ReleaseParams> = {
     await ctx.commitNow('forget', () => {
       // A replica may have been lost while the guest shut down.
       needReleasable(ctx.state, facts, null);
-      const forget = { type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch } as const;
+      const forget = asAsked({ type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch });
       return [forget, ...reserveAddresses(ctx, uuid)];
     });
     ctx.pointOfNoReturn();

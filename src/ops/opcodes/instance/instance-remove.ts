@@ -4,6 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { asAsked } from '../../../config/copies/permitted.ts';
 import { isLocal } from '../../../config/disk-templates.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { because } from '../../../errors/error-info.ts';
@@ -101,20 +102,24 @@ const mayAbandonDisks = ({ state }: RunContext, { admin_state, disks }: Instance
 /** Removes a stopped instance whose disks only its dead host could delete. */
 async function abandonDisks(ctx: RunContext, facts: InstanceFacts): Promise<null> {
   const { uuid, owner } = facts;
-  await commitOnLoss(ctx, owner.node, facts, (evidence) => ({
-    type: 'instance-remove',
-    time: ctx.wall(),
-    uuid,
-    if_epoch: owner.epoch,
-    evidence,
-  }));
+  await commitOnLoss(ctx, owner.node, facts, (evidence) =>
+    asAsked({
+      type: 'instance-remove',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: owner.epoch,
+      evidence,
+    }),
+  );
   ctx.pointOfNoReturn();
   await announceRemoval(ctx, facts.disks, [owner.node]);
   return null;
 }
 
 async function removeFromConfig(ctx: RunContext, { uuid, owner }: InstanceFacts): Promise<void> {
-  await ctx.commit('remove', [{ type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch }]);
+  await ctx.commit('remove', [
+    asAsked({ type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch }),
+  ]);
 }
 
 /**
@@ -176,7 +181,7 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lo
   const { uuid, name, owner } = facts;
   const time = ctx.wall();
   await ctx.commit('drop-second', [
-    { type: 'mirror-secondary', time, uuid, if_epoch: owner.epoch, node: null },
+    asAsked({ type: 'mirror-secondary', time, uuid, if_epoch: owner.epoch, node: null }),
   ]);
   const left = () =>
     facts.disks.flatMap(({ spec }) => ctx.state.get('disks', spec.uuid)?.mirror?.stale ?? []);

@@ -3,7 +3,7 @@
  * meantime. The state remains even if the guest cannot be stopped now.
  */
 
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { nextEpoch } from '../../../config/instances/apply-instance.ts';
 import type { Evidence } from '../../../config/model.ts';
@@ -112,10 +112,10 @@ async function runs(ctx: RunContext, { owner, uuid, hypervisor }: InstanceFacts)
  * dead node. No guest runs in that epoch, so the other replicas can be marked as in sync again in the same
  * Raft log entry.
  */
-function keepInSync(ctx: RunContext, uuid: string): readonly Command[] {
+function keepInSync(ctx: RunContext, uuid: string): readonly JobCommand[] {
   const instance = needInstance(ctx.state, uuid);
   if (!usesDiskGate(instance.disk_template)) return [];
-  return instance.disks.flatMap((disk): Command[] => {
+  return instance.disks.flatMap((disk): JobCommand[] => {
     const mirror = ctx.state.get('disks', disk)?.mirror;
     if (mirror === undefined || mirror.even || mirror.in_sync.length < 2) return [];
     const epochs = { if_epoch: nextEpoch(instance), if_disk_epoch: mirror.epoch + 1 };
@@ -140,7 +140,7 @@ async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void>
     // fence confirmation (`word`) or proof that the power is off.
     const evidence: Evidence =
       proof?.kind === 'word' || proof?.kind === 'power' ? proof : { kind: 'stopped', text };
-    const end: Command = {
+    const end: JobCommand = {
       type: 'instance-owner',
       time: ctx.wall(),
       uuid,

@@ -3,7 +3,7 @@
  * guest, and changing the admin state.
  */
 
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import type { AdminState, Evidence, Instance, Owner, Params } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
@@ -56,7 +56,7 @@ export function setAdminState(
   uuid: string,
   admin_state: AdminState,
   source: Instance['admin_state_source'],
-): Command {
+): JobCommand {
   return {
     type: 'instance-set',
     time: ctx.wall(),

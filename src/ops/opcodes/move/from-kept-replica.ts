@@ -5,6 +5,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { choosableNodes } from '../../../config/disks/generations.ts';
 import { isKeptOn, isOutOfSyncOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
@@ -21,13 +22,15 @@ export interface KeptSource {
 }
 
 /**
- * Whether `node` has an out-of-sync replica and the node with the current replica is lost. As long as the
- * current replica is reachable, the other one is resynced instead.
+ * Whether `node` has an out-of-sync replica that is not going to be resynced, because the node with the
+ * current replica is lost or the replicas are known to differ.
  */
-function isLastReplica(state: StateView, { disks, owner }: Instance, node: Node): boolean {
+function isLastReplica(state: StateView, instance: Instance, node: Node): boolean {
+  const { disks, owner } = instance;
   return (
     levelHas(clusterOf(state).feature_level, 'a failover to a replica that is out of sync') &&
-    isLost(needNode(state, switchedTo(state, { disks, owner }) ?? owner.node)) &&
+    (isLost(needNode(state, switchedTo(state, instance) ?? owner.node)) ||
+      recordedDifference(state, instance) !== null) &&
     isOutOfSyncOn(
       disks.flatMap((uuid) => state.get('disks', uuid) ?? []),
       node.uuid,

@@ -14,7 +14,7 @@
  */
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
@@ -52,7 +52,6 @@ import {
   needNode,
   refOf,
 } from '../common/lookup.ts';
-import { needLastReplica } from '../disk/last-replica.ts';
 import { primaryHangs } from '../disk/stalled-storage.ts';
 import { stopStep } from '../instance/instance-steps.ts';
 import { dryStartArgs } from '../instance/start-check.ts';
@@ -62,6 +61,7 @@ import { cleanUp } from './migration-cleanup.ts';
 import { needStillDown, type RepairCause, repair_cause, unfitNodes } from './repair-cause.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 import { firstAble, type Needs, needsOn, type PassedOver, problemsOn } from './target-check.ts';
+import { permitReturn, planReturn } from './to-former-disks.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -121,6 +121,8 @@ export interface Plan {
   readonly doubted?: true;
   /** Set if the instance continues from a kept replica. It lists the disks that this replica lacks. */
   readonly added_since_kept?: readonly string[];
+  /** Set if the instance returns to the disks that it had before a move or a conversion. It is their ID. */
+  readonly former?: string;
   /** What the target node must provide. Undefined if the guest will not be started. */
   readonly needs?: Needs;
   /** Whether another node may be chosen if the target fails its check. */
@@ -212,6 +214,11 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   const instance = needInstance(state, facts.uuid);
   const disks = facts.disks.map((disk) => ({ dev_type: disk.template }));
   const named = given.target === null ? null : needNode(state, given.target).uuid;
+  const sourceNow = (): Plan['source'] =>
+    rebooted ? 'rebooted' : ctx.ports.evidence(facts.owner.node, facts.uuid) === null ? 'ask' : 'lost';
+  const former =
+    given.skein_from_kept && named !== null ? planReturn(ctx, instance, needNode(state, named)) : null;
+  if (former !== null) return { facts, source: sourceNow(), ...former };
   const stays = rebooted && (named === null || named === facts.owner.node);
   if (named !== facts.owner.node && !stays && !outlivesItsHost(facts, disks)) {
     throw new OpError(
@@ -242,11 +249,7 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
       : holder
         ? await pickCopy(ctx, instance, new Set([holder]), needNode(state, holder), false)
         : await chooseTarget(ctx, instance, given, rebooted, passed, leftOut(ctx, asked, facts.uuid));
-  const source = rebooted
-    ? 'rebooted'
-    : ctx.ports.evidence(facts.owner.node, facts.uuid) === null
-      ? 'ask'
-      : 'lost';
+  const source = sourceNow();
   const compared = target.uuid === facts.owner.node ? null : comparisonProblem(state, instance);
   const difference = compared?.differs
     ? `${compared.text}, so the guest gets the data of node ${target.name}`
@@ -374,7 +377,7 @@ export function policyOfMove(
 export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverParams): Promise<Owner> {
   const { facts, target } = plan;
   const source = facts.owner.node;
-  const change = (evidence: Evidence): Command => ({
+  const change = (evidence: Evidence): JobCommand => ({
     type: 'instance-owner',
     time: ctx.wall(),
     uuid: facts.uuid,
@@ -383,6 +386,7 @@ export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverPa
     boot: target.boot,
     evidence,
     ...(plan.added_since_kept && { from_kept: true }),
+    ...(plan.former !== undefined && { former: plan.former }),
     ...(plan.doubted && {
       doubted: true,
       evidence: {
@@ -394,8 +398,18 @@ export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverPa
   // The target of a stopped instance has not been checked yet. It is probed now, and again after each wait
   // for the source node.
   async function needTarget(): Promise<void> {
-    if (facts.admin_state !== 'up' && isReplicated(facts.disk_template))
-      await needLastReplica(ctx, facts, target.uuid);
+    if (plan.former !== undefined) await permitReturn(ctx, facts, plan.former, target.uuid);
+    else if (
+      facts.admin_state !== 'up' &&
+      isReplicated(facts.disk_template) &&
+      !(await ctx.probe(target.uuid))
+    )
+      throw new OpError(
+        'OpPrereqError',
+        `instance ${facts.name} was not changed: the change would leave only one replica in sync, and its node was lost (${target.name}); try again after a failover, or when the node is back`,
+        'wrong_state',
+        because('node-lost'),
+      );
   }
   await needTarget();
   if (plan.source === 'rebooted') {
@@ -430,7 +444,7 @@ export async function commitOnLoss(
   ctx: RunContext,
   source: string,
   facts: InstanceFacts,
-  change: (evidence: Evidence) => Command,
+  change: (evidence: Evidence) => JobCommand,
   guard?: () => Promise<void>,
 ): Promise<Owner> {
   const { ha } = clusterOf(ctx.state);

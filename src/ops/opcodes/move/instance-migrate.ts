@@ -16,8 +16,8 @@
  * way back from that entry on.
  */
 
-import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
-import { comparisonProblem } from '../../../config/disks/comparisons.ts';
+import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
+import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { outdatedReplicas } from '../../../config/disks/generations.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
 import { nicLink } from '../../../config/firewall/nic-link.ts';
@@ -274,9 +274,8 @@ async function makePlan(
     );
   // If the replicas differ, a migration would change the guest's data while it runs. The usual repair would
   // then overwrite the replica that it had been using.
-  const compared = comparisonProblem(ctx.state, needInstance(ctx.state, facts.uuid));
-  // The replicas of DRBD can differ harmlessly, in pages that the guest changed while they were written.
-  if (compared?.differs && usesDiskGate(facts.disk_template))
+  const compared = recordedDifference(ctx.state, needInstance(ctx.state, facts.uuid));
+  if (compared !== null)
     throw new OpError(
       'OpPrereqError',
       `instance ${facts.name} cannot be migrated: ${compared.text}. ${compared.remedy} To compare them again, run "skein instance verify-disks ${facts.name}".`,
@@ -339,6 +338,7 @@ async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number
     if (text === null || cannotMigrate(ctx, facts) !== null) return true;
     if (by_reports && isUnreported(ctx, facts)) return true;
     if (neverCopied(ctx, facts.uuid) !== null) return true;
+    if (recordedDifference(ctx.state, needInstance(ctx.state, instance)) !== null) return true;
     ctx.progress({ text: `waits: ${text}`, done: 0, total: null, unit: '', eta_s: null });
     return false;
   };
@@ -503,7 +503,8 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   await awaitOldCopies(ctx, old_copies);
   for (const [at, { template, spec }] of own_disks.entries()) {
     const disk = { template, disk: spec };
-    await ctx.step(`clear-disk-${at}`, owner.node, 'disk.remove', disk, { tolerate_lost: true });
+    const left = await ctx.step(`clear-disk-${at}`, owner.node, 'disk.remove', disk, { tolerate_lost: true });
+    if (left) await ctx.log(left.kept, 'warning');
   }
   if (arrived instanceof OpError) {
     const text = `instance ${facts.name} could not resume on node ${target.name} and was restarted there, so the contents of its memory are lost: ${arrived.message}`;

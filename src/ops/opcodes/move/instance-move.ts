@@ -4,15 +4,15 @@
  *
  * The move is recorded as a migration. Until the copies are complete, the source node owns the instance, and
  * any failure rolls everything back and restarts the guest there. From the Raft log entry that changes the
- * owner, the target's disks are the valid ones and the source's disks are deleted. If the source is lost at
- * that time, it deletes them by itself later (src/node/local/disks/leftovers.ts). The exception is a guest
- * that the target cannot start (move-back.ts).
+ * owner, the target's disks are the valid ones. The source deletes its disks only while the target proves that
+ * it has them, if necessary by itself after the job (src/node/local/disks/leftovers.ts). A guest that has not
+ * run on the target goes back if the target cannot start it or is lost (move-back.ts).
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Migration, Owner } from '../../../config/model.ts';
-import { infoOf } from '../../../errors/error-info.ts';
+import { because, infoOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
@@ -117,8 +117,16 @@ export const instanceMove: Opcode<MoveParams> = {
     const back = plan.may_return ? await startPausedOrReturn(ctx, facts, target, epoch) : null;
     if (back !== null) throw await finishReturn(ctx, plan, back, old_copies);
     const failure = await startThere(ctx, plan, epoch);
-    await clearNode(ctx, plan, facts.owner.node, old_copies);
+    const kept = await clearNode(ctx, plan, facts.owner.node, old_copies);
+    if (kept !== null) await ctx.log(kept, 'warning');
     if (failure !== null) throw failure;
+    if (kept !== null && !(await ctx.probe(target.uuid)))
+      throw new OpError(
+        'OpExecError',
+        `node ${target.name} was lost just after instance ${facts.name} had moved there; ${kept}`,
+        'environment_error',
+        because('node-lost'),
+      );
     return null;
   },
 };
@@ -251,23 +259,24 @@ async function startThere(
   }
 }
 
-/** Deletes the disks and the snapshots on the node that the instance has left. */
+/**
+ * Deletes the disks and the snapshots on the node that the instance has left. Returns why the node keeps them
+ * for now, or null.
+ */
 async function clearNode(
   ctx: RunContext,
   { facts, may_return }: Plan,
   node: string,
   copies: readonly OldCopy[],
-): Promise<void> {
+): Promise<string | null> {
   if (may_return && copies.length > 0) await ctx.commit('drop-snapshots', dropOldCopies(ctx, copies));
   await awaitOldCopies(ctx, copies);
-  for (const { template, spec } of facts.disks)
-    await ctx.step(
-      `clear-${spec.index}`,
-      node,
-      'disk.remove',
-      { template, disk: spec },
-      { tolerate_lost: true },
-    );
+  for (const { template, spec } of facts.disks) {
+    const args = { template, disk: spec };
+    const left = await ctx.step(`clear-${spec.index}`, node, 'disk.remove', args, { tolerate_lost: true });
+    if (left) return left.kept;
+  }
+  return null;
 }
 
 /** Starts the guest on its former node, and returns the error with which the move ends. */
@@ -284,7 +293,7 @@ async function finishReturn(
   const sent = [...snapshots].map((snapshot) => ({ snapshot, node: target.uuid }));
   // The target repeats a failed removal by itself, and that failure must not hide the cause.
   const leftover = await clearNode(ctx, plan, target.uuid, sent).catch(asOpError);
-  if (leftover) await ctx.log(leftover.message, 'warning');
+  if (leftover) await ctx.log(typeof leftover === 'string' ? leftover : leftover.message, 'warning');
   const again = failure ? `; it did not start there either: ${failure.message}` : '';
   const text = `instance ${facts.name} did not start on node ${target.name}, and is back on node ${facts.node_name}: ${cause.message}${again}`;
   return new OpError(cause.kind, text, cause.ecode, infoOf(cause));

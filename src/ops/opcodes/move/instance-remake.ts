@@ -5,7 +5,7 @@
  * the lost node are never touched.
  */
 
-import type { Command } from '../../../config/commands.ts';
+import { asAsked, type JobCommand } from '../../../config/copies/permitted.ts';
 import { essentialLink } from '../../../config/firewall/nic-link.ts';
 import { remakeProblem, remakeView } from '../../../config/ha/recreate.ts';
 import type { Evidence, Instance, Owner, Params } from '../../../config/model.ts';
@@ -106,15 +106,16 @@ export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolea
       osparams: {},
       disks: made,
     });
-  const change = (evidence: Evidence): Command => ({
-    type: 'instance-disks',
-    time: ctx.wall(),
-    uuid: facts.uuid,
-    if_epoch: facts.owner.epoch,
-    disk_template: facts.disk_template,
-    disks,
-    owner: { node: target.uuid, boot: target.boot, evidence },
-  });
+  const change = (evidence: Evidence): JobCommand =>
+    asAsked({
+      type: 'instance-disks',
+      time: ctx.wall(),
+      uuid: facts.uuid,
+      if_epoch: facts.owner.epoch,
+      disk_template: facts.disk_template,
+      disks,
+      owner: { node: target.uuid, boot: target.boot, evidence },
+    });
   const owner = await commitOnLoss(ctx, facts.owner.node, facts, change);
   ctx.pointOfNoReturn();
   return owner;

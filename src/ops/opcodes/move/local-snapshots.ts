@@ -5,7 +5,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { levelHas } from '../../../config/levels.ts';
 import { movesSnapshots, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -61,7 +61,7 @@ export async function sendSnapshots(
  * Returns the commands that mark the old copies as stale, with or after the change of the owner. The state
  * machine refuses them if a snapshot would lose its last copy.
  */
-export function dropOldCopies(ctx: RunContext, old: readonly OldCopy[]): readonly Command[] {
+export function dropOldCopies(ctx: RunContext, old: readonly OldCopy[]): readonly JobCommand[] {
   return old.map(({ snapshot, node }) => setCopy(ctx, snapshot, node, 'stale'));
 }
 

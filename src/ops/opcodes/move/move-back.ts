@@ -1,11 +1,11 @@
 /**
- * Returns a moved instance to its former node if the target cannot start it.
+ * Returns a moved instance to its former node if the target cannot start it, or is lost.
  *
  * The former disks are valid only as long as the guest has not run on the target, and a failed start does not
  * prove that. The guest is therefore first started paused, and only a failure of that start leads back.
  */
 
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needInstance } from '../common/lookup.ts';
@@ -40,14 +40,21 @@ export async function startPausedOrReturn(
   return null;
 }
 
-/** @throws OpError unless the node confirms that it has no process of the guest. */
+/** @throws OpError unless the node confirms that it has no process of the guest, or may be lost and is. */
 export async function killOn(
   ctx: RunContext,
   step: string,
   { uuid, name, hypervisor }: InstanceFacts,
   node: string,
+  tolerate_lost = false,
 ): Promise<void> {
-  await ctx.step(step, node, 'instance.stop', { instance: uuid, name, hypervisor, timeout_ms: 0 });
+  await ctx.step(
+    step,
+    node,
+    'instance.stop',
+    { instance: uuid, name, hypervisor, timeout_ms: 0 },
+    { tolerate_lost },
+  );
 }
 
 /** @throws OpError only if the instance still belongs to the target. */
@@ -58,7 +65,8 @@ async function giveBack(
   if_epoch: number,
 ): Promise<void> {
   const { uuid, owner } = facts;
-  await killOn(ctx, 'back-stop', facts, target.uuid);
+  // A paused process on a lost target is harmless. Only this job would have resumed it, and it has its own disks.
+  await killOn(ctx, 'back-stop', facts, target.uuid, true);
   const needs = await ctx.learn('back-needs', () =>
     needsOn(ctx.state, uuid, owner.node, Number.POSITIVE_INFINITY),
   );
@@ -67,7 +75,7 @@ async function giveBack(
   const change = { time: ctx.wall(), uuid, if_epoch, node: owner.node, boot: facts.node_boot };
   const text = `did not start on node ${target.name}, and was returned to its former disks by job ${ctx.job}`;
   // Local disks change their node only at the end of a migration.
-  const commands: readonly Command[] = [
+  const commands: readonly JobCommand[] = [
     { type: 'migration-begin', ...change, job: ctx.job },
     { type: 'instance-owner', ...change, evidence: { kind: 'migrated', text } },
   ];

@@ -4,6 +4,7 @@
  * thus stays at 1, which its later creation relies on.
  */
 
+import { withoutData } from '../../../config/copies/permitted.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
@@ -45,7 +46,7 @@ export async function moveReservation(ctx: RunContext, given: Move, role: Role):
   if (ignored) await ctx.log(ignored, 'warning');
   const time = ctx.wall();
   await ctx.commit('anew', [
-    { type: 'instance-remove', time, uuid: add.instance.uuid, if_epoch: 1 },
+    withoutData({ type: 'instance-remove', time, uuid: add.instance.uuid, if_epoch: 1 }),
     { type: 'instance-add', time, ...add },
   ]);
   ctx.pointOfNoReturn();

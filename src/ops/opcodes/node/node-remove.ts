@@ -5,6 +5,7 @@
  * proven lost.
  */
 
+import { asAsked } from '../../../config/copies/permitted.ts';
 import { detachedInTheWay } from '../../../config/disks/apply-detached.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
@@ -53,7 +54,7 @@ export const nodeRemove: Opcode<{ readonly node: string }> = {
     ctx.checkCanceled();
     ctx.pointOfNoReturn();
     await ctx.learn('remove-member', () => removeMember(ctx, plan.member));
-    await ctx.commit('remove', [{ type: 'node-remove', time: ctx.wall(), uuid: plan.uuid }]);
+    await ctx.commit('remove', [asAsked({ type: 'node-remove', time: ctx.wall(), uuid: plan.uuid })]);
     return null;
   },
 };

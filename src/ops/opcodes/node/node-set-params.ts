@@ -5,6 +5,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { givenUpWith } from '../../../config/ha/recreate.ts';
 import type { Node, Params } from '../../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
@@ -145,14 +146,14 @@ export const nodeSetParams: Opcode<NodeParams> = {
         heir: heirOf(ctx.state, node, given),
       };
     });
-    const set = (uuid: string, changes: Changes): Command => ({
+    const set = (uuid: string, changes: Changes): JobCommand => ({
       type: 'node-set',
       time: ctx.wall(),
       uuid,
       changes,
     });
     const promotion = plan.heir ? [set(plan.heir.uuid, { master_candidate: true })] : [];
-    const renaming: readonly Command[] =
+    const renaming: readonly JobCommand[] =
       given.new_name === null
         ? []
         : [{ type: 'node-rename', time: ctx.wall(), uuid: plan.uuid, name: given.new_name }];

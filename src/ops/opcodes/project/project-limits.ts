@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { withoutTraffic } from '../../../config/firewall/filter-params.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { withSourceCheck } from '../../../config/projects/boundaries.ts';
@@ -34,7 +34,7 @@ export const isInProject = ({ state }: RunContext, instance_uuid: string): boole
 export async function holdQuotaFor(
   ctx: RunContext,
   instance_uuid: string,
-  commands: readonly Command[],
+  commands: readonly JobCommand[],
 ): Promise<void> {
   if (!isInProject(ctx, instance_uuid)) return;
   // The times are set to 0, because a new leader that resumes the job compares its nested commands with the
@@ -67,7 +67,7 @@ function poolHolds(
   instance_uuid: string,
   former: readonly string[],
   next: readonly CountedVolume[],
-): readonly Command[] {
+): readonly JobCommand[] {
   const { state, job, op } = ctx;
   const project = state.get('projects', state.get('instances', instance_uuid)?.project ?? '');
   if (project === undefined) return [];

@@ -1,7 +1,7 @@
 /** Parameters, locks and helpers that the opcodes for projects (tenants) share. */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import type { LockRequest, Project } from '../../../config/model.ts';
 import {
   type BackupLimits,
@@ -128,7 +128,7 @@ export function projectLocks({ project_name }: { readonly project_name: string }
 }
 
 /** Runs an opcode that consists of one command. A dry run gets the same refusal as a real one. */
-export async function commitPlanned(ctx: RunContext, plan: (time: number) => Command): Promise<null> {
+export async function commitPlanned(ctx: RunContext, plan: (time: number) => JobCommand): Promise<null> {
   const command = await ctx.learn('command', () => {
     const planned = plan(ctx.wall());
     refuseEarly(ctx, planned);

@@ -5,7 +5,7 @@
 
 import { configRetention } from '../../../config/backups/backup-coverage.ts';
 import { notEncrypted } from '../../../config/backups/config-backup.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, nullable, parser, wrongInput } from '../../params.ts';
@@ -54,7 +54,7 @@ export const backupConfig: Opcode<Given> = {
   async run(ctx: RunContext, given) {
     const { target } = given;
     const { node, retention, problem } = await ctx.learn('plan', () => plan(ctx, given));
-    const ended = (error: string | null): Command[] => [
+    const ended = (error: string | null): JobCommand[] => [
       { type: 'config-backup-ended', time: ctx.wall(), name: target, job: ctx.job, error },
     ];
     const saved = await (node === null

@@ -5,7 +5,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
+import { asAsked, type JobCommand, withoutData } from '../../../config/copies/permitted.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest } from '../../../config/model.ts';
 import { isDamaged } from '../../../config/sites/comparison.ts';
@@ -47,7 +47,7 @@ interface Update {
   readonly facts: InstanceFacts;
   readonly name: string;
   readonly warnings: readonly string[];
-  readonly changes: readonly Command[];
+  readonly changes: readonly JobCommand[];
   readonly disks: DiskPlan;
   readonly from: string | null;
   /**
@@ -158,7 +158,7 @@ function planUpdate(ctx: RunContext, uuid: string, point: Point, created: boolea
   };
 }
 
-function renaming(ctx: RunContext, { name, facts }: Update): readonly Command[] {
+function renaming(ctx: RunContext, { name, facts }: Update): readonly JobCommand[] {
   const { uuid, owner } = facts;
   return name === facts.name
     ? []
@@ -169,12 +169,19 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
   const { facts, from, name, warnings } = update;
   const { uuid, owner } = facts;
   const subject = () => ({ time: ctx.wall(), uuid, if_epoch: owner.epoch });
-  const begin: Command = { type: 'replica-load-begin', time: ctx.wall(), instance: uuid, id, from, created };
-  const overwrite: Command = {
+  const begin: JobCommand = {
+    type: 'replica-load-begin',
+    time: ctx.wall(),
+    instance: uuid,
+    id,
+    from,
+    created,
+  };
+  const overwrite: JobCommand = asAsked({
     type: 'instance-overwrite',
     ...subject(),
     by: `the writing of recovery point ${id}`,
-  };
+  });
   await changeDisks(ctx, facts, update.disks, [begin, overwrite, ...update.changes]);
   // The beginning of the load is recorded again, because a change of the disks may have erased that record.
   if (from === null) await ctx.commit('load-begin', [begin]);
@@ -185,7 +192,7 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
   if (created) ctx.pointOfNoReturn();
   await ctx.commit('loaded', [
     { type: 'replica-load-end', time: ctx.wall(), instance: uuid, id, warnings },
-    { type: 'instance-overwrite', ...subject(), by: null },
+    withoutData({ type: 'instance-overwrite', ...subject(), by: null }),
     ...renaming(ctx, update),
   ]);
 }

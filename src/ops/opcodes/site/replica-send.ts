@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, optional, parser } from '../../params.ts';
@@ -48,7 +48,7 @@ function planTransfer(state: StateView, uuid: string): { name: string; node: str
 async function deliver(ctx: RunContext, prefix: string, args: SendArgs) {
   const { instance } = args;
   const plan = await ctx.learn(`${prefix}-plan`, () => planTransfer(ctx.state, instance));
-  const commit = (sent: SendResult): Command[] => {
+  const commit = (sent: SendResult): JobCommand[] => {
     if ('wait' in sent) return [];
     const { id, time, size_bytes } = sent;
     return [{ type: 'replica-delivered', time: ctx.wall(), instance, point: { id, time, size_bytes } }];
@@ -82,7 +82,7 @@ async function deliverAndConfirm(ctx: RunContext, prefix: string, args: SendArgs
   const { node, id, live, text } = await deliver(ctx, prefix, args);
   if (id === null) throw new OpError('OpExecError', text, 'wrong_state');
   await ctx.log(text);
-  const commit = (): Command[] => [{ type: 'replica-confirmed', time: ctx.wall(), instance, id }];
+  const commit = (): JobCommand[] => [{ type: 'replica-confirmed', time: ctx.wall(), instance, id }];
   await ctx.step(`${prefix}-confirm`, node, 'replica.confirm', { instance, id }, { commit });
   return { id, live };
 }

@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { CopyStatus } from '../../../config/snapshots/snapshot-schemas.ts';
 import { nodesWith, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
@@ -19,7 +19,7 @@ import { findSource, isReachable, nodeName } from './snapshot-lookup.ts';
 
 const removal_timeout_ms = 300_000;
 
-export function setCopy(ctx: RunContext, uuid: string, node: string, status: CopyStatus): Command {
+export function setCopy(ctx: RunContext, uuid: string, node: string, status: CopyStatus): JobCommand {
   return { type: 'snapshot-copy', time: ctx.wall(), uuid, node, status };
 }
 
@@ -128,7 +128,7 @@ export async function copyIfMissing(
 }
 
 /** Returns the commands that mark the copies on all nodes except `kept` as stale. */
-function dropOthers(ctx: RunContext, uuid: string, kept: readonly string[]): readonly Command[] {
+function dropOthers(ctx: RunContext, uuid: string, kept: readonly string[]): readonly JobCommand[] {
   const nodes = Object.keys(ctx.state.get('snapshots', uuid)?.copies ?? {});
   return nodes.filter((node) => !kept.includes(node)).map((node) => setCopy(ctx, uuid, node, 'stale'));
 }

@@ -3,6 +3,7 @@
  * written.
  */
 
+import { withoutData } from '../../../config/copies/permitted.ts';
 import { templateOf } from '../../../config/disk-templates.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import { checkSnapshotName, planSnapshotVolume, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
@@ -127,7 +128,11 @@ export async function takeSnapshot(
     ({ type: 'snapshot-add', time: ctx.wall(), snapshot: { ...plan, method }, if_epoch: epoch }) as const;
   await holdQuotaFor(ctx, instance, [add('copy')]);
   const { method } = await ctx.step('snapshot-method', node, 'snapshot.method', { instance, volumes });
-  await ctx.commit('snapshot-add', [add(method)], [{ type: 'snapshot-remove', time: ctx.wall(), uuid }]);
+  await ctx.commit(
+    'snapshot-add',
+    [add(method)],
+    [withoutData({ type: 'snapshot-remove', time: ctx.wall(), uuid })],
+  );
   const taken = await ctx.step(
     'snapshot-take',
     node,

@@ -3,6 +3,7 @@
  * own copies. A node that is down does so when it returns.
  */
 
+import { asAsked } from '../../../config/copies/permitted.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -28,7 +29,7 @@ export async function removeSnapshots(ctx: RunContext, snapshots: readonly strin
   const time = ctx.wall();
   await ctx.commit(
     'snapshot-remove',
-    snapshots.map((uuid) => ({ type: 'snapshot-remove', time, uuid })),
+    snapshots.map((uuid) => asAsked({ type: 'snapshot-remove', time, uuid })),
   );
   for (const node of await awaitDeletion(ctx, snapshots))
     await ctx.log(

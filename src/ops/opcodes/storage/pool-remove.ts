@@ -1,5 +1,6 @@
 /** Removes a named storage pool that holds nothing. Only its markers are deleted from the storage. */
 
+import { withoutData } from '../../../config/copies/permitted.ts';
 import { configuredPools } from '../../../config/storage/pools.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
@@ -19,7 +20,7 @@ export const poolRemove: Opcode<ReturnType<typeof parse>> = {
   summary: ({ pool_name }) => summary('OP_POOL_REMOVE', pool_name),
   locks: poolLocks,
   async run(ctx: RunContext, { pool_name }) {
-    const command = { type: 'pool-remove', time: ctx.wall(), name: pool_name } as const;
+    const command = withoutData({ type: 'pool-remove', time: ctx.wall(), name: pool_name });
     const { pool, nodes } = await ctx.learn('plan', () => {
       refuseEarly(ctx, command);
       const found = configuredPools(clusterOf(ctx.state)).find((each) => each.name === pool_name)!;

@@ -6,7 +6,7 @@
 
 import { levelHasCommand } from '../../../../config/commands.ts';
 import { switchObstacle } from '../../../../config/disks/apply-switch.ts';
-import { comparisonProblem } from '../../../../config/disks/comparisons.ts';
+import { recordedDifference } from '../../../../config/disks/comparisons.ts';
 import { switchedTo } from '../../../../config/disks/switched.ts';
 import { within } from '../../../../runtime/within.ts';
 import { mirroredDisks } from '../disks.ts';
@@ -121,7 +121,7 @@ export class FailedPrimaries {
     if (!levelHasCommand(state.get('cluster', 'cluster')?.feature_level ?? 1, 'mirror-switched'))
       return 'the feature level of the cluster is too low';
     if (guest.failed_disks !== undefined) return 'the guest has already seen an error';
-    if (comparisonProblem(state, instance)?.differs) return 'its replicas are known to differ';
+    if (recordedDifference(state, instance)) return 'its replicas are known to differ';
     if (waited_ms > switch_patience_ms) return 'the secondary has not confirmed all writes in time';
     return switchObstacle(state, instance, node);
   }

@@ -5,6 +5,7 @@
  */
 
 import { levelHasCommand } from '../../../../config/commands.ts';
+import { secondaryRefusal } from '../../../../config/copies/secondary.ts';
 import { usesDiskGate, volumeTemplate } from '../../../../config/disk-templates.ts';
 import { generations_per_entry } from '../../../../config/disks/apply-generations.ts';
 import { faultOn, isAbsent, recordedGeneration } from '../../../../config/disks/generations.ts';
@@ -259,7 +260,8 @@ export class GenerationLoop {
 
   async #rebuildSecondary({ instance, disk, mirror }: MirroredDisk): Promise<void> {
     const is_given_up = mirror.in_sync.length === 1 && isAbsent(mirror.outdated?.[0]?.fault);
-    if (is_given_up || (await replicaProblem(this.#deps, instance)) !== null) return;
+    if (is_given_up || secondaryRefusal(this.#deps.state, instance, 'resync') !== null) return;
+    if ((await replicaProblem(this.#deps, instance)) !== null) return;
     const time = this.#deps.env.wall_s();
     await this.#deps.propose({ type: 'mirror-rebuild', time, disk: disk.uuid, if_epoch: mirror.epoch });
   }

@@ -4,6 +4,7 @@
  * a name and of capacity) is only added. It is created later by a "commit", which instance-commit.ts plans.
  */
 
+import { withoutData } from '../../../../config/copies/permitted.ts';
 import { volumeSpec } from '../../../../config/disks/volume.ts';
 import { newer_note, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
 import { isSmbiosUuidTaken, withoutSmbiosUuid } from '../../../../config/hypervisors/smbios-uuid.ts';
@@ -134,7 +135,7 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
     boot: plan.boot,
     ...(given.beyond_quota && { beyond_quota: true as const }),
   } as const;
-  const remove = { type: 'instance-remove', time, uuid: instance.uuid, if_epoch: epoch } as const;
+  const remove = withoutData({ type: 'instance-remove', time, uuid: instance.uuid, if_epoch: epoch });
   const restored = given.continues_replica
     ? [{ type: 'replica-restore', time, instance: instance.uuid } as const]
     : [];

@@ -5,6 +5,9 @@
 
 import type { StateView } from '../../../../config/api.ts';
 import type { Command } from '../../../../config/commands.ts';
+import type { JobCommand } from '../../../../config/copies/permitted.ts';
+import { for_preview } from '../../../../config/copies/permitted.ts';
+import type { Permit } from '../../../../config/copies/rule.ts';
 import { isReplicated, listTemplates } from '../../../../config/disk-templates.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
 import { os_iso_params, usesCloudInit } from '../../../../config/instances/os-parameters.ts';
@@ -75,6 +78,7 @@ import {
   disk_changes,
   fitDevices,
   nic_changes,
+  permitDevices,
   planDevices,
   prepareDevices,
 } from '../instance-devices.ts';
@@ -354,8 +358,13 @@ export const instanceSetParams: Opcode<SetParams> = {
     // A dry run ends at the first step that would touch a disk or NIC, so it never reaches the commit. The
     // commands are therefore checked here.
     if (isDryRun(ctx))
-      refuseEarly(ctx, { type: 'batch', time: ctx.wall(), commands: setCommands(ctx, plan, devices) });
-    if (devices !== null || plan.memory) await holdQuotaFor(ctx, plan.uuid, setCommands(ctx, plan, devices));
+      refuseEarly(ctx, {
+        type: 'batch',
+        time: ctx.wall(),
+        commands: setCommands(ctx, plan, devices, for_preview),
+      });
+    if (devices !== null || plan.memory)
+      await holdQuotaFor(ctx, plan.uuid, setCommands(ctx, plan, devices, for_preview));
     if (devices !== null) await prepareDevices(ctx, devices);
     // The balloon can only give the guest memory that is plugged in.
     const balloon_last = plan.resize?.args.memory !== undefined;
@@ -365,7 +374,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     if (plan.trunk) await ctx.log(plan.trunk, 'warning');
     const open_screen = openScreenWarning(start.hvparams, given.hvparams);
     if (open_screen) await ctx.log(open_screen, 'warning');
-    await ctx.commit('set', setCommands(ctx, plan, devices));
+    await ctx.commit('set', setCommands(ctx, plan, devices, await permitDevices(ctx, devices)));
     ctx.pointOfNoReturn();
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     for (const warning of plan.cloud_init ?? []) await ctx.log(warning, 'warning');
@@ -403,7 +412,8 @@ function setCommands(
   ctx: RunContext,
   { uuid, changes }: { readonly uuid: string; readonly changes: Changes },
   devices: DevicePlan | null,
-): readonly Command[] {
+  permit: Permit,
+): readonly JobCommand[] {
   // After a hot-unplug, the commit requires that the instance's epoch (the counter of its ownership changes)
   // is unchanged. Otherwise the instance may have failed over in the meantime, and started elsewhere with the
   // unplugged devices.
@@ -412,7 +422,7 @@ function setCommands(
     ...(Object.keys(changes).length === 0 && if_epoch === null
       ? []
       : [{ type: 'instance-set', time: ctx.wall(), uuid, if_epoch, changes } as const]),
-    ...(devices === null ? [] : deviceCommands(ctx, devices)),
+    ...(devices === null ? [] : deviceCommands(ctx, devices, permit)),
   ];
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../../config/api.ts';
-import type { Command } from '../../../../config/commands.ts';
+import type { JobCommand } from '../../../../config/copies/permitted.ts';
 import type { Instance, Job } from '../../../../config/model.ts';
 import { isRehearsalNetwork } from '../../../../config/sites/rehearsal.ts';
 import { awaitChild, hasEnded, parentSource, submitChildren } from '../../../engine/child-jobs.ts';
@@ -30,14 +30,14 @@ const openJobs = (state: StateView, id: string, site: string): readonly Job[] =>
 const comparisonsOf = (state: StateView, site: string): readonly Job[] =>
   openJobs(state, 'OP_REPLICA_VERIFY', site).filter(({ reason }) => parentSource(reason) !== null);
 
-const cancel = (ctx: RunContext, job: number): Command => ({
+const cancel = (ctx: RunContext, job: number): JobCommand => ({
   type: 'job-cancel',
   time: ctx.wall(),
   job,
   or_ended: true,
 });
 
-export function submitCleanUp(ctx: RunContext, step: string, site_name: string): Command {
+export function submitCleanUp(ctx: RunContext, step: string, site_name: string): JobCommand {
   const ops = [{ OP_ID: 'OP_SITE_REHEARSE', site_name, clean_up: true }];
   const reason = [['skein', `job ${ctx.job} has ended the rehearsal`, 0] as const];
   const request_id = `job-${ctx.job}-${ctx.op}-${step}-clean-up`;

@@ -5,7 +5,7 @@
  */
 
 import type { StateView } from '../../../../config/api.ts';
-import type { Command } from '../../../../config/commands.ts';
+import type { JobCommand } from '../../../../config/copies/permitted.ts';
 import type { Instance, Nic } from '../../../../config/model.ts';
 import { addressesOf, withAddresses } from '../../../../config/networks/pool.ts';
 import { isRemoved } from '../../../../config/sites/life.ts';
@@ -46,7 +46,7 @@ function withoutAddresses(ctx: RunContext, { nics }: Instance, keys: readonly st
   });
 }
 
-function* yielding(ctx: RunContext, replica: SiteReplica, point: Point): Iterable<Command> {
+function* yielding(ctx: RunContext, replica: SiteReplica, point: Point): Iterable<JobCommand> {
   const { state } = ctx;
   const { name } = point.settings;
   const keys = addressKeys(state, replica.site, point);

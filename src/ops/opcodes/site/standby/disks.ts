@@ -4,7 +4,7 @@
  * stored.
  */
 
-import type { Command } from '../../../../config/commands.ts';
+import { asAsked, type JobCommand } from '../../../../config/copies/permitted.ts';
 import { isLocal } from '../../../../config/disk-templates.ts';
 import type { Detached } from '../../../../config/disks/apply-detached.ts';
 import { volumeSpec } from '../../../../config/disks/volume.ts';
@@ -154,7 +154,7 @@ export async function changeDisks(
   ctx: RunContext,
   facts: InstanceFacts,
   plan: DiskPlan,
-  first: readonly Command[],
+  first: readonly JobCommand[],
 ): Promise<void> {
   const { uuid, name, owner } = facts;
   const others = plan.second === null ? [] : [plan.second];
@@ -170,7 +170,14 @@ export async function changeDisks(
   const disks = plan.disks.map((disk) => added.find((each) => each.uuid === disk.uuid) ?? disk);
   await ctx.commit('change', [
     ...first,
-    { type: 'disks-set', time: ctx.wall(), uuid, if_epoch: owner.epoch, disks, ...(detach && { detach }) },
+    asAsked({
+      type: 'disks-set',
+      time: ctx.wall(),
+      uuid,
+      if_epoch: owner.epoch,
+      disks,
+      ...(detach && { detach }),
+    }),
   ]);
   for (const disk of detach ?? [])
     await ctx.log(

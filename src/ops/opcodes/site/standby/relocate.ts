@@ -4,6 +4,7 @@
  */
 
 import type { StateView } from '../../../../config/api.ts';
+import { asAsked } from '../../../../config/copies/permitted.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
 import { nodesInSync, outlivesItsHost } from '../../../../config/ha/protected.ts';
 import type { Instance, Node } from '../../../../config/model.ts';
@@ -144,14 +145,16 @@ export async function leaveDeadHost(
   await makeNewDisks(ctx, facts, placed(facts.name, disks), target.uuid, mirror?.nodes[1] ?? null, null);
   const others = facts.disks[0]?.others ?? [];
   await announceRemoval(ctx, facts.disks, [node, ...others]);
-  await commitOnLoss(ctx, node, facts, (evidence) => ({
-    type: 'instance-disks',
-    time: ctx.wall(),
-    ...subject,
-    disk_template: dev_type,
-    disks,
-    owner: { ...owner, evidence },
-  }));
+  await commitOnLoss(ctx, node, facts, (evidence) =>
+    asAsked({
+      type: 'instance-disks',
+      time: ctx.wall(),
+      ...subject,
+      disk_template: dev_type,
+      disks,
+      owner: { ...owner, evidence },
+    }),
+  );
   await ctx.log(`it has new ${dev_type} disks`, 'warning');
   await removeFormer(ctx, facts.disks, node, others);
 }

@@ -3,7 +3,7 @@
  * settings from a backup that the other cluster has sent.
  */
 
-import type { Command } from '../../../../config/commands.ts';
+import type { JobCommand } from '../../../../config/copies/permitted.ts';
 import type { Instance } from '../../../../config/model.ts';
 import { sameData } from '../../../../config/store/canonical.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -21,7 +21,7 @@ export function settingChanges(
   ctx: Pick<RunContext, 'state' | 'draw' | 'wall'>,
   instance: Instance,
   wanted: StandbySettings,
-): readonly Command[] {
+): readonly JobCommand[] {
   const { state } = ctx;
   const { hvparams, beparams, osparams, description, project, tags } = wanted;
   const changes = { hvparams, beparams, osparams, description };
@@ -33,7 +33,7 @@ export function settingChanges(
   checkHvConflicts(clusterOf(state), after);
   checkDevices(clusterOf(state), groupOfNode(state, instance.owner.node), { ...after, nics }, []);
   const on = { time: ctx.wall(), uuid: instance.uuid };
-  const commands: Command[] = [];
+  const commands: JobCommand[] = [];
   if (!sameData(after, { description: '', ...instance }))
     commands.push({ type: 'instance-set', ...on, if_epoch: null, changes });
   if (!sameData(nics, instance.nics)) commands.push({ type: 'instance-nics', ...on, nics });
