@@ -12,7 +12,7 @@ export const deletion_mutants: readonly Mutant[] = [
     danger: 'The clean-up after a migration deletes a disk that has migrated back during its lookup.',
     simulator: 'scenarios',
     scenario: 'returned-disk-slow-lookup',
-    edits: [{ file: guard, find: '        if (!isUnwanted()) return false;\n', replace: '' }],
+    edits: [{ file: guard, find: '        if (!permit.holds()) return false;\n', replace: '' }],
   },
   {
     name: 'disk-received-during-its-deletion',

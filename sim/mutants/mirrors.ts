@@ -241,9 +241,9 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-own-copy-fails-unrepaired',
     edits: [
       {
-        file: 'src/config/disks/apply-mirror.ts',
-        find: 'if (sound === null) return;',
-        replace: 'if (sound === null || !sound.offline) return;',
+        file: 'src/config/copies/secondary.ts',
+        find: 'if (sound === null) return null;',
+        replace: 'if (sound === null || !sound.offline) return null;',
       },
     ],
   },

@@ -15,7 +15,7 @@ export const runbooks = {
   'quorum-lost': { title: 'Quorum is lost', kinds: ['quorum-lost', 'no-quorum'] },
   'copied-host': { title: 'A host was copied, or has new hardware', kinds: ['node-copied'] },
   'change-address': { title: 'Change addresses or names', kinds: [] },
-  'kept-replica': { title: 'Recover from a kept replica', kinds: [] },
+  'kept-replica': { title: 'Recover from a kept replica', kinds: ['former-disks-kept'] },
   'replace-host': { title: 'Replace a host', kinds: [] },
   'share-hangs': { title: 'The share hangs', kinds: [] },
   'disk-full': {

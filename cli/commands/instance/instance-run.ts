@@ -227,7 +227,7 @@ export function registerInstanceRun(parent: Command, wrap: Wrap): void {
     .argument('[instances...]')
     .option('-f, --force', 'also accept an instance that is marked offline')
     .option('--timeout <time>', 'time for the guest to shut down before it is powered off (default: 2m)')
-    .option('--ignore-offline', 'if its node is offline, only record that the instance should be stopped')
+    .option('--ignore-offline', 'allow it on an offline node, which kills the guest once it answers')
     .option('--no-remember', 'do not record that the instance should be stopped')
     .action(
       wrap(async (session, names: string[], options: ShutdownOptions) =>

@@ -7,8 +7,8 @@ import type { Disk, Instance, Snapshot } from '../model.ts';
 import { nodesWith } from '../snapshots/snapshots.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { formerRecordOf } from './former-disks.ts';
-import type { Basis, Loss, Survivor } from './rule.ts';
-import { copyOf, currentCopies, disksOf, nodeName } from './survivors.ts';
+import { type Basis, type Loss, refusal, type Survivor } from './rule.ts';
+import { copyOf, currentCopies, disksOf, nodeName, survivorOn } from './survivors.ts';
 
 type Reader = Pick<TableReader, 'get' | 'find' | 'list'>;
 type Volume = Pick<ReturnType<typeof volumeSpec>, 'uuid' | 'logical_id' | 'index' | 'instance_name'>;
@@ -52,6 +52,9 @@ function isBeingRemoved(state: Reader, { name, uuid }: Instance): boolean {
     .some(({ input }) => input.OP_ID === 'OP_INSTANCE_REMOVE');
 }
 
+const isFilling = (mirror: Disk['mirror']): boolean =>
+  mirror !== undefined && mirror.in_sync.length < mirror.nodes.length;
+
 /** All disks are needed, because a guest could not be recovered from only some of them. */
 function survivorsAmong(state: Reader, disks: readonly Disk[], node: string): Basis {
   // Only the user removes the last successor.
@@ -84,7 +87,14 @@ export function lossOfVolume(state: Reader, node: string, volume: Volume, purpos
     if (isKnownDisk(state, volume) && purpose !== 'removal') return in_use;
     if (former === undefined) return { kind: 'empty' };
     const successors = new Set([...former.successors, ...(instance?.disks ?? [])]);
-    return survivorsAmong(state, disksOf(state, { disks: [...successors] }), node);
+    const disks = disksOf(state, { disks: [...successors] });
+    const was_secondary = former.disks[0]!.mirror !== undefined && node !== instance?.owner.node;
+    const unfilled = disks.find(({ uuid, mirror }) => former.successors.includes(uuid) && isFilling(mirror));
+    if (!was_secondary || unfilled === undefined) return survivorsAmong(state, disks, node);
+    const defect = refusal(
+      `node ${nodeName(state, node)} keeps the former replica until the new one is in sync`,
+    );
+    return { kind: 'survivors', parts: [[survivorOn(state, unfilled, node, defect)]] };
   };
   const name = instance?.name ?? volume.instance_name;
   const way_back = `if that copy is lost for good, continue from this one: skein instance failover --from-kept-replica -n ${nodeName(state, node)} ${name}`;

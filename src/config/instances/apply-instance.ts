@@ -235,7 +235,14 @@ export const instance_commands = {
       const before = draft.instance(command.uuid);
       checkEpoch(before, command.if_epoch);
       checkEvidence(draft, before, command.evidence, 'a failover');
-      const node = ownerNode(draft, command.node, command.boot, before);
+      // A new epoch on the same node makes that node kill the guest, which must work while it is offline too.
+      const only_ends_guest =
+        command.node === before.owner.node &&
+        command.former === undefined &&
+        !command.from_kept &&
+        before.admin_state !== 'up' &&
+        levelHas(draft.cluster().feature_level, 'stopping a guest on an offline node');
+      const node = ownerNode(draft, command.node, command.boot, before, only_ends_guest);
       const { kind } = command.evidence;
       // After the source of a post-copy migration has paused, the guest can continue only on the target.
       if (command.postcopy !== true) refuseIfShuttingDown(draft, before, node);
@@ -457,9 +464,10 @@ export function ownerNode(
   uuid: string,
   boot: number,
   instance: Pick<Instance, 'name' | 'nics' | 'retired'>,
+  may_be_offline = false,
 ): Node {
   const node = draft.node(uuid);
-  if (node.offline) refuse('denied', `node ${node.name} is offline`);
+  if (node.offline && !may_be_offline) refuse('denied', `node ${node.name} is offline`);
   if (!node.vm_capable) refuse('denied', `node ${node.name} is not vm_capable`);
   if (node.boot !== boot) refuse('stale', `node ${node.name} is in boot ${node.boot}: expected ${boot}`);
   refuseUnreached(draft, instance, draft.group(node.group));

@@ -426,3 +426,27 @@ test('a replica that a later job begins to create during the lookup stays', asyn
   moveSecondary('node-1');
   assert.deepEqual(await tidy(), { removed: [], pending: 0 });
 });
+
+test('the source of a move keeps its disk while the target does not answer, and deletes it afterwards', async () => {
+  const { env, removed, current, state, start, endJob } = await rig();
+  const [known] = state.list('disks');
+  const spec = { ...specOf(known.uuid), logical_id: known.logical_id };
+  const args = { instance: known.instance, epoch: 1, disks: [{ template: 'file', spec }] };
+  const { journal, leftovers } = await start();
+  const undo = { verb: 'instance.stay', args, generation: cluster.generation };
+  await journal.once(key, 'instance.state', async () => ({ ok: true, value: null }), undo);
+  for (const command of three_nodes.slice(1)) accept(state, command);
+  accept(state, { type: 'cluster-set', time: now, changes: { feature_level: 7 } });
+  const change = { time: now, uuid: known.instance, if_epoch: 1, node: 'node-2', boot: 1 };
+  accept(state, { type: 'migration-begin', ...change, job: 1 });
+  accept(state, { type: 'instance-owner', ...change, evidence: { kind: 'migrated', text: 'copied' } });
+  endJob();
+  current.is_alone = true;
+  leftovers.tidy();
+  await settled();
+  assert.deepEqual([removed, state.count('former_disks')], [[], 1]);
+  current.is_alone = false;
+  await env.advance(5_000);
+  await settled();
+  assert.deepEqual([removed, state.count('former_disks')], [[known.uuid], 0]);
+});

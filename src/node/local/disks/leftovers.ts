@@ -13,7 +13,6 @@
 
 import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
-import type { Command } from '../../../config/commands.ts';
 import { formerRecordOf } from '../../../config/copies/former-disks.ts';
 import { isBeingCreated, isInUse, isKnownDisk, lossOfVolume } from '../../../config/copies/volumes.ts';
 import { volume as disk_spec } from '../../../config/disks/disk-schemas.ts';
@@ -26,7 +25,7 @@ import { type Drivers, storageOf } from '../../base/host/drivers.ts';
 import type { Journal, Undo } from '../../base/steps/journal.ts';
 import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
 import { adoptionOf } from './adoption.ts';
-import { type DeletionDeps, deleteVolume } from './delete-volume.ts';
+import { type DeletionDeps, deleteVolume, reportGone } from './delete-volume.ts';
 import { settleDisks } from './live-conversion.ts';
 import { endIfStuck } from './stuck-move.ts';
 
@@ -40,7 +39,6 @@ export interface LeftoversDeps extends DeletionDeps {
    * up to the index that the lease names.
    */
   isCurrent(): boolean;
-  propose(command: Command): Promise<unknown>;
 }
 
 export interface Leftovers {
@@ -148,7 +146,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     const kept = await deleteVolume(deps, { template, spec }, 'unused', isDecided);
     if (kept !== null && isStillUsed()) return;
     if (kept !== null && exists) throw new Unproven(kept.message);
-    if (isFormer()) await deps.propose({ type: 'former-volume-gone', time: env.wall_s(), disk, node });
+    await reportGone(deps, disk);
     if (kept === null && exists)
       env.log('warn', 'removing a leftover disk of a job: it belongs to no instance on this node', {
         disk,

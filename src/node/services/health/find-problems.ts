@@ -11,6 +11,7 @@ import { clusterProblems } from './cluster-problems.ts';
 import { comparisonProblems } from './comparison-problems.ts';
 import { copyProblems } from './copy-problems.ts';
 import type { Facts, Finding } from './facts.ts';
+import { formerDiskProblems } from './former-disk-problems.ts';
 import { generationProblems } from './generation-problems.ts';
 import type { Problem } from './health-types.ts';
 import { instanceProblems } from './instance-problems.ts';
@@ -31,6 +32,7 @@ const finders = [
   protectionProblems,
   storageProblems,
   comparisonProblems,
+  formerDiskProblems,
   generationProblems,
   backupProblems,
   siteProblems,

@@ -34,6 +34,7 @@ export type ProblemKind =
   | 'replica-out-of-sync'
   | 'replicas-differ'
   | 'replica-outdated'
+  | 'former-disks-kept'
   | 'pool-nearly-full'
   | 'storage-failing'
   | 'network-failing'

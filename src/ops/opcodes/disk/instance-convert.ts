@@ -122,7 +122,7 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   ]);
   ctx.pointOfNoReturn();
   if (facts.forthcoming) return;
-  await ctx.log(`converted instance ${name} to disk template ${disk_template} and removed its old disks`);
+  await ctx.log(`converted instance ${name} to disk template ${disk_template}`);
   await removeFormer(ctx, former, node, others);
 }
 

@@ -147,9 +147,9 @@ async function switchDisks(ctx: RunContext, plan: MovePlan, copies: readonly New
 async function moveStopped(ctx: RunContext, move: Move): Promise<void> {
   const { facts, made, former, second, others, limit } = move;
   const { uuid, owner, disk_template } = facts;
-  // A node that knows of the removal deletes its old replica when the job ends, even if DRBD has not filled
-  // the new one.
-  if (!usesDrbd(disk_template)) await announceRemoval(ctx, former, others);
+  // Below feature level 7, a node that knows of the removal deletes its old replica when the job ends, even if
+  // DRBD has not filled the new one.
+  if (move.hosts_keep || !usesDrbd(disk_template)) await announceRemoval(ctx, former, others);
   await makeNewDisks(ctx, facts, made, owner.node, second, former, {
     ...limit,
     copies_second: usesDiskGate(disk_template),
@@ -160,7 +160,7 @@ async function moveStopped(ctx: RunContext, move: Move): Promise<void> {
     (await awaitSecondCopy(ctx, 'copy', uuid, () => !canCopy(ctx, uuid), idle_ms, true));
   if (behind)
     await ctx.log(
-      `instance ${facts.name}: ${behind.text}, so node ${nodeName(ctx.state, second!)} keeps the old volumes; skein cluster verify lists them`,
+      `instance ${facts.name}: ${behind.text}, so node ${nodeName(ctx.state, second!)} keeps the old volumes${move.hosts_keep ? ' until then' : '; skein cluster verify lists them'}`,
       'warning',
     );
   await removeFormer(ctx, former, owner.node, behind ? [] : others);

@@ -3,6 +3,7 @@
 import { usesDrbd } from '../../../config/disk-templates.ts';
 import { type DiskCopy, isSuspect } from '../../../config/disks/apply-move.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Disk } from '../../../config/model.ts';
 import { diskSerial } from '../../../config/sites/standby.ts';
 import { isSamePlace, type Pool, paramsInPool, poolOnNode } from '../../../config/storage/pools.ts';
@@ -39,6 +40,8 @@ export interface MovePlan {
   /** The disks that are not in the pool yet. `epoch` is that of the disk's replicas. */
   readonly moves: readonly { readonly index: number; readonly copy: NewDisk; readonly epoch?: number }[];
   readonly second: string | null;
+  /** Set if the hosts keep a former replica by themselves until its successor is in sync. */
+  readonly hosts_keep?: true;
   readonly space?: ReturnType<typeof claimPoolSpace>;
 }
 
@@ -113,7 +116,9 @@ export function planMove(ctx: RunContext, given: MoveRequest): MovePlan {
     disks,
   );
   if (second !== null) needLikeSectors(ctx, { primary: owner.node, template, disks }, second);
-  return { facts, moves, second, space: claimPoolSpace(ctx, nodes ?? [owner.node], disks) };
+  const hosts_keep = levelHas(clusterOf(state).feature_level, 'the former disks of an instance');
+  const space = claimPoolSpace(ctx, nodes ?? [owner.node], disks);
+  return { facts, moves, second, space, ...(hosts_keep && { hosts_keep }) };
 }
 
 function needDisk({ name }: InstanceFacts, disks: readonly Disk[], ref: number | string): Disk {

@@ -8,12 +8,13 @@ import { createFakeWorld, type FakeWorld, node_uuid } from '../../testing/fake-w
 import { lead, runOp } from '../../testing/harness.ts';
 
 /** Creates the instance `web` with one NIC on `link`. No host has the bridge `br-gone`. */
-function setUp(options: Parameters<FakeWorld['addInstance']>[1], link = 'br0') {
+function setUp(options: Parameters<FakeWorld['addInstance']>[1], link = 'br0', hooks = {}) {
   const world = createFakeWorld();
   const uuid = world.addInstance('web', options);
   const nic = { uuid: 'nic-1', name: null, mac: 'aa:00:00:00:00:01', ip: null, network: null };
   world.apply({ type: 'instance-nics', time: 1, uuid, nics: [{ ...nic, nicparams: { link } }] });
   lead(world, 1, {
+    ...hooks,
     call: ({ verb, node, args, key: { job, op, step, undo } }) => {
       if (verb === 'node.check' && JSON.stringify(args).includes('br-gone'))
         world.nodes.get(node)!.done.set(JSON.stringify([job, op, step, undo]), { problems: ['no bridge'] });
@@ -83,3 +84,22 @@ test('a rename to the same name runs the script again', async () => {
   assert.equal(await run('INSTANCE_RENAME', { new_name: 'web' }), 'web');
   assert.ok(asked('os.rename'));
 });
+
+for (const answers of [true, false])
+  test(`a stop on an offline node that ${answers ? 'answers ends the guest' : 'is silent raises the epoch'}`, async () => {
+    const { world, run, web, asked } = setUp(
+      { up: true, node: 'node-2' },
+      'br0',
+      answers ? {} : { live: () => undefined },
+    );
+    const { node, epoch } = web().owner;
+    world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 7 } });
+    world.apply({
+      type: 'node-set',
+      time: 1,
+      uuid: node,
+      changes: { offline: true, master_candidate: false },
+    });
+    assert.equal(await run('INSTANCE_SHUTDOWN', { ignore_offline_nodes: true }), 'null');
+    assert.deepEqual([asked('instance.stop'), web().owner.epoch], [answers, answers ? epoch : epoch + 1]);
+  });

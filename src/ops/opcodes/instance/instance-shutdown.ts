@@ -6,6 +6,7 @@
 import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { nextEpoch } from '../../../config/instances/apply-instance.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Evidence } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
@@ -13,6 +14,7 @@ import { flag, integer, nullable, oneOf, optional, parser } from '../../params.t
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
+  clusterOf,
   type InstanceFacts,
   instance_ref,
   instanceFacts,
@@ -58,24 +60,32 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
   summary: (given) => summary('OP_INSTANCE_SHUTDOWN', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const facts = await ctx.learn('facts', () => {
-      const found = instanceFacts(ctx.state, given.instance);
-      if (found.admin_state === 'offline' && !given.force) {
-        throw new OpError(
-          'OpPrereqError',
-          `instance ${found.name} is marked offline and is not running`,
-          'wrong_state',
-        );
-      }
-      if (found.node_offline && !given.ignore_offline_nodes) {
-        throw new OpError(
-          'OpPrereqError',
-          `node ${found.node_name} of instance ${found.name} is marked offline`,
-          'wrong_state',
-        );
-      }
-      return found;
-    });
+    const facts = await ctx.learn(
+      'facts',
+      (): InstanceFacts & { readonly offline_node?: 'answers' | 'silent' } => {
+        const found = instanceFacts(ctx.state, given.instance);
+        if (found.admin_state === 'offline' && !given.force) {
+          throw new OpError(
+            'OpPrereqError',
+            `instance ${found.name} is marked offline and is not running`,
+            'wrong_state',
+          );
+        }
+        if (found.node_offline && !given.ignore_offline_nodes) {
+          throw new OpError(
+            'OpPrereqError',
+            `node ${found.node_name} of instance ${found.name} is marked offline`,
+            'wrong_state',
+          );
+        }
+        if (
+          !found.node_offline ||
+          !levelHas(clusterOf(ctx.state).feature_level, 'stopping a guest on an offline node')
+        )
+          return found;
+        return { ...found, offline_node: answers(ctx, found.owner.node) ? 'answers' : 'silent' } as const;
+      },
+    );
     ctx.checkCanceled();
     if (given.skein_if_ended && (await runs(ctx, facts))) {
       await ctx.log(`instance ${facts.name} is running again`);
@@ -85,16 +95,21 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
     if (!given.no_remember && facts.admin_state !== 'offline') {
       await commitAdminState(ctx, facts, 'down', given.admin_state_source ?? 'admin');
     }
-    if (facts.node_offline) {
+    if (facts.node_offline && facts.offline_node === undefined) {
       await ctx.log(`node ${facts.node_name} is offline; the instance was only marked as stopped`, 'warning');
       return null;
     }
-    if (!(await stopGuest(ctx, facts, given.timeout))) {
+    if (facts.offline_node === 'silent' || !(await stopGuest(ctx, facts, given.timeout))) {
       await endWithNode(ctx, facts);
     }
     return null;
   },
 };
+
+/** Whether the node has just renewed its lease. A job does not wait for an offline node that has not. */
+function answers({ state, ports }: RunContext, node: string): boolean {
+  return (ports.live(node)?.age_ms ?? Number.POSITIVE_INFINITY) <= clusterOf(state).ha.lease_ms;
+}
 
 /**
  * Asks the node whether the guest runs, because the node's last report may be older than a job that has just
