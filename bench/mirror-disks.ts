@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { permitWithoutProof } from '../src/config/copies/rule.ts';
 import { beginReplicas } from '../src/drivers/hypervisor/kvm/disks/replica-disks.ts';
 import { connectQmp } from '../src/drivers/hypervisor/kvm/qmp.ts';
 import { createMirrorDriver } from '../src/drivers/mirror/mirror-driver.ts';
@@ -78,7 +79,12 @@ export async function addDisk(
   const client = await connectQmp(`${base}.qmp`, { timeout_ms });
   if (second !== undefined) {
     const spec = { cluster: 'bench', instance: uuid, disk: uuid, epoch: 1, replica: 'b', size_bytes, path };
-    await secondary.follow({ ...spec, path: second }, (await primary.identity()).fingerprint);
+    await secondary.follow(
+      { ...spec, path: second },
+      (await primary.identity()).fingerprint,
+      {},
+      permitWithoutProof('empty', 'a new image'),
+    );
     const flush_socket = await primary.lead(spec, { ...(await secondary.identity()), host: '127.0.0.1' });
     await primary.relay(uuid, 1);
     const mirror = {

@@ -6,6 +6,7 @@
  * secondary replica.
  */
 
+import type { Permit } from '../../config/copies/rule.ts';
 import type { WindowReader } from '../storage/holes.ts';
 import type { DiskAccess } from '../storage/types.ts';
 import type { Capabilities } from '../types.ts';
@@ -136,11 +137,13 @@ export interface MirrorDriver {
    * @param copy with `failed`, an earlier write has failed, so the call rejects while the replica is
    * read-only or lacks free space. With `behind`, the replica is out of sync, and is prepared for a
    * comparison.
+   * @param permit Only the type checker needs it, because a resync overwrites the replica.
    */
   follow(
     spec: MirrorSpec,
     peer_fingerprint: string,
-    copy?: { readonly failed?: boolean; readonly behind?: boolean },
+    copy: { readonly failed?: boolean; readonly behind?: boolean },
+    permit: Permit,
   ): Promise<void>;
   /**
    * Fences this host's replica against this epoch and all lower ones. It resolves when

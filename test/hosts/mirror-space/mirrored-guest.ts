@@ -1,11 +1,13 @@
 /**
  * A guest that keeps writing to a mirrored disk, with real QEMU, two gates and the pacer, but without agents.
  */
+
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { permitWithoutProof } from '../../../src/config/copies/rule.ts';
 import { createKvmDriver, type KvmDriver } from '../../../src/drivers/hypervisor/kvm/kvm-driver.ts';
 import { connectQmp } from '../../../src/drivers/hypervisor/kvm/qmp.ts';
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
@@ -104,7 +106,12 @@ export class MirroredGuest {
     const [disk, epoch] = [this.#uuid, ++this.#epoch];
     const spec = { cluster: 'test', instance: disk, disk, epoch, replica: 'b', size_bytes: this.#size_bytes };
     const [own, other] = await Promise.all([this.#primary.identity(), this.#secondary.identity()]);
-    await this.#secondary.follow({ ...spec, path: this.images[1] }, own.fingerprint, { behind: true });
+    await this.#secondary.follow(
+      { ...spec, path: this.images[1] },
+      own.fingerprint,
+      { behind: true },
+      permitWithoutProof('empty', 'a new image'),
+    );
     const flush_socket = await this.#primary.lead(
       { ...spec, path: this.images[0] },
       { ...other, host: '127.0.0.1' },

@@ -4,6 +4,7 @@
  * them.
  */
 
+import { permitWithoutProof } from '../../../config/copies/rule.ts';
 import { isSuspect } from '../../../config/disks/apply-move.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
@@ -110,7 +111,12 @@ export function serveMovingReplicas(
     if (args === undefined) throw new Error(`member ${from} is not copying disk ${uuid} to this node`);
     const disk = diskIn(args)!;
     const path = await activateDisk(deps, disk);
-    await drivers.mirror.follow(specOf(deps, args, disk.spec, path), fingerprint, { behind: true });
+    await drivers.mirror.follow(
+      specOf(deps, args, disk.spec, path),
+      fingerprint,
+      { behind: true },
+      permitWithoutProof('empty', 'a new copy'),
+    );
     const node = state.get('nodes', node_uuid);
     return { ...(await drivers.mirror.identity()), host: node?.secondary_ip || node?.primary_ip || '' };
   });

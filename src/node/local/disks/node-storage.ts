@@ -5,6 +5,7 @@
 
 import { basename, join } from 'node:path';
 import { poolKey, sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
+import { presentAndFormerDisks } from '../../../config/copies/former-disks.ts';
 import { sharedPoolTemplates, templateOf, volumePath } from '../../../config/disk-templates.ts';
 import { needsMarker } from '../../../config/storage/markers.ts';
 import { nodePools } from '../../../config/storage/node-pools.ts';
@@ -137,8 +138,8 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
   const { state, measures } = world;
   const of_earlier_jobs = volumesOfJobs(state);
   const known_paths = new Set(
-    [...state.list('disks'), ...state.list('snapshots').flatMap(({ volumes }) => volumes)].map((volume) =>
-      volumePath(volume.dev_type, volume.logical_id),
+    [...presentAndFormerDisks(state), ...state.list('snapshots').flatMap(({ volumes }) => volumes)].map(
+      (volume) => volumePath(volume.dev_type, volume.logical_id),
     ),
   );
   const targets = state.list('backup_targets').map(({ location }) => join(location, '/'));

@@ -4,6 +4,7 @@
  */
 
 import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
+import { presentAndFormerDisks } from '../../../config/copies/former-disks.ts';
 import { isLocal, templateOf } from '../../../config/disk-templates.ts';
 import { reservedBy } from '../../../config/disks/reserved-volumes.ts';
 import { isDiskVolumeName, volumeOwners } from '../../../config/disks/volume-owners.ts';
@@ -68,7 +69,7 @@ export const fitDisks: Actions['disk.fit'] = async (world, { disks }) => {
  * only those that are named like disks count there.
  */
 function orphansIn({ state }: ActionWorld, { groups }: LvmReport, cluster_group: string): readonly string[] {
-  const ownerOf = volumeOwners(state.list('disks'), state.list('snapshots'));
+  const ownerOf = volumeOwners(presentAndFormerDisks(state), state.list('snapshots'));
   const isReserved = reservedBy(state.get('cluster', 'cluster')?.reserved_lvs);
   return groups.flatMap(({ name: group, volumes }) =>
     volumes

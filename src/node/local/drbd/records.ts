@@ -1,6 +1,7 @@
 /** What the applied state says about this host's replica of a DRBD disk. */
 
 import type { StateView } from '../../../config/api.ts';
+import { secondaryRefusal } from '../../../config/copies/secondary.ts';
 import { readDrbdId, withReplicaOn } from '../../../config/disks/drbd.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import type { Disk, DiskMirror, Instance } from '../../../config/model.ts';
@@ -29,6 +30,7 @@ function localReplica(
   mirror: DiskMirror,
   instance: Instance | null,
   node_uuid: string,
+  contested = false,
 ): LocalReplica | null {
   if (!mirror.nodes.includes(node_uuid)) return null;
   const peer_node = mirror.nodes.find((node) => node !== node_uuid) ?? null;
@@ -39,7 +41,7 @@ function localReplica(
     in_sync: mirror.in_sync.includes(node_uuid),
     peer: peer_node === null ? 'none' : mirror.in_sync.includes(peer_node) ? 'in-sync' : 'out-of-sync',
     owner_failed: mirror.own_failed === true,
-    contested: mirror.own_failed === true && mirror.doubted === true,
+    contested,
   };
   return { spec, mirror, instance, record, peer_node };
 }
@@ -56,7 +58,13 @@ export function recordedReplica(
   const instance = state.get('instances', disk.instance);
   if (instance === undefined || instance.forthcoming || disk.mirror === undefined) return null;
   const spec = volumeSpec(disk, instance.name, instance.disks.indexOf(disk.uuid));
-  return localReplica(spec, disk.mirror, instance, node_uuid);
+  return localReplica(
+    spec,
+    disk.mirror,
+    instance,
+    node_uuid,
+    secondaryRefusal(state, instance, 'resync') !== null,
+  );
 }
 
 /**

@@ -5,7 +5,7 @@
  * the instance is left here from an earlier ownership, because that guest has the replica open.
  */
 
-import { judge, witnessesOf } from '../../../config/copies/rule.ts';
+import { judge, type Permit, permitWithoutProof, witnessesOf } from '../../../config/copies/rule.ts';
 import { lossOfSecondary } from '../../../config/copies/secondary.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
@@ -31,13 +31,16 @@ export interface FollowDeps extends CheckDeps {
   isVerified(): boolean;
 }
 
+/** A replica on this node, with the permit to overwrite it. */
+export type Followed = MirroredDisk & { readonly permit: Permit };
+
 /**
  * The checks that must pass before another host may write to a replica on this node. `from` is that host's
  * Raft member ID.
  */
 export interface Follower {
-  followed(from: number, ask: SyncAsk): MirroredDisk;
-  ready(from: number, ask: SyncAsk): Promise<MirroredDisk>;
+  followed(from: number, ask: SyncAsk): Followed;
+  ready(from: number, ask: SyncAsk): Promise<Followed>;
 }
 
 /**
@@ -52,7 +55,7 @@ export function serveFollow(deps: FollowDeps): Follower {
    * @throws unless the applied state has `from` as the disk's primary and this node as its secondary, in that
    * epoch.
    */
-  function followed(from: number, { disk: uuid, epoch }: SyncAsk): MirroredDisk {
+  function followed(from: number, { disk: uuid, epoch }: SyncAsk): Followed {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
     const mirrored = instance && mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
     if (!mirrored) throw new Error(`disk ${uuid} is unknown on this node or is not mirrored`);
@@ -64,7 +67,8 @@ export function serveFollow(deps: FollowDeps): Follower {
       throw new Error(`disk ${uuid} of ${name} has no replica on this node`);
     if (mirror.epoch !== epoch)
       throw new Error(`disk ${uuid} of ${name} is in epoch ${mirror.epoch} here, not in ${epoch}`);
-    if (mirror.in_sync.includes(node_uuid)) return mirrored;
+    if (mirror.in_sync.includes(node_uuid))
+      return { ...mirrored, permit: permitWithoutProof('asked', 'the blocks that the guest overwrites') };
     // The request is the answer of the primary's host, which has checked its replicas before it copies them.
     const loss = lossOfSecondary(state, mirrored.instance, 'resync');
     const verdict = judge(
@@ -72,14 +76,14 @@ export function serveFollow(deps: FollowDeps): Follower {
       witnessesOf(loss).map((copy) => ({ ...copy, owner_epoch: owner.epoch, problem: null })),
     );
     if (verdict.kind === 'refusal') throw new Error(verdict.message);
-    return mirrored;
+    return { ...mirrored, permit: verdict };
   }
 
   /**
    * Waits briefly until this node can follow. After a migration away from here, this node may apply the
    * change of owner later than the new primary does, and must first end its old guest process.
    */
-  async function ready(from: number, ask: SyncAsk): Promise<MirroredDisk> {
+  async function ready(from: number, ask: SyncAsk): Promise<Followed> {
     for (let waited_ms = 0; ; waited_ms += poll_ms) {
       const last = waited_ms >= ready_timeout_ms;
       if (!deps.isVerified()) {
@@ -101,7 +105,7 @@ export function serveFollow(deps: FollowDeps): Follower {
   async function readyAndCurrent(
     from: number,
     ask: SyncAsk & Pick<FollowAsk, 'generation'>,
-  ): Promise<MirroredDisk> {
+  ): Promise<Followed> {
     const problem = await checkReplica(deps, await ready(from, ask), ask.generation);
     if (problem !== null) throw new Error(problem);
     const one = followed(from, ask);
@@ -118,7 +122,8 @@ export function serveFollow(deps: FollowDeps): Follower {
     const active = await activateDisk({ drivers }, { template: mirrored.disk.dev_type, spec });
     if (size < spec.size) await storage.grow(spec);
     const copy = { failed: ask.failed === true, behind: !mirrored.mirror.in_sync.includes(node_uuid) };
-    await drivers.mirror.follow(mirrorSpec(state, mirrored, active), ask.fingerprint, copy);
+    const { permit } = followed(from, ask);
+    await drivers.mirror.follow(mirrorSpec(state, mirrored, active), ask.fingerprint, copy, permit);
     const node = state.get('nodes', node_uuid);
     return { ...(await drivers.mirror.identity()), host: node?.secondary_ip || node?.primary_ip || '' };
   });

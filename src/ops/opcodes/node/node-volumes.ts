@@ -2,7 +2,9 @@
  * Ganeti's OP_NODE_QUERYVOLS: the logical volumes of nodes, with one row for each device that holds a part of
  * one.
  */
+
 import type { StateView } from '../../../config/api.ts';
+import { presentAndFormerDisks } from '../../../config/copies/former-disks.ts';
 import { isPoolEnabled } from '../../../config/disk-templates.ts';
 import { volumeOwners } from '../../../config/disks/volume-owners.ts';
 import type { LvmReport } from '../../../drivers/storage/lvm/types.ts';
@@ -23,7 +25,7 @@ const parse = parser({ output_fields: listOf(name, 100), nodes: optional(listOf(
  * none.
  */
 export function instanceOfVolume(state: StateView): (group: string, name: string) => string | undefined {
-  const ownerOf = volumeOwners(state.list('disks'), state.list('snapshots'));
+  const ownerOf = volumeOwners(presentAndFormerDisks(state), state.list('snapshots'));
   return (group, volume) => state.get('instances', ownerOf(group, volume)?.instance ?? '')?.name;
 }
 
