@@ -110,6 +110,16 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     const wrong = await verify();
     assert.notEqual(wrong.code, 0);
     assert.match(wrong.stderr, new RegExp(`disk 0: 4096 bytes differ, at offset ${at} \\(4096 bytes\\)`));
+    // A restart would normally resync, and overwrite the replica that may be the good one.
+    const { pid } = await runsOnce(lab, leader, instance);
+    process.kill(pid, 'SIGKILL');
+    await waitUntil(async () => (await runsOnce(lab, leader, instance)).pid !== pid, 'another guest');
+    await countOnConsole(lab, leader, instance);
+    assert.match(
+      await cliOk(lab, leader, ['instance', 'why', instance]),
+      /may be the only good one and is kept/,
+    );
+    assert.equal(imagesOf(lab, second)[0]![at + 77], byte[0]);
     await cliOk(lab, leader, ['instance', 'replace-disks', '-s', instance]);
     await inSync(lab, leader);
     assert.equal((await verify()).code, 0);
