@@ -22,6 +22,15 @@ export interface Copy {
 /** Tells a host where to look for a copy. */
 export type Place =
   | { readonly kind: 'volume'; readonly template: string; readonly spec: ReturnType<typeof volumeSpec> }
+  /** An export that has these disks. `time` tells it from an earlier export of the same name. */
+  | {
+      readonly kind: 'export';
+      readonly name: string;
+      readonly disks: readonly string[];
+      readonly time?: number;
+    }
+  /** No host is asked about such a copy. The caller gets its answer in another way, such as from a receipt. */
+  | { readonly kind: 'reported' }
   | { readonly kind: 'snapshot' };
 
 /** A copy that may stay when another one is given up. */

@@ -10,6 +10,7 @@ import { recordedGeneration } from '../../../config/disks/generations.ts';
 import { within } from '../../../runtime/within.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
+import { exportProblem } from '../exports/export-proof.ts';
 import { hostVolumes, missingVolume } from '../snapshots/volumes.ts';
 
 export type ObserveDeps = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'measures' | 'node_uuid'>;
@@ -51,6 +52,10 @@ function lookAt(deps: ObserveDeps, id: string, place: Place): Promise<Finding> {
   switch (place.kind) {
     case 'volume':
       return lookAtVolume(deps, place);
+    case 'export':
+      return exportProblem(deps, place).then((problem) => ({ generation: 0, problem }));
+    case 'reported':
+      return Promise.resolve(unusable('cannot be checked by a host'));
     case 'snapshot':
       return lookAtSnapshot(deps, id);
   }

@@ -16,6 +16,7 @@ import { readExportConfig } from '../../../ganeti/export-config.ts';
 import { createFakeWorld } from '../../../ops/testing/fake-world.ts';
 import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
 import { backupOf } from './backup.ts';
+import { exportProblem } from './export-proof.ts';
 import { completeExport, describeBackup } from './export-store.ts';
 
 const ctx = {} as ActionContext;
@@ -110,4 +111,18 @@ test('an export is completed only with whole dumps, also twice, and names its OS
   assert.deepEqual([(await describe())!.version, (await describe())!.disks[0]!.dump!.by_script], [2, true]);
   truncateSync(join(top, 'web', disks[0]!), 4);
   await assert.rejects(describe(), /it has 4 of 5 bytes/);
+});
+
+test('an export proves nothing if it is missing, replaced, or lacks a part of a disk', async (t) => {
+  const { top, uuid, world, put } = setUp(t);
+  const backup = backupOf(world.state, world.state.get('instances', uuid)!, 5);
+  const { uuid: disk, size } = backup.disks[0]!;
+  const problem = (time = 5) => exportProblem(world, { kind: 'export', name: 'web', disks: [disk], time });
+  assert.equal(await problem(), 'is missing');
+  put('instance.json', JSON.stringify(backup));
+  assert.equal(await problem(), 'lacks disk 0');
+  put(disk, 'data');
+  assert.equal(await problem(), 'has only a part of disk 0');
+  truncateSync(join(top, 'web', disk), size * 2 ** 20);
+  assert.deepEqual([await problem(), await problem(6)], [null, 'was replaced by another export']);
 });
