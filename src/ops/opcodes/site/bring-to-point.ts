@@ -5,7 +5,9 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { asAsked, type JobCommand, withoutData } from '../../../config/copies/permitted.ts';
+import { type JobCommand, permitted, withoutData } from '../../../config/copies/permitted.ts';
+import type { Permit } from '../../../config/copies/rule.ts';
+import { lossOfStandby } from '../../../config/copies/standby.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { LockRequest } from '../../../config/model.ts';
 import { isDamaged } from '../../../config/sites/comparison.ts';
@@ -28,6 +30,7 @@ import {
   moveLocks,
   needInstance,
 } from '../common/lookup.ts';
+import { permitByReport } from '../common/report-permit.ts';
 import { createInstance } from '../instance/create/instance-create.ts';
 import { claimNameAndAddresses, hasOpenClaims } from './standby/claims.ts';
 import { creationOf, standbyTemplate } from './standby/create.ts';
@@ -51,7 +54,7 @@ interface Update {
   readonly disks: DiskPlan;
   readonly from: string | null;
   /**
-   * True if the standby's disks hold a complete state. The point is then verified first, so that a damaged
+   * True if the standby's disks may hold a complete state. The point is then verified first, so that a damaged
    * point cannot destroy that state.
    */
   readonly is_whole: boolean;
@@ -112,6 +115,10 @@ async function verifyPoint(ctx: RunContext, uuid: string, id: string): Promise<v
   });
 }
 
+/** The proof is the step that has just found or verified the point. */
+const permitFor = (ctx: RunContext, uuid: string, id: string): Permit =>
+  permitByReport(ctx, () => lossOfStandby(ctx.state, needInstance(ctx.state, uuid), id));
+
 async function createStandby(ctx: RunContext, uuid: string, point: Point): Promise<void> {
   const { state } = ctx;
   const settings = await ctx.learn('creation', () => {
@@ -134,10 +141,16 @@ async function createStandby(ctx: RunContext, uuid: string, point: Point): Promi
   });
 }
 
-function planUpdate(ctx: RunContext, uuid: string, point: Point, created: boolean): Update {
+function planUpdate(
+  ctx: RunContext,
+  uuid: string,
+  point: Point,
+  created: boolean,
+  is_empty = created,
+): Update {
   const { state } = ctx;
   const replica = { ...needStandby(state, uuid), ...(created && { created }) };
-  const { applied, loading, seed, points } = replica;
+  const { applied, loading, points } = replica;
   const instance = needInstance(state, uuid);
   const wanted = standbySettings(state, replica, point);
   const disks = planStandbyDisks(ctx, instance, replica.site, point.settings);
@@ -154,7 +167,8 @@ function planUpdate(ctx: RunContext, uuid: string, point: Point, created: boolea
     changes: settingChanges(ctx, instance, wanted),
     disks,
     from: is_forward && keepsLayout(instance, disks) ? from : null,
-    is_whole: applied !== null || seed !== undefined || isDamaged(replica),
+    // Disks without a recorded point may be complete too, such as those of a former primary.
+    is_whole: isDamaged(replica) || applied !== null || !(is_empty || disks.interrupted),
   };
 }
 
@@ -177,12 +191,19 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
     from,
     created,
   };
-  const overwrite: JobCommand = asAsked({
-    type: 'instance-overwrite',
-    ...subject(),
-    by: `the writing of recovery point ${id}`,
-  });
-  await changeDisks(ctx, facts, update.disks, [begin, overwrite, ...update.changes]);
+  const overwrite = (permit: Permit): JobCommand =>
+    permitted(permit, {
+      type: 'instance-overwrite',
+      ...subject(),
+      by: `the writing of recovery point ${id}`,
+    });
+  await changeDisks(
+    ctx,
+    facts,
+    update.disks,
+    () => permitFor(ctx, uuid, id),
+    (permit) => [begin, overwrite(permit), ...update.changes],
+  );
   // The beginning of the load is recorded again, because a change of the disks may have erased that record.
   if (from === null) await ctx.commit('load-begin', [begin]);
   await ctx.step('load', owner.node, 'replica.load', { instance: uuid, id, from });
@@ -242,7 +263,10 @@ export async function bringToPoint(
       throw wrongInput(`instance ${folder} has no recovery point ${shorten(id)}`);
     return state.get('instances', uuid)?.owner.node ?? null;
   });
-  if (host !== null) await leaveDeadHost(ctx, uuid, host, may_rebuild, () => verifyPoint(ctx, uuid, id));
+  const verify = () => verifyPoint(ctx, uuid, id);
+  const is_empty =
+    host === null ||
+    (await leaveDeadHost(ctx, uuid, host, may_rebuild, verify, () => permitFor(ctx, uuid, id)));
   const place = await ctx.learn('point', () =>
     needStandby(state, uuid).applied === id ? null : placePoint(ctx, uuid, id),
   );
@@ -250,7 +274,7 @@ export async function bringToPoint(
   const point = await ctx.step('find', place.node, 'backup.find', place.backup);
   await claimNameAndAddresses(ctx, uuid, point);
   if (host === null) await createStandby(ctx, uuid, point);
-  const update = await ctx.learn('update', () => planUpdate(ctx, uuid, point, host === null));
-  if (update.is_whole && !(accepted && update.from !== null)) await verifyPoint(ctx, uuid, id);
+  const update = await ctx.learn('update', () => planUpdate(ctx, uuid, point, host === null, is_empty));
+  if (update.is_whole && !(accepted && update.from !== null)) await verify();
   await write(ctx, id, update, host === null);
 }

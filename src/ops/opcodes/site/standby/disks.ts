@@ -4,7 +4,8 @@
  * stored.
  */
 
-import { asAsked, type JobCommand } from '../../../../config/copies/permitted.ts';
+import { type JobCommand, permitted } from '../../../../config/copies/permitted.ts';
+import type { Permit } from '../../../../config/copies/rule.ts';
 import { isLocal } from '../../../../config/disk-templates.ts';
 import type { Detached } from '../../../../config/disks/apply-detached.ts';
 import { volumeSpec } from '../../../../config/disks/volume.ts';
@@ -147,14 +148,16 @@ async function growDisks(
 }
 
 /**
- * @param first Commands that are committed in the same Raft log entry as the new list of disks, so that
+ * @param permit Returns the permit for giving up the data that the disks have now.
+ * @param first Returns commands that are committed in the same Raft log entry as the new list of disks, so that
  * nothing changes if either is refused.
  */
 export async function changeDisks(
   ctx: RunContext,
   facts: InstanceFacts,
   plan: DiskPlan,
-  first: readonly JobCommand[],
+  permit: () => Permit,
+  first: (permit: Permit) => readonly JobCommand[],
 ): Promise<void> {
   const { uuid, name, owner } = facts;
   const others = plan.second === null ? [] : [plan.second];
@@ -168,9 +171,10 @@ export async function changeDisks(
   if (added.length > 0) await makeNewDisks(ctx, facts, placed(name, added), owner.node, plan.second, null);
   if (former.length > 0) await announceRemoval(ctx, former, nodes);
   const disks = plan.disks.map((disk) => added.find((each) => each.uuid === disk.uuid) ?? disk);
+  const given = permit();
   await ctx.commit('change', [
-    ...first,
-    asAsked({
+    ...first(given),
+    permitted(given, {
       type: 'disks-set',
       time: ctx.wall(),
       uuid,

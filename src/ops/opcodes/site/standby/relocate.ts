@@ -4,7 +4,8 @@
  */
 
 import type { StateView } from '../../../../config/api.ts';
-import { asAsked } from '../../../../config/copies/permitted.ts';
+import { permitted } from '../../../../config/copies/permitted.ts';
+import type { Permit } from '../../../../config/copies/rule.ts';
 import { isReplicated } from '../../../../config/disk-templates.ts';
 import { nodesInSync, outlivesItsHost } from '../../../../config/ha/protected.ts';
 import type { Instance, Node } from '../../../../config/model.ts';
@@ -111,8 +112,10 @@ async function planMove(ctx: RunContext, uuid: string, may_rebuild: boolean): Pr
 }
 
 /**
- * Moves the standby if its node is dead or offline, and otherwise does nothing.
+ * Moves the standby if its node is dead or offline, and otherwise does nothing. Returns whether the standby
+ * has got new, empty disks.
  * @param verify Throws unless the received backup from which the new disks will be written can be read.
+ * @param permit Returns the permit for giving up the disks, once `verify` has passed.
  */
 export async function leaveDeadHost(
   ctx: RunContext,
@@ -120,12 +123,13 @@ export async function leaveDeadHost(
   node: string,
   may_rebuild: boolean,
   verify: () => Promise<void>,
-): Promise<void> {
+  permit: () => Permit,
+): Promise<boolean> {
   const answers = await ctx.probe(node);
   const move = await ctx.learn('move', () =>
     answers && !needNode(ctx.state, node).offline ? null : planMove(ctx, uuid, may_rebuild),
   );
-  if (move === null) return;
+  if (move === null) return false;
   const { facts, target, disks } = move;
   if (disks !== null) await verify();
   const subject = { uuid, if_epoch: facts.owner.epoch };
@@ -139,14 +143,14 @@ export async function leaveDeadHost(
       ...owner,
       evidence,
     }));
-    return;
+    return false;
   }
   const { dev_type, mirror } = disks[0]!;
   await makeNewDisks(ctx, facts, placed(facts.name, disks), target.uuid, mirror?.nodes[1] ?? null, null);
   const others = facts.disks[0]?.others ?? [];
   await announceRemoval(ctx, facts.disks, [node, ...others]);
   await commitOnLoss(ctx, node, facts, (evidence) =>
-    asAsked({
+    permitted(permit(), {
       type: 'instance-disks',
       time: ctx.wall(),
       ...subject,
@@ -157,4 +161,5 @@ export async function leaveDeadHost(
   );
   await ctx.log(`it has new ${dev_type} disks`, 'warning');
   await removeFormer(ctx, facts.disks, node, others);
+  return true;
 }

@@ -318,6 +318,36 @@ test('a damaged point does not cost the disks of a standby, even on a dead host'
   assert.deepEqual([replicaOf(w).applied, web(w)!.disks], [pointNumber(1), ['disk-web']]);
 });
 
+test('a damaged point does not cost the disks of a former primary that could not save them as a point', async (t) => {
+  const w = world(t, (each) => addStandby(each, 'file'), {
+    call({ verb }) {
+      if (verb === 'replica.seed') throw new NodeCallError('failed', 'no space left');
+      if (verb === 'backup.verify') throw new NodeCallError('failed', 'wrong checksum');
+    },
+  });
+  w.apply({ type: 'replica-restore', time: 1, instance: 'inst-web' });
+  w.apply({ type: 'replicas-release', time: 1, instances: ['inst-web'] });
+  await runOp(w, receive);
+  deliver(w, 2);
+  await refuses(w, receive, /wrong checksum/);
+  assert.equal(web(w)!.overwritten_by, undefined);
+});
+
+test('the disks of a standby on a dead host are not given up for a point that has been deleted', async (t) => {
+  const w: FakeWorld = world(t, (each) => addStandby(each, 'file'), {
+    call({ verb }) {
+      const ids = [pointNumber(2)];
+      if (verb === 'backup.verify')
+        w.apply({ type: 'replica-points-remove', time: 1, instance: 'inst-web', ids });
+    },
+  });
+  w.evidence.set('node-1', { kind: 'horizon', text: 'silent' });
+  w.apply({ type: 'node-set', time: 1, uuid: 'node-1', changes: { offline: true } });
+  deliver(w, 2);
+  await refuses(w, receive, /are kept, because it has no recovery point/);
+  assert.deepEqual(web(w)!.disks, ['disk-web']);
+});
+
 test('a standby can be created on each disk template that needs only a size, and its disks can change', async (t) => {
   for (const disk_template of ['file', 'sharedfile', 'mirror', 'plain', 'drbd']) {
     const w = world(t, addProd);
