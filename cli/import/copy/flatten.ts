@@ -12,6 +12,7 @@ import { type CommandResult, outputTail, runCommand } from '../../../src/drivers
 import { fileFormatOf } from '../../../src/text/file-format.ts';
 import { qcow2_header_bytes, readQcow2Header } from '../image-chain.ts';
 import { ImportError, type Layer, type SourceFile } from '../types.ts';
+import { checkLastGrain } from '../vmware/last-grain.ts';
 import { checkExtent, descriptorSize, vmdkDescriptor } from '../vmware/local-vmdk.ts';
 import { allocatedBytes, needSpace, spareBytes } from './staging.ts';
 
@@ -58,7 +59,10 @@ async function nodeOf(dir: string, layer: Layer, depth: number): Promise<object>
   let name = names[0]!;
   if (layer.format === 'qcow2') readQcow2Header(await headOf(0), layer.file.path);
   if (layer.format === 'vmdk') {
-    for (const [part, extent] of layer.extents.entries()) checkExtent(extent, await headOf(part));
+    for (const [part, extent] of layer.extents.entries()) {
+      checkExtent(extent, await headOf(part));
+      await checkLastGrain(extent, join(dir, names[part]!));
+    }
     const text = vmdkDescriptor(layer.extents, names);
     name = `descriptor-${depth}`;
     createReadable(join(dir, name), text, 0o644);
