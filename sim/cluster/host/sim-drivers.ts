@@ -54,6 +54,9 @@ const no_transfers: TransferDriver = {
   close: () => undefined,
   isSkeins: () => false,
   send: none,
+  sendUntilEnd: none,
+  sendEnd: none,
+  confirm: none,
 };
 
 export interface DriversDeps {

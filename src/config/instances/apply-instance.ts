@@ -150,8 +150,13 @@ export const instance_commands = {
       checkEpoch(before, command.if_epoch);
       if ('description' in command.changes)
         checkLevel('the description of an instance', draft.cluster().feature_level);
-      const { home, description, ...rest } = { ...before, ...command.changes };
-      const after: Instance = { ...rest, ...(home && { home }), ...(description && { description }) };
+      const { home, description, unsettled_move, ...rest } = { ...before, ...command.changes };
+      const after: Instance = {
+        ...rest,
+        ...(home && { home }),
+        ...(description && { description }),
+        ...(unsettled_move && rest.admin_state === 'offline' && { unsettled_move }),
+      };
       const beparams = withoutMemoryAlias(after.beparams);
       if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
       checkHypervisorLevels([after], draft.cluster().feature_level);

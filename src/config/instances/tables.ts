@@ -34,6 +34,18 @@ export interface Migration {
   readonly guarded: boolean;
 }
 
+/** A move between clusters whose outcome is unknown (unsettled-move.ts). */
+export interface UnsettledMove {
+  /**
+   * - `sent`: the other cluster may have the instance, and has not promised to keep it.
+   * - `received`: all disks are here, but the other cluster may not know that.
+   * - `receiving`: the disks may be incomplete, and Ganeti may have removed its own.
+   */
+  readonly stage: 'sent' | 'received' | 'receiving';
+  readonly job: number;
+  readonly time: number;
+}
+
 export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
   /** The earlier names under which it may have backups, oldest first. */
   readonly former_names?: readonly string[];
@@ -66,6 +78,8 @@ export interface Instance extends Infer<typeof schemas.newInstance>, Stamps {
    * finished. The guest cannot start meanwhile.
    */
   readonly overwritten_by?: string;
+  /** Set while it is offline because the outcome of a move between clusters is unknown (feature level 7). */
+  readonly unsettled_move?: UnsettledMove;
   /** About when its disks last went back in time. It only rises, and determines the VM generation ID. */
   readonly rewound_at?: number;
   /** The UUID of the drained node that the instance has left, and to which it returns with `node undrain`. */

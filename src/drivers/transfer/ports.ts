@@ -13,6 +13,8 @@ import type { TransferKey } from './transfer-keys.ts';
 const handshake_timeout_ms = 20_000;
 /** The limit on simultaneous connections to one port. Only one of them can be the expected peer. */
 const max_connections = 16;
+/** How long the peer gets to read a refusal. Closing a connection with unread data could discard it. */
+const refusal_timeout_ms = 5_000;
 
 export interface Port {
   readonly number: number;
@@ -21,8 +23,12 @@ export interface Port {
    * closed.
    */
   readonly peer: Promise<TLSSocket>;
+  wasUsed(): boolean;
+  isConnected(): boolean;
+  /** Ends the connection with this text, unless it has had an answer. Resolves to whether that was sent. */
+  answer(text: string): Promise<boolean>;
   /** Closes the port and the peer's connection. */
-  close(): void;
+  close(refusal?: string): void;
 }
 
 /** @param peer_cert The certificate, in PEM format, of the only client that is accepted. */
@@ -82,12 +88,28 @@ export async function openPort(
     clearTimeout(timer);
     server.close();
   }
+  let answered: Promise<boolean> | null = null;
+  function answer(text: string): Promise<boolean> {
+    answered ??= new Promise((resolve) => {
+      if (!connected?.writable) resolve(false);
+      else connected.end(text, (error?: Error | null) => resolve(!error));
+    });
+    return answered;
+  }
   return {
     number: (server.address() as AddressInfo).port,
     peer,
-    close() {
+    wasUsed: () => connected !== null,
+    isConnected: () => connected?.destroyed === false,
+    answer,
+    close(refusal) {
       stop();
-      connected?.destroy();
+      if (refusal === undefined) connected?.destroy();
+      else if (connected !== null) {
+        void answer(refusal);
+        connected.unpipe().resume();
+        setTimeout(() => connected?.destroy(), refusal_timeout_ms).unref();
+      }
       give_up(new DriverError('failed', 'the transfer was canceled'));
     },
   };

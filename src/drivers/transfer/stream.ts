@@ -15,8 +15,6 @@ import type { TransferDisk } from './types.ts';
 
 /** A connection is closed if no data moves in either direction for this long. */
 export const idle_timeout_ms = 120_000;
-/** The message that a Skein receiver sends when all data is durable. */
-export const receipt = 'received\n';
 
 const chunk_bytes = 1 << 20;
 /**
@@ -32,17 +30,22 @@ const zeros = Buffer.alloc(chunk_bytes);
 
 const beginning = (magic: string): Buffer => Buffer.from(`M=${magic}`);
 
-/** @param moved is called with the length of each piece */
+/**
+ * @param moved Called with the length of each piece.
+ * @param beforeEnd The last piece is sent when this has resolved.
+ */
 export function diskSource(
   { storage, disk }: TransferDisk,
   magic: string,
   moved: (bytes: number) => void,
+  beforeEnd: () => Promise<void>,
 ): Readable {
   async function* pieces(): AsyncGenerator<Uint8Array> {
     yield beginning(magic);
     const size_bytes = disk.size * bytes_per_mib;
     for (let offset = 0; offset < size_bytes; offset += chunk_bytes) {
       const bytes = await storage.read(disk, offset, chunk_bytes);
+      if (offset + chunk_bytes >= size_bytes) await beforeEnd();
       yield bytes;
       moved(bytes.byteLength);
     }

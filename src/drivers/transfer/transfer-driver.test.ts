@@ -4,8 +4,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { needsPrograms } from '../testing/needs.ts';
+import { beginSending } from './sending.ts';
 import { createTransferDriver } from './transfer-driver.ts';
+import { makeKey } from './transfer-keys.ts';
 import type { TransferDisk, TransferOptions } from './types.ts';
 
 const without_openssl = await needsPrograms('openssl');
@@ -229,4 +232,80 @@ test('ports are closed when nobody comes, when one disk fails, and when the tran
   cancel.abort();
   await assert.rejects(waiting, /was canceled/);
   await refused(ended.ports[0]!.port, ended.cert);
+});
+
+/** Runs a transfer of two disks up to the point where the source holds its last piece back. */
+async function heldTransfer(t: TestContext, compress = false, size = 3) {
+  const [source, driver] = [await start(t), await start(t)];
+  const key = await source.addKey();
+  const { cert, ports } = await driver.listen('web', {
+    host,
+    disks: 2,
+    peer_cert: key.cert,
+    timeout_ms: 30_000,
+  });
+  const fate = { is_given_up: false };
+  const to = [memoryDisk(0, 3), memoryDisk(1, size)];
+  const hold = { isGivenUp: () => fate.is_given_up };
+  const received = driver.receive('web', to, { ...options(compress), hold });
+  received.catch(() => undefined);
+  const sent = ports.map((port, at) => ({ ...memoryDisk(at, 3, someData(3)), to: { host, ...port } }));
+  await source.sendUntilEnd('web', key.name, cert, sent, options(compress));
+  return { source, driver, received, fate, finish: () => source.sendEnd('web', options().signal) };
+}
+
+const isPending = async (promise: Promise<unknown>): Promise<boolean> =>
+  (await Promise.race([promise, sleep(200, 'pending')])) === 'pending';
+
+for (const compress of [false, true])
+  test(`the last piece and the receipt wait for their callers; compressed: ${compress}`, {
+    skip: without_openssl,
+  }, async (t) => {
+    const { driver, received, finish } = await heldTransfer(t, compress);
+    assert.ok(await isPending(received));
+    const delivery = finish();
+    assert.deepEqual(await received, [3, 3]);
+    assert.ok(await isPending(delivery));
+    assert.equal(await driver.confirm('web'), true);
+    assert.deepEqual(await delivery, { kind: 'committed' });
+  });
+
+test('the source learns of a rollback, and a lost connection leaves it without an answer', {
+  skip: without_openssl,
+}, async (t) => {
+  for (const is_given_up of [true, false]) {
+    const { driver, received, fate, finish } = await heldTransfer(t);
+    const delivery = finish();
+    await received;
+    if (is_given_up) fate.is_given_up = true;
+    else driver.close('web');
+    assert.equal((await delivery).kind, is_given_up ? 'failed' : 'unanswered');
+    assert.equal(await driver.confirm('web'), false);
+  }
+});
+
+test('a failure after the last byte is a refusal, and a canceled source never completes the copy', {
+  skip: without_openssl,
+}, async (t) => {
+  const too_short = await heldTransfer(t, false, 4);
+  assert.equal((await too_short.finish()).kind, 'failed');
+  const { source, received } = await heldTransfer(t);
+  source.close('web');
+  await assert.rejects(received);
+});
+
+test('a released source gets the receipt that it knows, and the receipt of a released destination is no promise', {
+  skip: without_openssl,
+}, async (t) => {
+  const driver = await start(t);
+  const listen = (peer_cert: string) =>
+    driver.listen('web', { host, disks: 1, peer_cert, timeout_ms: 30_000 });
+  const old_key = await makeKey();
+  const { cert, ports } = await listen(old_key.cert);
+  const disks = [{ ...memoryDisk(0, 1), to: { host, ...ports[0]! } }];
+  const delivery = beginSending(old_key, cert, disks, options()).finish();
+  await driver.receive('web', [memoryDisk(0, 1)], { ...options(), hold: { isGivenUp: () => false } });
+  assert.ok(await isPending(delivery));
+  await driver.confirm('web');
+  assert.deepEqual(await delivery, { kind: 'received' });
 });

@@ -23,6 +23,7 @@ const name_rule = /^x509-(\d{1,12})-[0-9a-f]{16}$/;
 /** Ganeti expects this common name in the certificate of every receiver. */
 const common_name = 'ganeti.example.com';
 const organisation = 'Skein';
+const source_unit = 'OU=Knows committed';
 
 /**
  * Returns whether Skein created the certificate. A Skein receiver confirms when all data is on its disk,
@@ -31,10 +32,16 @@ const organisation = 'Skein';
 export const isSkeins = (cert: string): boolean =>
   new X509Certificate(cert).subject.split('\n').includes(`O=${organisation}`);
 
-export async function makeKey(): Promise<TransferKey> {
+/** Whether the source with this certificate knows the answer `committed`. Release 0.3.0 does not. */
+export const knowsCommitted = (cert: string): boolean =>
+  new X509Certificate(cert).subject.split('\n').includes(source_unit);
+
+/** @param more Further parts of the certificate's subject. */
+export async function makeKey(more: readonly string[] = []): Promise<TransferKey> {
   const openssl = await requireProgram('openssl');
   const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
-  const what = ['-config', '/dev/null', '-subj', `/O=${organisation}/CN=${common_name}`, '-days', '1'];
+  const subject = ['', `O=${organisation}`, ...more, `CN=${common_name}`].join('/');
+  const what = ['-config', '/dev/null', '-subj', subject, '-days', '1'];
   const { stdout } = await runCommand(
     [openssl, 'req', '-x509', ...kind, ...what, '-keyout', '-', '-out', '-'],
     { timeout_ms: openssl_timeout_ms },
@@ -71,7 +78,7 @@ export function createTransferKeys(dir: string): TransferKeys {
     async add() {
       await mkdir(dir, { recursive: true, mode: 0o700 });
       await removeOld();
-      const { cert, key } = await makeKey();
+      const { cert, key } = await makeKey([source_unit]);
       const name = `x509-${Math.floor(Date.now() / 1000)}-${randomBytes(8).toString('hex')}`;
       await writeFile(join(dir, name), cert + key, { mode: 0o600, flag: 'wx' });
       return { name, cert };

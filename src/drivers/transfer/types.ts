@@ -1,6 +1,7 @@
 /** The driver interface for disk transfers between clusters. */
 
 import type { DiskSpec, StorageDriver } from '../storage/types.ts';
+import { DriverError } from '../types.ts';
 
 /** A disk that is sent to another cluster or received from one, as raw bytes. */
 export interface TransferDisk {
@@ -13,6 +14,38 @@ export interface TransferOptions {
   readonly signal: AbortSignal;
   /** Called with the total number of bytes transferred for all disks. */
   readonly progress: (done_bytes: number) => void;
+}
+
+export interface SentDisk extends TransferDisk {
+  readonly to: { readonly host: string; readonly port: number; readonly magic: string };
+}
+
+export interface ReceiveOptions extends TransferOptions {
+  /**
+   * Makes a Skein source wait for its receipt until {@link TransferDriver.confirm}. It gets a refusal instead
+   * as soon as `isGivenUp` says that this cluster will never run the instance.
+   */
+  readonly hold?: { isGivenUp(): boolean };
+}
+
+/** What the source knows when a transfer has ended. */
+export type Delivery =
+  /** The destination has promised to keep the instance. */
+  | { readonly kind: 'committed' }
+  /** A destination with release 0.3.0 or older has the data, but may still roll its instance back. */
+  | { readonly kind: 'received' }
+  /** Ganeti has taken all data and closed the connections, which is the only answer that it ever gives. */
+  | { readonly kind: 'closed' }
+  /** The destination has no complete copy, or has promised never to use it. */
+  | { readonly kind: 'failed'; readonly text: string }
+  /** The destination may have the instance, and may run it. */
+  | { readonly kind: 'unanswered'; readonly text: string };
+
+/** A transfer has failed before the source had connected for every disk, so the source keeps its instance. */
+export class SourceNeverConnected extends DriverError {
+  constructor(message: string) {
+    super('failed', message);
+  }
 }
 
 /**
@@ -53,7 +86,9 @@ export interface TransferDriver {
    * received for each disk. That is exactly the disk's size, except that a volume from Ganeti may be slightly
    * larger than its stated size.
    */
-  receive(id: string, disks: readonly TransferDisk[], options: TransferOptions): Promise<readonly number[]>;
+  receive(id: string, disks: readonly TransferDisk[], options: ReceiveOptions): Promise<readonly number[]>;
+  /** Sends the receipt that was held. Resolves to false if the connection to the source has been lost. */
+  confirm(id: string): Promise<boolean>;
   /**
    * Returns whether Skein created the certificate. Skein sends disks as raw bytes, whereas Ganeti uses the
    * export scripts of the OS definition.
@@ -64,9 +99,16 @@ export interface TransferDriver {
   send(
     key_name: string,
     peer_cert: string,
-    disks: readonly (TransferDisk & {
-      readonly to: { readonly host: string; readonly port: number; readonly magic: string };
-    })[],
+    disks: readonly SentDisk[],
     options: TransferOptions,
   ): Promise<void>;
+  /** Sends all but the last piece. The destination has no complete copy before {@link sendEnd}. */
+  sendUntilEnd(
+    id: string,
+    key_name: string,
+    peer_cert: string,
+    disks: readonly SentDisk[],
+    options: TransferOptions,
+  ): Promise<void>;
+  sendEnd(id: string, signal: AbortSignal): Promise<Delivery>;
 }

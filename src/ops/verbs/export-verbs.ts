@@ -23,6 +23,11 @@ export interface ImportOffer {
   readonly x509_ca: string;
 }
 
+/** What the source knows when a transfer has ended. src/drivers/transfer/types.ts explains the kinds. */
+type Delivery =
+  | { readonly kind: 'committed' | 'received' | 'closed' }
+  | { readonly kind: 'failed' | 'unanswered'; readonly text: string };
+
 export interface ExportTarget {
   readonly x509_key_name: readonly unknown[];
   readonly destination_x509_ca: string;
@@ -159,11 +164,20 @@ export const export_verbs = {
   'transfer.check': verb<ExportTarget>({ lease: false, read_only: true }),
   /**
    * Sends the disks of an instance whose guest is not running. It finishes when the other cluster has them.
+   * With `hold_end`, it leaves the last piece to `transfer.finish` and returns `held`. Release 0.3.0 ignores
+   * that argument.
    */
-  'transfer.send': verb<ExportTarget & { instance: string; compress: boolean }>({
+  'transfer.send': verb<
+    ExportTarget & { instance: string; compress: boolean; hold_end?: true },
+    'held' | null
+  >({
     lease: true,
     writes: true,
     abortable: true,
+  }),
+  /** Sends the last piece, and waits for the answer of the other cluster. */
+  'transfer.finish': verb<Pick<ExportTarget, 'x509_key_name'> & { instance: string }, Delivery>({
+    lease: false,
   }),
   /** Opens a port for each disk of an instance that comes from another cluster. */
   'transfer.listen': verb<
@@ -176,16 +190,23 @@ export const export_verbs = {
       source_x509_ca: string;
       timeout_ms: number;
     },
-    ImportOffer
+    ImportOffer & { from_ganeti?: true }
   >({ lease: false }),
   /**
    * Writes the data that arrives on the ports of `transfer.listen` to the instance's new disks. Afterwards
-   * they may be larger than configured.
+   * they may be larger than configured. With `hold_receipt`, it leaves the receipt to `transfer.confirm` and
+   * returns `held`. With `report_unsent`, it returns the error as `unsent` if the source has certainly not
+   * sent everything. Release 0.3.0 ignores both.
    */
-  'transfer.receive': verb<{ instance: string; compress: boolean }, { sizes_mib: readonly number[] }>({
+  'transfer.receive': verb<
+    { instance: string; compress: boolean; hold_receipt?: true; report_unsent?: true },
+    { sizes_mib: readonly number[]; held?: true; unsent?: string }
+  >({
     lease: true,
     writes: true,
     abortable: true,
   }),
+  /** Promises the source that this cluster keeps the instance. Its step must be past the point of no return. */
+  'transfer.confirm': verb<{ instance: string }, { is_sent: boolean }>({ lease: false }),
   'transfer.close': verb<{ instance: string }>({ lease: false }),
 };

@@ -16,7 +16,11 @@ import {
   signName,
   signTarget,
 } from '../../../drivers/transfer/domain-secret.ts';
-import type { TransferDisk, TransferOptions } from '../../../drivers/transfer/types.ts';
+import {
+  SourceNeverConnected,
+  type TransferDisk,
+  type TransferOptions,
+} from '../../../drivers/transfer/types.ts';
 import type { ExportTarget } from '../../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
@@ -77,7 +81,8 @@ export const checkExport: Actions['transfer.check'] = async (world, target) => {
   return null;
 };
 
-export const sendExport: Actions['transfer.send'] = async (world, { instance, compress, ...target }, ctx) => {
+export const sendExport: Actions['transfer.send'] = async (world, args, ctx) => {
+  const { instance, compress, hold_end, ...target } = args;
   const { transfer } = world.drivers;
   const { key_name, peer_cert, targets } = readExport(world, target);
   const disks = disksOf(world, instance);
@@ -91,9 +96,23 @@ export const sendExport: Actions['transfer.send'] = async (world, { instance, co
   const template = instanceOf(world, instance).disk_template;
   for (const { disk } of disks) await activateDisk(world, { template, spec: disk });
   const sent = disks.map((disk, at) => ({ ...disk, to: targets[at]! }));
-  await transfer.send(key_name, peer_cert, sent, optionsOf(ctx, 'sending disks', disks, compress));
+  const options = optionsOf(ctx, 'sending disks', disks, compress);
+  if (hold_end) {
+    await transfer.sendUntilEnd(instance, key_name, peer_cert, sent, options);
+    return 'held';
+  }
+  await transfer.send(key_name, peer_cert, sent, options);
   await transfer.removeKey(key_name);
   return null;
+};
+
+export const finishExport: Actions['transfer.finish'] = async (world, { instance, x509_key_name }, ctx) => {
+  const { transfer } = world.drivers;
+  const key_name = readName(domainSecret(world), x509_key_name);
+  const delivery = await transfer.sendEnd(instance, ctx.signal);
+  // A failure must not hide the answer, and the key expires anyway.
+  if (!('text' in delivery)) await transfer.removeKey(key_name).catch(() => undefined);
+  return delivery;
 };
 
 export const listenForImport: Actions['transfer.listen'] = async (world, args) => {
@@ -118,20 +137,40 @@ export const listenForImport: Actions['transfer.listen'] = async (world, args) =
   return {
     disks: ports.map((port, index) => signTarget(secret, index, { host, ...port })),
     x509_ca: signCertificate(secret, cert),
+    ...(!transfer.isSkeins(peer_cert) && { from_ganeti: true }),
   };
 };
 
-export const receiveImport: Actions['transfer.receive'] = async (world, { instance, compress }, ctx) => {
+export const receiveImport: Actions['transfer.receive'] = async (world, args, ctx) => {
+  const { instance, compress, hold_receipt, report_unsent } = args;
   const disks = disksOf(world, instance);
-  const options = optionsOf(ctx, 'receiving disks', disks, compress);
+  // A rollback removes the instance, or turns it into a reservation again.
+  const isGivenUp = (): boolean => {
+    const found = world.state.get('instances', instance);
+    return found === undefined || found.forthcoming === true;
+  };
+  const options = {
+    ...optionsOf(ctx, 'receiving disks', disks, compress),
+    ...(hold_receipt && { hold: { isGivenUp } }),
+  };
   const { disk_template } = instanceOf(world, instance);
   const specs = disks.map(({ disk }) => disk);
-  const sizes_mib = await withFencedStorage(world, disk_template, specs, ctx.signal, (storage) => {
-    const fenced = disks.map(({ disk }) => ({ storage, disk }));
-    return world.drivers.transfer.receive(instance, fenced, options);
-  });
-  return { sizes_mib };
+  try {
+    const sizes_mib = await withFencedStorage(world, disk_template, specs, ctx.signal, (storage) => {
+      const fenced = disks.map(({ disk }) => ({ storage, disk }));
+      return world.drivers.transfer.receive(instance, fenced, options);
+    });
+    return { sizes_mib, ...(hold_receipt && { held: true }) };
+  } catch (error) {
+    if (report_unsent && error instanceof SourceNeverConnected)
+      return { sizes_mib: [], unsent: error.message };
+    throw error;
+  }
 };
+
+export const confirmImport: Actions['transfer.confirm'] = async (world, { instance }) => ({
+  is_sent: await world.drivers.transfer.confirm(instance),
+});
 
 export const closeImport: Actions['transfer.close'] = async (world, { instance }) => {
   world.drivers.transfer.close(instance);

@@ -16,6 +16,7 @@ import { generationProblems } from './generation-problems.ts';
 import type { Problem } from './health-types.ts';
 import { instanceProblems } from './instance-problems.ts';
 import { missingGroupProblems } from './missing-group-problems.ts';
+import { moveProblems } from './move-problems.ts';
 import { nodeProblems } from './node-problems.ts';
 import { probeProblems } from './probe-problems.ts';
 import { protectionProblems } from './protection-problems.ts';
@@ -29,6 +30,7 @@ const finders = [
   clockProblems,
   probeProblems,
   instanceProblems,
+  moveProblems,
   protectionProblems,
   storageProblems,
   comparisonProblems,

@@ -31,6 +31,7 @@ export type ProblemKind =
   | 'instance-unprotected'
   | 'instance-down'
   | 'instance-disk-full'
+  | 'move-unsettled'
   | 'replica-out-of-sync'
   | 'replicas-differ'
   | 'replica-outdated'

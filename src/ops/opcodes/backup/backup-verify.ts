@@ -4,6 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { permitWithoutProof } from '../../../config/copies/rule.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
 import { runningRow } from '../../planning/pick-node.ts';
@@ -93,7 +94,7 @@ async function bootCopy(
   ctx.pointOfNoReturn();
   // Removal failures are ignored, because a leftover copy would block the next verification. If the node
   // fails now, it removes this job's disks when it returns.
-  await removeStopped(ctx, facts, true);
+  await removeStopped(ctx, facts, () => permitWithoutProof('empty', 'a test copy'), true);
   return not_recorded;
 }
 

@@ -3,6 +3,7 @@
  * is complete.
  */
 
+import { lossOfExported } from '../../../config/copies/leaving.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
@@ -20,6 +21,7 @@ import {
   startAfterExport,
   staysDown,
 } from './export-source.ts';
+import { checkLeaving } from './leaving.ts';
 
 export interface LocalExport extends ExportSource, ExportWishes {
   /** The name of the export, or null to use the name of the instance. */
@@ -39,6 +41,8 @@ interface Written {
   readonly facts: InstanceFacts;
   readonly copied_bytes: number;
   readonly dir?: string;
+  /** The time in the export's description. Undefined below feature level 3. */
+  readonly time?: number;
 }
 
 const report_timeout_ms = 10_000;
@@ -48,6 +52,7 @@ function plan(ctx: RunContext, given: LocalExport, node: string): Plan {
   if (offline) throw new OpError('OpPrereqError', `node ${name} is marked offline`, 'wrong_state');
   const facts = exportFacts(ctx, given);
   const instance = needInstance(ctx.state, facts.uuid);
+  if (given.remove_instance) checkLeaving(ctx, facts.uuid);
   const method = exportMethod(instance, given);
   if (hasExportVerbs(ctx.state))
     return { facts, target: { uuid, name }, method: { ...method, os: instance.os } };
@@ -136,7 +141,7 @@ async function write(
       'the guest was running and no guest agent froze its file systems, so the disks are saved as after a power failure',
       guest === 'up' ? 'message' : 'warning',
     );
-  return { facts, copied_bytes, dir };
+  return { facts, copied_bytes, dir, time };
 }
 
 export async function exportToNode(ctx: RunContext, given: LocalExport, node: string): Promise<Written> {
@@ -146,7 +151,7 @@ export async function exportToNode(ctx: RunContext, given: LocalExport, node: st
   const written = await (method === undefined
     ? writeStopped(ctx, given, planned)
     : write(ctx, given, planned, method));
-  const { facts } = written;
+  const { facts, time } = written;
   if (given.remove_instance) ctx.pointOfNoReturn();
   else if ((method?.guest ?? 'down') === 'down') await startAfterExport(ctx, facts);
   const name = given.export_name ?? facts.name;
@@ -154,6 +159,9 @@ export async function exportToNode(ctx: RunContext, given: LocalExport, node: st
   await ctx.log(
     `created backup ${name} on node ${target.name}: ${Math.round(written.copied_bytes / 2 ** 20)} MiB`,
   );
-  if (given.remove_instance) await removeStopped(ctx, facts, given.ignore_remove_failures);
+  const which = { name, ...(time !== undefined && { time }) };
+  const loss = () => lossOfExported(ctx.state, needInstance(ctx.state, facts.uuid), target.uuid, which);
+  if (given.remove_instance)
+    await removeStopped(ctx, facts, () => ctx.permit(loss), given.ignore_remove_failures);
   return written;
 }

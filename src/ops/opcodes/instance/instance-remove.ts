@@ -4,7 +4,8 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { asAsked } from '../../../config/copies/permitted.ts';
+import { asAsked, permitted } from '../../../config/copies/permitted.ts';
+import { type Permit, permitWithoutProof } from '../../../config/copies/rule.ts';
 import { isLocal } from '../../../config/disk-templates.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { because } from '../../../errors/error-info.ts';
@@ -35,6 +36,11 @@ interface RemoveParams {
   readonly ignore_failures: boolean;
 }
 
+/** Returns the permit for the next step of a removal, or throws its refusal. */
+type PermitSource = () => Permit | Promise<Permit>;
+
+const as_asked: Permit = permitWithoutProof('asked', 'the removal of an instance');
+
 export const instanceRemove: Opcode<RemoveParams> = {
   id: 'OP_INSTANCE_REMOVE',
   version: 2,
@@ -58,7 +64,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
     if (!given.ignore_failures) await failOverIfStranded(ctx, given.instance, 'removal');
     const facts = await ctx.learn('facts', () => factsOfAny(ctx.state, given.instance));
     if (facts.forthcoming) {
-      await removeFromConfig(ctx, facts);
+      await removeFromConfig(ctx, facts, as_asked);
       ctx.pointOfNoReturn();
       return null;
     }
@@ -86,9 +92,9 @@ export const instanceRemove: Opcode<RemoveParams> = {
       // There is no rollback from here on, because the instance may already have lost a disk.
       ctx.pointOfNoReturn();
       await releaseRetired(ctx, facts, 'stopped-');
-      await removeEverything(ctx, facts, stopped.cleaned === true, given.ignore_failures);
+      await removeEverything(ctx, facts, () => as_asked, stopped.cleaned === true, given.ignore_failures);
     }
-    await removeFromConfig(ctx, facts);
+    await removeFromConfig(ctx, facts, as_asked);
     return null;
   },
 };
@@ -116,27 +122,35 @@ async function abandonDisks(ctx: RunContext, facts: InstanceFacts): Promise<null
   return null;
 }
 
-async function removeFromConfig(ctx: RunContext, { uuid, owner }: InstanceFacts): Promise<void> {
+async function removeFromConfig(
+  ctx: RunContext,
+  { uuid, owner }: InstanceFacts,
+  permit: Permit,
+): Promise<void> {
   await ctx.commit('remove', [
-    asAsked({ type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch }),
+    permitted(permit, { type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch }),
   ]);
 }
 
 /**
  * Removes an instance whose guest has been stopped for good. Call it after the opcode's point of no return.
+ * @param permit Called again before each deletion, because the one before it may have taken long.
  */
 export async function removeStopped(
   ctx: RunContext,
   facts: InstanceFacts,
+  permit: PermitSource,
   ignore_failures: boolean,
 ): Promise<void> {
-  await removeEverything(ctx, facts, false, ignore_failures);
-  await removeFromConfig(ctx, facts);
+  const first = await permit();
+  await removeEverything(ctx, facts, permit, false, ignore_failures);
+  await removeFromConfig(ctx, facts, first);
 }
 
 async function removeEverything(
   ctx: RunContext,
   facts: InstanceFacts,
+  permit: PermitSource,
   cleaned: boolean,
   ignore_failures: boolean,
 ): Promise<void> {
@@ -163,12 +177,17 @@ async function removeEverything(
   const { snapshots } = facts;
   if (snapshots !== undefined) {
     await ctx.log(`removing ${counted(snapshots.length, 'snapshot')} of instance ${name}`);
+    await permit();
     await removeSnapshots(ctx, snapshots);
   }
-  if (facts.disks.some(({ others = [] }) => others.length > 0))
-    await attempt('a secondary replica', () => removeSecondCopies(ctx, facts, ignore_failures));
-  for (const disk of facts.disks)
+  if (facts.disks.some(({ others = [] }) => others.length > 0)) {
+    const given = await permit();
+    await attempt('a secondary replica', () => removeSecondCopies(ctx, facts, given, ignore_failures));
+  }
+  for (const disk of facts.disks) {
+    await permit();
     await attempt(`disk ${disk.spec.index}`, () => removeDisk(ctx, owner.node, disk));
+  }
 }
 
 const second_copies_timeout_ms = 60_000;
@@ -177,11 +196,16 @@ const second_copies_timeout_ms = 60_000;
  * Marks the secondary replicas as stale in the configuration before anything is deleted, and waits for their
  * hosts to delete them.
  */
-async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts, skip_lost: boolean): Promise<void> {
+async function removeSecondCopies(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  permit: Permit,
+  skip_lost: boolean,
+): Promise<void> {
   const { uuid, name, owner } = facts;
   const time = ctx.wall();
   await ctx.commit('drop-second', [
-    asAsked({ type: 'mirror-secondary', time, uuid, if_epoch: owner.epoch, node: null }),
+    permitted(permit, { type: 'mirror-secondary', time, uuid, if_epoch: owner.epoch, node: null }),
   ]);
   const left = () =>
     facts.disks.flatMap(({ spec }) => ctx.state.get('disks', spec.uuid)?.mirror?.stale ?? []);

@@ -92,16 +92,20 @@ export const export_verbs = {
   'transfer.listen': ({ uuid, args }) => ({
     disks: Array.from({ length: Number(args.disks) }, () => [uuid, 1, 'm', 'd', 's']),
     x509_ca: 'c',
+    ...(args.source_x509_ca === 'ganeti' && { from_ganeti: true }),
   }),
-  'transfer.send'({ node, instance }) {
+  'transfer.send'({ node, instance, args }) {
     if (node.guests.has(instance!.name)) throw new Error(`${instance!.name} writes what is sent`);
-    return null;
+    return args.hold_end ? 'held' : null;
   },
-  'transfer.receive'({ state, node, instance }) {
+  'transfer.finish': () => ({ kind: 'committed' }),
+  'transfer.confirm': () => ({ is_sent: true }),
+  'transfer.receive'({ state, node, instance, args }) {
     if (!instance!.disks.every((id) => node.disks.has(id))) throw new Error('there is no disk to write to');
     for (const id of instance!.disks) node.copied.add(id);
     // The last disk turns out a little larger than its declared size.
     return {
+      ...(args.hold_receipt === true && { held: true }),
       sizes_mib: instance!.disks.map(
         (id, at, all) => state.get('disks', id)!.size + (at === all.length - 1 ? 3 : 0),
       ),

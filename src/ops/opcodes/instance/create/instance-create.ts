@@ -14,7 +14,6 @@ import { backupEnv, instanceHooks, paramEnv } from '../../../hooks/declare-hooks
 import { candidateLocks } from '../../../planning/opportunistic.ts';
 import { summary } from '../../../summary.ts';
 import type { Opcode } from '../../../types.ts';
-import { expectDisks, takeDisks } from '../../backup/instance-arrival.ts';
 import {
   disksOf,
   type FoundBackup,
@@ -23,6 +22,7 @@ import {
   withBackupParams,
   withBackupState,
 } from '../../backup/instance-import.ts';
+import { expectDisks, takeDisks } from '../../backup/receive-disks.ts';
 import {
   cluster_shared,
   clusterOf,

@@ -1,0 +1,33 @@
+/** Runs the transfers of an instance's disks as one. */
+
+import type { TransferOptions } from './types.ts';
+
+/**
+ * Runs `work` for all disks in parallel. If one fails, the others are aborted, and the call then rejects with
+ * the first error.
+ */
+export async function together(
+  count: number,
+  options: TransferOptions,
+  work: (at: number, signal: AbortSignal, moved: (bytes: number) => void) => Promise<void>,
+): Promise<void> {
+  const failing = new AbortController();
+  const signal = AbortSignal.any([options.signal, failing.signal]);
+  let done_bytes = 0;
+  const moved = (bytes: number): void => {
+    done_bytes += bytes;
+    options.progress(done_bytes);
+  };
+  let first: unknown = null;
+  await Promise.all(
+    Array.from({ length: count }, async (_, at) => {
+      try {
+        await work(at, signal, moved);
+      } catch (error) {
+        first ??= error;
+        failing.abort(error);
+      }
+    }),
+  );
+  if (first !== null) throw first;
+}
