@@ -29,7 +29,11 @@ export async function clusterFacts(session: Session): Promise<ClusterFacts> {
  * Runs one opcode to its end. Ctrl-C cancels the job and waits for its rollback.
  * @throws ImportError unless it succeeds
  */
-export async function runOp(session: Session, op: OpInput, dry_run = false): Promise<Job['ops'][number]> {
+export async function runOp(
+  session: Session,
+  op: OpInput,
+  dry_run = false,
+): Promise<Job['ops'][number] & { readonly job: number }> {
   const [id = 0] = await sendJobs(session, [[op]], { dryRun: dry_run }).catch((error: unknown) => {
     // An invalid setting of one guest must not hide the other guests of a list.
     throw error instanceof ApiCallError && error.code === 'invalid' ? new ImportError(error.message) : error;
@@ -38,7 +42,7 @@ export async function runOp(session: Session, op: OpInput, dry_run = false): Pro
   if (watched.type === 'detached')
     throw new ImportError(`job ${id} is still running`, `skein job watch ${id}`);
   const { status, ops } = watched.job;
-  if (status === 'success') return ops[0]!;
+  if (status === 'success') return { ...ops[0]!, job: id };
   if (status === 'canceled') throw new ImportError(`job ${id} was canceled`);
   throw new ImportError(failureText(opFailure(ops[0]!).message), opAdvice(ops[0]!, id));
 }
@@ -70,14 +74,8 @@ async function ownNode(session: Session): Promise<unknown> {
 export interface Created {
   readonly name: string;
   readonly node: string;
-  /** The result of `serialIfStopped` just after the creation, or null if that query failed. */
-  readonly serial_no: number | null;
-}
-
-/** Returns the instance's serial number, which each start increments, or null if the instance is started. */
-export async function serialIfStopped(session: Session, name: string): Promise<number | null> {
-  const [row] = await session.query('instance', [name], false, ['admin_state', 'serial_no']);
-  return row === undefined || row['admin_state'] === 'up' ? null : Number(row['serial_no']);
+  /** The ID of the job that has created it. */
+  readonly job: number;
 }
 
 /**
@@ -95,24 +93,25 @@ export async function createFromFiles(
 ): Promise<Created> {
   const name = String(op['instance_name']);
   let node = '';
-  let serial_no: number | null = null;
+  let job = 0;
   async function create(params: object): Promise<void> {
     signal.throwIfAborted();
-    node = String((await runOp(session, { ...op, ...params })).result);
-    serial_no = await serialIfStopped(session, name).catch(() => null);
+    const done = await runOp(session, { ...op, ...params });
+    node = String(done.result);
+    job = done.job;
   }
   const here = session.remote === null && feature_level >= paths_level && (await ownNode(session));
   const [pnode, snode = null] = (await runOp(session, op, true)).result as readonly string[];
   if (here === pnode) {
     await create({ pnode, snode, group_name: null, skein_disk_images: files.map((file) => file ?? '') });
-    return { name, node, serial_no };
+    return { name, node, job };
   }
   session.terminal.err(`Sending the disks of ${name} to the cluster\n`);
   const status = await withTemporaryImages(session, files, options, async (skein_disk_images) => {
     await create({ skein_disk_images });
     return exit_status.ok;
   });
-  if (status === exit_status.ok) return { name, node, serial_no };
+  if (status === exit_status.ok) return { name, node, job };
   throw new ImportError(
     'its disks could not be added to the image catalog',
     'the same command on a node, with -n and that node as the primary, which needs no space in the catalog',

@@ -1,12 +1,14 @@
-/** Imports one guest that has passed the survey. After a failure, no unused instance remains. */
+/** Imports one guest that has passed the survey. A failure removes its unused instances, unless they may be the last copy. */
 
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
+import type { Permit } from '../../src/config/copies/rule.ts';
 import { rolesInUse } from '../../src/config/hypervisors/kvm-firmware.ts';
 import { oneLine, shellWord } from '../../src/text/escape.ts';
 import type { Session } from '../runtime/session.ts';
+import { needSameContent } from './copy/checksums.ts';
 import { type CopiedGuest, copyGuest } from './copy/copy-guest.ts';
 import { mibText } from './copy/staging.ts';
-import { type Created, createFromFiles, runOp, serialIfStopped } from './destination.ts';
+import { type Created, createFromFiles, runOp } from './destination.ts';
 import { tpmStateDisk, uefiStateDisk } from './firmware-state.ts';
 import { withSwitches } from './kept-hardware.ts';
 import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest, testCopy } from './plan.ts';
@@ -93,6 +95,7 @@ async function transfer(
   // The real instance comes last, because a failure removes it, and someone could start it in the meantime.
   const real = await createFromFiles(session, op, files, cluster, options, signal);
   created.push(real);
+  await needSameContent(host, session.terminal, copied.checksums);
   await guard.needUnchanged(guest);
   return { id, instance_name: real.name, node: real.node, test_instance: test?.instance_name ?? null };
 }
@@ -100,21 +103,17 @@ async function transfer(
 /** @param real_name The instance that is not a test copy. It may have new data if somebody has started it. */
 async function removeInstances(
   session: Session,
+  _permit: Permit,
   created: readonly Created[],
   real_name: string,
 ): Promise<void> {
-  for (const { name: instance_name, serial_no } of created)
-    try {
-      const is_unused = serial_no !== null && serial_no === (await serialIfStopped(session, instance_name));
-      if (instance_name === real_name && !is_unused)
-        warn(session, instance_name, [
-          'this instance is kept because it may have been used, but its disks may be inconsistent',
-        ]);
-      else await runOp(session, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name, shutdown_timeout: 0 });
-    } catch (error) {
-      const { message } = error as Error;
-      warn(session, instance_name, [`do not start this instance, which could not be removed: ${message}`]);
-    }
+  for (const { name, job } of created) {
+    const conditions = { skein_if_created_by: job, skein_if_unused: name === real_name };
+    const op = { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: name, shutdown_timeout: 0, ...conditions };
+    await runOp(session, op).catch(({ message }: Error) =>
+      warn(session, name, [`the imported disks may be inconsistent, but were not removed: ${message}`]),
+    );
+  }
 }
 
 /** @param confirmed Why the guest's state is unknown, if the user has confirmed that it is stopped. */
@@ -144,9 +143,13 @@ export async function importGuest(
   } catch (error) {
     const cause = interrupt.controller.signal.reason ?? error;
     interrupt.controller = new AbortController();
-    await removeInstances(session, created, plan.op.instance_name);
+    const is_outdated = cause instanceof SourceChanged || plan.guest.content.archive !== undefined;
+    const verdict = created.length > 0 || is_outdated ? await guard.permitRollback(plan.guest) : null;
+    if (verdict?.kind === 'permit') await removeInstances(session, verdict, created, plan.op.instance_name);
+    else if (verdict)
+      warn(session, plan.id, [verdict.message, ...created.map(({ name }) => `instance ${name} is kept`)]);
     await guard.release();
-    if (cause instanceof SourceChanged || plan.guest.content.archive) staging.clear();
+    if (is_outdated && verdict?.kind === 'permit') staging.clear();
     if (staging.usedBytes() > 0)
       terminal.err(
         `The copy is kept for the next attempt, and takes ${mibText(staging.usedBytes())}. To delete it:\n  rm -r ${shellWord(staging.dir)}\n`,

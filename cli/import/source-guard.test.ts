@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Terminal } from '../runtime/terminal.ts';
 import { SourceChanged, SourceGuard } from './source-guard.ts';
-import type { Argv, GuestSource, GuestState, Obstacle, SourceHost } from './types.ts';
+import type { Argv, GuestSource, GuestState, Obstacle, SourceGuest, SourceHost } from './types.ts';
 
 const obstacle = (name: string): Obstacle => ({
   reason: name,
@@ -56,4 +56,16 @@ test('a guest that starts during the copy, or whose state becomes unknown, ends 
   assert((await failure.promise) instanceof SourceChanged);
   await guard.release();
   assert.deepEqual(ran, ['running', 'activate', 'deactivate']);
+});
+
+test('an import is rolled back only while the source has all disks of the guest', async () => {
+  const guestWith = (...sizes: number[]) =>
+    ({ content: { disks: sizes.map((size_bytes) => ({ size_bytes })) } }) as unknown as SourceGuest;
+  const verdict = async (describe: GuestSource['describe']) => {
+    const guard = new SourceGuard({} as SourceHost, { describe } as GuestSource, '1', {} as Terminal, null);
+    return (await guard.permitRollback(guestWith(8, 4))).kind;
+  };
+  assert.equal(await verdict(async () => guestWith(8, 6)), 'permit');
+  assert.equal(await verdict(async () => guestWith(8)), 'refusal');
+  assert.equal(await verdict(() => Promise.reject(new Error('no route to host'))), 'refusal');
 });

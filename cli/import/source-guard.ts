@@ -2,6 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { lossOfImported } from '../../src/config/copies/imported.ts';
+import { judgeReport } from '../../src/config/copies/reported.ts';
+import type { Permit, Refusal } from '../../src/config/copies/rule.ts';
 import { shellWord } from '../../src/text/escape.ts';
 import type { Terminal } from '../runtime/terminal.ts';
 import {
@@ -129,6 +132,18 @@ export class SourceGuard {
     const factsOf = ({ machine, content }: SourceGuest): object => ({ machine, ...content, archive: null });
     if (!isDeepStrictEqual(factsOf(await this.#source.describe(this.#id)), factsOf(before)))
       throw new SourceChanged('its disks or its configuration changed on the source during the import');
+  }
+
+  /** Asks the source whether it still has the guest's disks. Otherwise the imported ones are the last copy. */
+  async permitRollback({ content }: SourceGuest): Promise<Permit | Refusal> {
+    const problem = await this.#source.describe(this.#id).then(
+      (now) =>
+        content.disks.every(({ size_bytes }, at) => (now.content.disks[at]?.size_bytes ?? -1) >= size_bytes)
+          ? null
+          : 'no longer has all of its disks',
+      ({ message }: Error) => `cannot be checked (${message})`,
+    );
+    return judgeReport(lossOfImported(this.#id), problem);
   }
 
   /** Calls `fail` if the guest comes into use before the result is disposed. */

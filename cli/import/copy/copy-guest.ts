@@ -7,6 +7,7 @@ import { bytes_per_mib } from '../../../src/text/quantities.ts';
 import { transferProgress } from '../../output/transfer-progress.ts';
 import type { Terminal } from '../../runtime/terminal.ts';
 import { type DiskContent, type GuestContent, ImportError, type Layer, type SourceHost } from '../types.ts';
+import { type Checksum, deviceChecksums, programChecksum } from './checksums.ts';
 import { dataRanges, fetchFile, receive } from './fetch-file.ts';
 import { copyName, filesOf, flatten } from './flatten.ts';
 import { SparseFile } from './sparse-file.ts';
@@ -25,15 +26,19 @@ export interface CopiedGuest {
   /** These two are raw files. */
   readonly uefi_variables: string | undefined;
   readonly tpm_state: string | undefined;
+  /** The sums of what was copied from sources that do not record their changes. */
+  readonly checksums: readonly Checksum[];
 }
 
 interface Part {
   readonly title: string;
   readonly disk: DiskContent;
   readonly dir: string;
+  /** Gets the sums of the part's devices. */
+  readonly checksums: Checksum[];
 }
 
-function layersOf({ title, disk }: Part): readonly Layer[] {
+function layersOf({ title, disk }: Pick<Part, 'title' | 'disk'>): readonly Layer[] {
   if (disk.kind === 'chain') return disk.layers;
   return [{ format: 'raw', file: { path: title, size_bytes: disk.size_bytes, stamp: null } }];
 }
@@ -45,7 +50,7 @@ export async function spaceFor(
 ): Promise<{ readonly least: number; readonly most: number }> {
   let [least, most, merged] = [0, 0, 0];
   for (const disk of disks) {
-    const layers = layersOf({ title: '', disk, dir: '' });
+    const layers = layersOf({ title: '', disk });
     const before = most;
     for (const file of layers.flatMap(filesOf)) {
       const ranges = await dataRanges(host, file);
@@ -78,7 +83,7 @@ async function extract({ terminal }: CopyTask, content: GuestContent, parts: rea
 }
 
 async function fetchLayers({ host, terminal }: CopyTask, part: Part): Promise<void> {
-  const { title, disk, dir } = part;
+  const { title, disk, dir, checksums } = part;
   if (disk.kind === 'archived') return;
   for (const [depth, layer] of layersOf(part).entries())
     for (const [at, file] of filesOf(layer).entries()) {
@@ -95,6 +100,8 @@ async function fetchLayers({ host, terminal }: CopyTask, part: Part): Promise<vo
         await using target = new SparseFile(path, size_bytes);
         await receive(host.stream(disk.argv), target, [0, size_bytes], title, progress.show);
       }
+      if (disk.kind === 'program') checksums.push(await programChecksum(title, disk.argv, size_bytes, path));
+      else if (file.stamp === null) checksums.push(...(await deviceChecksums(file, path)));
     }
 }
 
@@ -121,11 +128,12 @@ async function imageOf(task: CopyTask, part: Part, format: 'raw' | 'any'): Promi
 const max_state_bytes = 64 << 20;
 
 export async function copyGuest(task: CopyTask, content: GuestContent): Promise<CopiedGuest> {
+  const checksums: Checksum[] = [];
   function partOf(title: string, name: string, disk: DiskContent): Part {
     const dir = join(task.dir, name);
     mkdirSync(dir, { recursive: true });
     chmodSync(dir, 0o755);
-    return { title, disk, dir };
+    return { title, disk, dir, checksums };
   }
   const uefi = content.uefi_variables && partOf('the UEFI variables', 'uefi', content.uefi_variables);
   const tpm = content.tpm_state && partOf('the TPM state', 'tpm', content.tpm_state);
@@ -139,5 +147,5 @@ export async function copyGuest(task: CopyTask, content: GuestContent): Promise<
   const tpm_state = tpm && (await imageOf(task, tpm, 'raw'));
   const disks: string[] = [];
   for (const part of parts) disks.push(await imageOf(task, part, 'any'));
-  return { disks, uefi_variables, tpm_state };
+  return { disks, uefi_variables, tpm_state, checksums };
 }

@@ -9,7 +9,9 @@ import { writeRawFile } from '../../../src/drivers/image/raw-file.ts';
 import type { Terminal } from '../../runtime/terminal.ts';
 import { imageChain, isWithin } from '../image-chain.ts';
 import { localHost } from '../source-host.ts';
-import type { SourceFile, SourceHost } from '../types.ts';
+import type { DiskContent, SourceFile, SourceHost } from '../types.ts';
+import { vmdkChain } from '../vmware/vmdk-chain.ts';
+import { needSameContent } from './checksums.ts';
 import { copyGuest } from './copy-guest.ts';
 import { fetchFile } from './fetch-file.ts';
 import { allocatedBytes, openStaging } from './staging.ts';
@@ -129,4 +131,35 @@ test('a staging directory belongs to one command, and must be private', (t) => {
   first[Symbol.dispose]();
   fs.mkdirSync(first.dir, { mode: 0o755 });
   assert.throws(() => openStaging(top, 'guest'), /not private/);
+});
+
+const quiet = { err: () => undefined, now_ms: Date.now } as unknown as Terminal;
+
+async function copyOf(top: string, disk: DiskContent) {
+  using staging = openStaging(top, 'guest');
+  return await copyGuest({ host, terminal: quiet, dir: staging.dir, signal }, { disks: [disk] });
+}
+
+test('a VMDK that ends within its last grain is refused', async (t) => {
+  const { top, cwd, sh } = rig(t);
+  const copy = async () => copyOf(top, await vmdkChain(host, join(cwd, 'a.vmdk'), () => true));
+  sh(`qemu-img create -f vmdk a.vmdk 4100k; qemu-io -c 'write 4M 4k' -c 'write 1M 128k' a.vmdk`);
+  await copy();
+  sh('truncate -s -512 a.vmdk');
+  await assert.rejects(copy(), /a.vmdk is truncated/);
+});
+
+test('a write to a device or a Ceph image is found although the source has no record of it', async (t) => {
+  const { top, cwd, sh } = rig(t);
+  const [path, size_bytes] = [join(cwd, 'disk'), 2 * mib + 512];
+  for (const disk of [
+    { kind: 'chain', size_bytes, layers: [{ format: 'raw', file: { path, size_bytes, stamp: null } }] },
+    { kind: 'program', size_bytes, argv: ['cat', path] },
+  ] as const) {
+    sh(`head -c ${size_bytes} /dev/urandom > disk`);
+    const { checksums } = await copyOf(top, disk);
+    await needSameContent(host, quiet, checksums);
+    fs.writeFileSync(path, 'another host', { flag: 'r+' });
+    await assert.rejects(needSameContent(host, quiet, checksums), /changed on the source/);
+  }
 });

@@ -30,7 +30,7 @@ const least_hole_mib = 8;
 const read_range = `dd if="$1" bs=${bytes_per_mib} skip="$2" count="$3"`;
 const extent_list = z.array(z.object({ start: z.int().min(0), length: z.int().min(0), zero: z.boolean() }));
 
-const mibOf = (bytes: number): number => Math.ceil(bytes / bytes_per_mib);
+export const mibOf = (bytes: number): number => Math.ceil(bytes / bytes_per_mib);
 
 const readThrough = (filter: string, { path }: SourceFile, [from, to]: Range): readonly string[] => [
   ...['sh', '-c', read_range + filter, 'sh'],
@@ -53,13 +53,13 @@ export async function dataRanges(host: SourceHost, file: SourceFile): Promise<re
   return [...ranges, [from, mibOf(file.size_bytes)]];
 }
 
-function* segments(ranges: readonly Range[], first_mib: number): Generator<Range> {
+export function* segments(ranges: readonly Range[], first_mib: number): Generator<Range> {
   for (const [from, to] of ranges)
     for (let at = Math.max(from, first_mib); at < to; at += segment_mib)
       yield [at, Math.min(to, at + segment_mib)];
 }
 
-async function localHash(path: string, [from, to]: Range): Promise<string> {
+export async function localHash(path: string, [from, to]: Range): Promise<string> {
   const hash = createHash('sha256');
   const part = { start: from * bytes_per_mib, end: to * bytes_per_mib - 1, highWaterMark: bytes_per_mib };
   for await (const chunk of createReadStream(path, part)) hash.update(chunk);

@@ -153,7 +153,10 @@ const table: Readonly<Record<string, MemberOp>> = {
   OP_INSTANCE_STARTUP: onInstance(),
   OP_INSTANCE_SHUTDOWN: onInstance({ timeout }),
   OP_INSTANCE_REBOOT: onInstance({ shutdown_timeout: timeout, ...all(['reboot_type']) }),
-  OP_INSTANCE_REMOVE: onInstance({ shutdown_timeout: timeout }),
+  OP_INSTANCE_REMOVE: onInstance({
+    shutdown_timeout: timeout,
+    ...all(['skein_if_created_by', 'skein_if_unused']),
+  }),
   OP_INSTANCE_EJECT: onInstance(),
   OP_INSTANCE_GROW_DISK: onInstance(all(['disk', 'amount', 'absolute', 'wait_for_sync'])),
   // A rate limit is not allowed, because a slow move would hold the lock of its node for days.

@@ -12,7 +12,7 @@ import { because } from '../../../errors/error-info.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
-import { flag, integer, optional, parser } from '../../params.ts';
+import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { factsOfAny, type InstanceFacts, instance_ref, isLost, refOf } from '../common/lookup.ts';
@@ -21,6 +21,7 @@ import { failOverIfStranded, handlesDeadHosts, locksToLeave } from '../move/dead
 import { commitOnLoss } from '../move/instance-failover.ts';
 import { guardStandbyAgain } from '../site/standby/guard.ts';
 import { removeSnapshots } from '../snapshot/snapshot-remove.ts';
+import { type CreationConditions, checkCreation, creation_conditions } from './created-by.ts';
 import { commitAdminState } from './instance-steps.ts';
 import { releaseRetired } from './retired-devices.ts';
 
@@ -28,9 +29,10 @@ const parse = parser({
   ...instance_ref,
   shutdown_timeout: optional(integer(0, 86_400), 120),
   ignore_failures: optional(flag, false),
+  ...creation_conditions,
 });
 
-interface RemoveParams {
+interface RemoveParams extends CreationConditions {
   readonly instance: string;
   readonly shutdown_timeout: number;
   readonly ignore_failures: boolean;
@@ -50,17 +52,16 @@ export const instanceRemove: Opcode<RemoveParams> = {
   }),
   rights: { kind: 'instance', verb: 'remove' },
   parse(input) {
-    const { instance_name, instance_uuid, shutdown_timeout, ignore_failures } = parse(input);
-    return {
-      instance: refOf('instance_name', instance_name, instance_uuid),
-      shutdown_timeout,
-      ignore_failures,
-    };
+    const { instance_name, instance_uuid, ...rest } = parse(input);
+    if (rest.skein_if_unused && rest.skein_if_created_by === null)
+      throw wrongInput('skein_if_unused needs skein_if_created_by');
+    return { instance: refOf('instance_name', instance_name, instance_uuid), ...rest };
   },
   summary: (given) => summary('OP_INSTANCE_REMOVE', given.instance),
   locks: (given, state) => locksToLeave(state, given.instance),
   effectOnGuest: () => 'ownership',
   async run(ctx: RunContext, given) {
+    checkCreation(ctx, given.instance, given);
     if (!given.ignore_failures) await failOverIfStranded(ctx, given.instance, 'removal');
     const facts = await ctx.learn('facts', () => factsOfAny(ctx.state, given.instance));
     if (facts.forthcoming) {
