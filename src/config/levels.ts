@@ -98,6 +98,7 @@ const since = {
   'a proof that a copy exists': 7,
   'stopping a guest on an offline node': 7,
   'the protection of replicas that differ': 7,
+  'matching disks by their identity': 7,
 };
 
 type Feature = keyof typeof since;

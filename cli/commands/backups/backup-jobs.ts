@@ -6,6 +6,8 @@
 import type { Command } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import { counted } from '../../../src/text/quantities.ts';
+import { collect } from '../../options/collect.ts';
+import { mergeMapping } from '../../options/name-mapping.ts';
 import { parseNodePair } from '../../options/node-pair.ts';
 import { addPoolOptions, type PoolOptions, poolMapOf } from '../../options/pool-choice.ts';
 import { parseDuration } from '../../options/sizes.ts';
@@ -175,12 +177,14 @@ async function restore(
   wanted: string | undefined,
   options: CopyOptions & {
     readonly as?: string;
+    readonly diskMap?: readonly string[];
     readonly project?: string;
     readonly nics: boolean;
     readonly newAddresses?: boolean;
     readonly ignoreIpolicy?: boolean;
   },
 ): Promise<ExitStatus> {
+  const disk_map = options.diskMap && mergeMapping({}, options.diskMap, '--disk-map', 'SAVED=PRESENT', '1=2');
   const backup = await findBackup(session, name, wanted, options);
   const { instance, id, time, other_instance } = backup;
   const { data } = await session.cells({
@@ -201,6 +205,7 @@ async function restore(
   await confirm(session, loss, options.force === true || new_name !== undefined);
   const more = defined({
     new_name,
+    disk_map,
     project: options.project,
     no_nics: options.nics ? undefined : true,
     new_addresses: options.newAddresses,
@@ -312,6 +317,11 @@ export function addJobCommands(backup: Command, wrap: Wrap): void {
   )
     .description('restore a backup over the disks of its stopped instance, or as a new instance')
     .option('--as <new-name>', 'create a new, stopped instance with this name')
+    .option(
+      '--disk-map <saved=present>',
+      'restore a disk of the backup to this disk of the instance, or to none; both by index or name; can be repeated',
+      collect,
+    )
     .option('--project <name>', `the project of the new instance, or '' for none (default: the original's)`)
     .option('--no-nics', 'give the new instance no NICs')
     .option('--new-addresses', 'give a NIC a free IP address if another instance has taken its own')

@@ -9,6 +9,8 @@ import { checkSecondary } from '../copies/secondary.ts';
 import * as is from '../field-schemas.ts';
 import { checkEpoch } from '../instances/epoch.ts';
 import { renewGenerationId } from '../instances/generation-id.ts';
+import { checkLevel } from '../levels.ts';
+import { limits } from '../limits.ts';
 import { command } from '../store/declare-command.ts';
 import { touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -18,17 +20,25 @@ import { forgetComparisons } from './comparisons.ts';
 export const overwrite_commands = {
   /**
    * Sets `overwritten_by` to `by`, which describes the rollback or restore, and marks the secondary replicas
-   * out of sync. If `by` is null, the command only clears the field.
+   * out of sync. If `by` is null, the command only clears the field, and forgets the comparisons of all
+   * disks except those in `unwritten`.
    */
   'instance-overwrite': command({
     level: 3,
-    fields: { uuid: is.id, if_epoch: is.ordinal, by: z.nullable(is.text) },
-    apply(draft, { uuid, if_epoch, by, time }): void {
+    fields: {
+      uuid: is.id,
+      if_epoch: is.ordinal,
+      by: z.nullable(is.text),
+      unwritten: z.exactOptional(z.array(is.id).max(limits.disks_per_instance)),
+    },
+    apply(draft, { uuid, if_epoch, by, unwritten, time }): void {
+      if (unwritten) checkLevel('the protection of replicas that differ', draft.cluster().feature_level);
       const instance = draft.instance(uuid);
       checkEpoch(instance, if_epoch);
       const { overwritten_by: _earlier, ...rest } = instance;
       if (by === null) {
-        if (instance.overwritten_by !== undefined) forgetComparisons(draft, instance);
+        const disks = instance.disks.filter((disk) => !unwritten?.includes(disk));
+        if (instance.overwritten_by !== undefined) forgetComparisons(draft, { ...instance, disks });
         draft.put('instances', uuid, touched(rest, time));
         return;
       }

@@ -175,7 +175,7 @@ const table: Readonly<Record<string, MemberOp>> = {
       instance_name: restorable,
       new_name: objects.newInstanceName,
       ...copy_settings,
-      ...all(['id', 'no_nics', 'new_addresses']),
+      ...all(['id', 'no_nics', 'new_addresses', 'disk_map']),
     }),
     creates: restoresAsNew,
   },

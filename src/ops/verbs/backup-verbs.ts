@@ -117,7 +117,9 @@ export const backup_verbs = {
     attempt_minutes: 60,
   }),
   /** Writes the backup to the disks of an instance of this node whose guest is not running. */
-  'backup.load': verb<BackupRef & { instance: string; new_disks: boolean }>({
+  'backup.load': verb<
+    BackupRef & { instance: string; new_disks: boolean; disk_map?: Readonly<Record<string, string>> }
+  >({
     lease: true,
     writes: true,
     abortable: true,

@@ -8,7 +8,7 @@ import { isLocal } from '../../../config/disk-templates.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { DiskDestination, Layer, Verification } from '../../../drivers/backup-store/types.ts';
-import { matchDisks } from '../../../ops/opcodes/backup/restore-checks.ts';
+import { matchBackup } from '../../../ops/opcodes/backup/restore-checks.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
@@ -131,13 +131,16 @@ export const loadBackup: Actions['backup.load'] = async (world, args, ctx) => {
   const manifest = needBackup(await readCatalog(series), args.id, args.owner, args.project);
   const saved = disksOf(manifest);
   const instance = instanceOf(world, args.instance);
-  const indexes = matchDisks(
-    saved,
-    instance.disks.map((uuid) => world.state.get('disks', uuid)!),
-    manifest.pending_disks,
-  );
+  const match = matchBackup(world.state, saved, instance, {
+    mode: args.new_disks ? 'in-order' : 'whole',
+    pending: manifest.pending_disks,
+    map: args.disk_map,
+  });
   if (!args.new_disks) await claimDisks(world, instance, ctx.signal);
-  const loads = saved.map((disk, at) => ({ ...disk, index: indexes[at]!, is_new: args.new_disks, first: 0 }));
+  const loads = saved.flatMap((disk, at) => {
+    const index = match[at] ?? null;
+    return index === null ? [] : { ...disk, index, is_new: args.new_disks, first: 0 };
+  });
   await writeDisks(world, series, instance, loads);
   return null;
 };

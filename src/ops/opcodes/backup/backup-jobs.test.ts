@@ -12,7 +12,8 @@ import {
 import { ended, lead, settle } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
-import { hostSettings, matchDisks } from './restore-checks.ts';
+import { matchDisks } from '../disk/match-disks.ts';
+import { hostSettings } from './restore-checks.ts';
 
 const of_web = { instance_name: 'web', target: 'vault' };
 const create = { OP_ID: 'OP_BACKUP_CREATE', ...of_web };

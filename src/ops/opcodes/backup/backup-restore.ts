@@ -15,7 +15,7 @@ import { diskLocks, findInstance, instanceFacts, needInstance } from '../common/
 import { overwriteDisks } from '../disk/overwrite.ts';
 import type { CreateParams } from '../instance/create/create-params.ts';
 import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
-import { matchDisks } from './restore-checks.ts';
+import { disk_map, planDisksInPlace } from './restore-in-place.ts';
 import { copy_params, copyLocks, copyRequest, createFromBackup } from './restore-new.ts';
 import {
   backup_id,
@@ -32,6 +32,7 @@ const parse = parser({
   id: nullable(backup_id),
   other_instance,
   former_name,
+  disk_map: nullable(disk_map),
   new_name: nullable(name),
   /** The project of the new instance. An empty string means no project. */
   project: nullable(text),
@@ -62,7 +63,7 @@ function refuseOtherInstance({ backup, owner, settings }: LocatedBackup, instanc
 }
 
 async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: RestoreParams): Promise<void> {
-  const { backup, node, settings, pending_disks } = located;
+  const { backup, node } = located;
   const facts = await ctx.learn('facts', () => {
     const { state } = ctx;
     const ref = given.former_name === null ? backup.name : given.instance_name;
@@ -72,13 +73,9 @@ async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: Re
     const instance = needInstance(state, found.uuid);
     if (!given.other_instance) refuseOtherInstance(located, instance);
     refuseUnlessDown(found);
-    matchDisks(
-      settings.disks,
-      instance.disks.map((uuid) => state.get('disks', uuid)!),
-      pending_disks,
-    );
-    return found;
+    return { ...found, ...planDisksInPlace(ctx, located, instance, given.disk_map) };
   });
+  for (const note of facts.notes ?? []) await ctx.log(note, 'warning');
   await awaitDown(ctx, facts);
   // The backup is verified first, so that a damaged backup does not destroy the data that is still on the
   // disks.
@@ -93,13 +90,14 @@ async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: Re
       ? [{ type: 'replica-restore', time: ctx.wall(), instance: facts.uuid }]
       : [];
   });
-  await overwriteDisks(ctx, facts, `the restore of backup ${backup.id}`, () =>
+  const load = () =>
     ctx.step('restore', facts.owner.node, 'backup.load', {
       ...backup,
       instance: facts.uuid,
       new_disks: false,
-    }),
-  );
+      ...(given.disk_map && { disk_map: given.disk_map }),
+    });
+  await overwriteDisks(ctx, facts, `the restore of backup ${backup.id}`, load, facts.unwritten);
 }
 
 function locks(
@@ -117,11 +115,15 @@ export const backupRestore: Opcode<RestoreParams> = {
   version: 1,
   // These rights cover only a restore in place. `new_name` is not listed, so it needs `cluster:modify`, like
   // an import, because a new instance gets its networks and settings from the backup.
-  rights: { kind: 'instance', verb: 'modify', params: ['target', 'id', 'former_name'] },
+  rights: { kind: 'instance', verb: 'modify', params: ['target', 'id', 'former_name', 'disk_map'] },
   parse(input) {
     const given = parse(input);
     const { new_name, no_nics, ignore_ipolicy, project } = given;
     if (new_name !== null) {
+      if (given.disk_map !== null)
+        throw wrongInput(
+          'disk_map is only valid for a restore in place, because a new instance gets all disks',
+        );
       const request = copyRequest(new_name, given, { skein_no_nics: no_nics, ignore_ipolicy });
       return { ...given, request: { ...request, project } };
     }

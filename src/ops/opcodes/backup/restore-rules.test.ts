@@ -7,7 +7,7 @@ import { createFakeWorld, type FakeWorld } from '../../testing/fake-world.ts';
 import { ended, lead, settle } from '../../testing/harness.ts';
 import type { StoredBackup } from '../../verbs/backup-verbs.ts';
 import type { InstanceBackup } from '../../verbs/export-verbs.ts';
-import { matchDisks } from './restore-checks.ts';
+import { matchDisks } from '../disk/match-disks.ts';
 import { restoredDisks, type Trust } from './restore-disks.ts';
 
 const of_web = { instance_name: 'web', target: 'vault' };
@@ -167,11 +167,14 @@ test('a disk that the guest did not have yet is left alone', () => {
     { uuid: 'had', size: 8 },
     { uuid: 'added', size: 8 },
   ];
-  assert.deepEqual(matchDisks([had], [added, had], ['added']), [1]);
+  assert.deepEqual(matchDisks([had], [added, had], { pending: ['added'] }), [1]);
   assert.throws(() => matchDisks([had], [added, had]), /has 1 disk, but the instance has 2/);
   // A disk that was added after the backup is not matched to one that has been removed since.
   const removed = { uuid: 'removed', size: 8 };
-  assert.throws(() => matchDisks([had, removed], [had, added], ['added']), /has 1, not counting 1 that/);
+  assert.throws(
+    () => matchDisks([had, removed], [had, added], { pending: ['added'] }),
+    /has 1, not counting 1 that/,
+  );
 });
 
 test('a job that has locked the folder of a former name does not use the new one', async () => {

@@ -1,12 +1,12 @@
 /** Writes a snapshot back to the disks of a stopped instance. All snapshots stay, including later ones. */
 
 import type { Snapshot } from '../../../config/model.ts';
-import { diskSerial } from '../../../config/sites/standby.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { diskLocks, type InstanceFacts, instanceFacts } from '../common/lookup.ts';
-import { overwriteDisks } from '../disk/overwrite.ts';
+import { matchDisks } from '../disk/match-disks.ts';
+import { overwriteDisks, unwrittenDisks } from '../disk/overwrite.ts';
 import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
 import { findSource, needReadySnapshot, warnIfDamaged } from './snapshot-lookup.ts';
 import { parseSnapshotRef, type SnapshotRef } from './snapshot-remove.ts';
@@ -16,17 +16,9 @@ import { parseSnapshotRef, type SnapshotRef } from './snapshot-remove.ts';
  * that disk while it was the replicated copy of another cluster's instance.
  */
 function targetDisks({ name, disks }: InstanceFacts, snapshot: Snapshot): readonly string[] {
-  const present = disks.map(({ spec }) => spec.uuid);
-  // If replication from another cluster has re-created a disk, the new one has the same serial number as the
-  // disk that it replaced.
-  const successorOf = (disk: string, size: number): string | undefined =>
-    disks.find(
-      ({ spec }) =>
-        diskSerial(disk) !== '' && diskSerial(spec.uuid) === diskSerial(disk) && spec.size >= size,
-    )?.spec.uuid;
-  const targets = snapshot.volumes.map(({ disk, size }) =>
-    present.includes(disk) ? disk : (successorOf(disk, size) ?? ''),
-  );
+  const present = disks.map(({ spec: { uuid, size } }) => ({ uuid, size }));
+  const saved = snapshot.volumes.map(({ disk, size }) => ({ uuid: disk, size }));
+  const targets = matchDisks(saved, present, { mode: 'partial' }).map((at) => present[at ?? -1]?.uuid ?? '');
   if (targets.some((disk) => disk !== '')) return targets;
   throw new OpError(
     'OpPrereqError',
@@ -43,15 +35,18 @@ export const snapshotRollback: Opcode<SnapshotRef> = {
   summary: (given) => summary('OP_SNAPSHOT_ROLLBACK', given.instance),
   locks: (given, state) => diskLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const { facts, uuid, name, disks } = await ctx.learn('facts', () => {
+    const { facts, uuid, name, disks, unwritten } = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
       const snapshot = needReadySnapshot(ctx.state, found, given.snapshot);
       refuseUnlessDown(found);
+      const disks = targetDisks(found, snapshot);
+      const all = found.disks.map(({ spec }) => spec.uuid);
       return {
         facts: found,
         uuid: snapshot.uuid,
         name: snapshot.name,
-        disks: targetDisks(found, snapshot),
+        disks,
+        ...unwrittenDisks(ctx.state, all, disks),
       };
     });
     await warnIfDamaged(ctx, uuid);
@@ -67,9 +62,9 @@ export const snapshotRollback: Opcode<SnapshotRef> = {
           `disk ${index} of the snapshot is left out, because the instance no longer has it; a clone of the snapshot has all disks`,
           'warning',
         );
-    await overwriteDisks(ctx, facts, `the rollback to snapshot ${name}`, () =>
-      ctx.step('restore', node, 'snapshot.restore', { snapshot: uuid, from, instance: facts.uuid, disks }),
-    );
+    const restore = () =>
+      ctx.step('restore', node, 'snapshot.restore', { snapshot: uuid, from, instance: facts.uuid, disks });
+    await overwriteDisks(ctx, facts, `the rollback to snapshot ${name}`, restore, unwritten);
     return null;
   },
 };

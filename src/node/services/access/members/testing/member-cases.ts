@@ -122,7 +122,7 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   [onOwn('BACKUP_CREATE', { target: 'vault', full: true })],
   [onOwn('BACKUP_DELETE', { ...backup, ids: [id] })],
   [onOwn('BACKUP_VERIFY', { ...copy, boot: true, boot_timeout: 5 })],
-  [onOwn('BACKUP_RESTORE', { ...backup, id })],
+  [onOwn('BACKUP_RESTORE', { ...backup, id, disk_map: { 0: '0' } })],
   [
     onOwn('BACKUP_RESTORE', {
       ...copy,
