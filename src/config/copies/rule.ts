@@ -31,7 +31,9 @@ export type Place =
     }
   /** No host is asked about such a copy. The caller gets its answer in another way, such as from a receipt. */
   | { readonly kind: 'reported' }
-  | { readonly kind: 'snapshot' };
+  | { readonly kind: 'snapshot' }
+  | { readonly kind: 'image' }
+  | { readonly kind: 'backup' };
 
 /** A copy that may stay when another one is given up. */
 export interface Survivor extends Copy {

@@ -48,6 +48,10 @@ async function lookAtSnapshot(deps: ObserveDeps, uuid: string): Promise<Finding>
   return { generation: 0, problem: null };
 }
 
+async function lookAtImage({ drivers }: ObserveDeps, uuid: string): Promise<Finding> {
+  return (await drivers.images?.cache.has(uuid)) ? { generation: 0, problem: null } : unusable('is missing');
+}
+
 function lookAt(deps: ObserveDeps, id: string, place: Place): Promise<Finding> {
   switch (place.kind) {
     case 'volume':
@@ -58,6 +62,10 @@ function lookAt(deps: ObserveDeps, id: string, place: Place): Promise<Finding> {
       return Promise.resolve(unusable('cannot be checked by a host'));
     case 'snapshot':
       return lookAtSnapshot(deps, id);
+    case 'image':
+      return lookAtImage(deps, id);
+    case 'backup':
+      return Promise.resolve(unusable('can only be checked by the job that has locked its folder'));
   }
 }
 
