@@ -4,6 +4,7 @@
  */
 
 import type { Command } from 'commander';
+import { holding_kinds } from '../../../src/config/copies/node-holdings.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { shellWord } from '../../../src/text/escape.ts';
 import { parseKeyValues, parseYesNo } from '../../options/key-values.ts';
@@ -324,18 +325,33 @@ export const register: Register = (program, wrap) => {
   addSubmitOptions(addExamples(node.command('remove').alias('delete'), 'skein node remove n3'))
     .description('remove a node that has no instances from the cluster')
     .argument('<node>')
+    .option(
+      '--give-up <kinds>',
+      `lose the data that only this node has: ${holding_kinds.join(', ')}; separated by commas`,
+    )
     .option('-f, --force', 'do not ask for confirmation')
     .action(
-      wrap(async (session, name: string, options: SubmitOptions & { readonly force?: boolean }) => {
-        // `gnt-node remove` does not ask for confirmation, as in Ganeti, because scripts rely on that.
-        if (!options.force && !session.globals.ganeti) {
-          const row = await session.queryOne('node', name);
-          checkRemovable(row);
-          const loss = `This will remove node ${row.name} from the cluster. To rejoin, it needs a new join token.`;
-          await confirm(session, loss, false);
-        }
-        return submitJobs(session, [[{ OP_ID: 'OP_NODE_REMOVE', node_name: name }]], options);
-      }),
+      wrap(
+        async (
+          session,
+          name: string,
+          options: SubmitOptions & { readonly force?: boolean; readonly giveUp?: string },
+        ) => {
+          const give_up = options.giveUp?.split(',').map((kind) => kind.trim());
+          // `gnt-node remove` does not ask for confirmation, as in Ganeti, because scripts rely on that.
+          if (!options.force && !session.globals.ganeti) {
+            const row = await session.queryOne('node', name);
+            checkRemovable(row);
+            const loss = `This will remove node ${row.name} from the cluster${give_up ? `, and give up its ${give_up.join(', ')}` : ''}. To rejoin, it needs a new join token.`;
+            await confirm(session, loss, false);
+          }
+          return submitJobs(
+            session,
+            [[{ OP_ID: 'OP_NODE_REMOVE', node_name: name, ...(give_up && { give_up }) }]],
+            options,
+          );
+        },
+      ),
     );
   registerRestricted(node, wrap);
   registerNodeStorage(node, wrap);

@@ -13,7 +13,7 @@ import {
   retention_rules,
   type ScheduleSettings,
 } from './backup-schedule.ts';
-import { backupStatusKey } from './backups.ts';
+import { backupStatusOf } from './lost-targets.ts';
 
 type State = Pick<TableReader, 'get' | 'list'>;
 
@@ -100,7 +100,7 @@ export function overdueBackups(state: State, now_s: number): readonly OverdueBac
     if (paused) return [];
     return state.list('instances').flatMap((instance): readonly OverdueBackup[] => {
       if (!covers(state, schedule, instance)) return [];
-      const status = state.get('backup_status', backupStatusKey(instance.uuid, target));
+      const status = backupStatusOf(state, instance.uuid, target);
       const last_success = status?.success?.time ?? null;
       // If no backup was attempted yet, count from the instance's last change, because that change may have
       // added the tag that makes the schedule cover it.

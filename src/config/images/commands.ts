@@ -20,6 +20,18 @@ export const commands = {
       draft.put('images', image.name, { ...image, ctime: time });
     },
   }),
+  /** Records that a node has got the image in place of one that leaves. It does nothing if the image is gone. */
+  'image-handed-over': command({
+    level: 7,
+    fields: { name: is.name, uuid: is.id, from: is.id, to: is.id },
+    apply(draft, { name, uuid, from, to }): void {
+      const image = draft.get('images', name);
+      if (image?.uuid !== uuid || image.nodes.includes(to)) return;
+      const others = image.nodes.filter((node) => node !== from && draft.get('nodes', node) !== undefined);
+      // The node that leaves stays listed, so that its removal still asks for a proof of the new copy.
+      draft.put('images', name, { ...image, nodes: [from, draft.node(to).uuid, ...others].slice(0, 16) });
+    },
+  }),
   'image-remove': command({
     level: 3,
     fields: { name: is.name },

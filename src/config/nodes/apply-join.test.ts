@@ -145,6 +145,30 @@ describe('a host that may have voted', () => {
     });
   });
 
+  it('keeps its backup target from feature level 7 on, whose earlier backups no longer count', () => {
+    const target = { name: 'vault', kind: 'local', location: '/a', node: 'node-4', timeout_s: 1 } as const;
+    const web = instanceAdd('web1', 'diskless');
+    const success = { time, job: 1, id: 'first', kind: 'full', size_bytes: 1 } as const;
+    for (const [feature_level, node, statuses] of [
+      [6, 'node-4', 1],
+      [7, 'node-4-t5-life-2', 0],
+    ] as const) {
+      const state = stateWith(
+        ...half_in,
+        { type: 'cluster-set', time, changes: { feature_level } },
+        web,
+        { type: 'backup-target-add', time, target },
+        { type: 'backup-succeeded', time, instance: web.instance.uuid, target: 'vault', success },
+        lost('node-4'),
+        again('t5', 'life-2'),
+      );
+      assert.deepEqual(
+        [state.get('backup_targets', 'vault')!.node, state.count('backup_status')],
+        [node, statuses],
+      );
+    }
+  });
+
   it('stays out while its node owns an instance, or a job works on it', () => {
     const owned = instanceAdd('web1', 'diskless', { primary_node: 'node-4' });
     refuses(

@@ -32,7 +32,7 @@ import { type CommandWith, command } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { refuseIfLastCandidate } from './apply-node.ts';
-import { inheritPlace, needConfirmedOff } from './apply-reinstall.ts';
+import { inheritCopies, inheritPlace, needConfirmedOff } from './apply-reinstall.ts';
 import { poolIsShort } from './candidates.ts';
 import { movedTo } from './node-addresses.ts';
 import * as schemas from './node-schemas.ts';
@@ -110,6 +110,7 @@ function applyNodeJoin(draft: Draft, request: NodeJoin): NodeJoined {
   draft.put('meta', meta_key, { ...meta, next_member: meta.next_member + 1 });
   draft.put('tokens', token.id, { ...token, used_by: command.peer_id });
   if (replaced !== null) inheritPlace(draft, replaced, command.uuid, command.time);
+  else if (former !== null) inheritCopies(draft, former, command.uuid);
   if (former !== null) {
     forgetUnseen(draft, former.uuid);
     forgetRemovals(draft, former.uuid);

@@ -4,7 +4,10 @@
  */
 
 import * as z from 'zod';
+import { forgetBackupsOn } from '../backups/lost-targets.ts';
 import { applyNodeWord, forgetUnseen } from '../cluster/apply-recover.ts';
+import { holding_kinds, holdingsOf } from '../copies/node-holdings.ts';
+import { refuseLoss } from '../copies/rule.ts';
 import { detachedInTheWay } from '../disks/apply-detached.ts';
 import { forgetKeptReplicas } from '../disks/apply-kept.ts';
 import { copiesOn } from '../disks/apply-mirror.ts';
@@ -19,6 +22,7 @@ import type { Node, PowerOff } from '../model.ts';
 import { refuseUnreached } from '../networks/apply-network.ts';
 import { forgetSnapshotCopies } from '../snapshots/apply-snapshot.ts';
 import { leavePools } from '../storage/commands.ts';
+import { readerOf } from '../storage/pool-contents.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -120,13 +124,19 @@ export const node_commands = {
     },
   }),
   /**
-   * Removes a node. It is refused while the node owns an instance. The node's member number is never reused.
+   * Removes a node. It is refused while the node owns an instance, or has the only copy of something that
+   * is not among the kinds in `give_up`. The node's member number is never reused.
    */
   'node-remove': command({
     level: 1,
-    fields: { uuid: is.id },
+    fields: {
+      uuid: is.id,
+      give_up: z.exactOptional(z.array(z.enum(holding_kinds)).max(holding_kinds.length)),
+    },
     apply(draft, command): void {
-      draft.cluster();
+      const { feature_level } = draft.cluster();
+      const feature = 'the protection of the copies on a node that leaves';
+      if (command.give_up) checkLevel(feature, feature_level);
       const node = draft.node(command.uuid);
       refuseIfItOwns(draft, node, 'cannot be removed');
       if (draft.count('nodes') === 1) {
@@ -136,6 +146,11 @@ export const node_commands = {
         );
       }
       if (node.master_candidate) refuseIfLastCandidate(draft, node);
+      if (levelHas(feature_level, feature)) {
+        const state = { ...readerOf(draft), find: draft.find.bind(draft) };
+        for (const { loss } of holdingsOf(state, node, command.give_up ?? [])) refuseLoss(loss);
+        forgetBackupsOn(draft, node.uuid);
+      }
       forgetSnapshotCopies(draft, node);
       forgetKeptReplicas(draft, node, command.time);
       forgetUnseen(draft, node.uuid);

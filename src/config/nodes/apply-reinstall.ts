@@ -6,11 +6,13 @@
  */
 
 import { because } from '../../errors/error-info.ts';
+import { forgetBackupsOn } from '../backups/lost-targets.ts';
 import { secondaryRefusal } from '../copies/secondary.ts';
 import { endDoubts, promoteMirrors } from '../disks/apply-mirror.ts';
 import { carryDifference, protectsDifferences } from '../disks/comparisons.ts';
 import { nodesInSync } from '../ha/protected.ts';
 import { giveTo } from '../instances/apply-instance.ts';
+import { levelHas } from '../levels.ts';
 import type { Disk, DiskMirror, Instance, Node, TableName } from '../model.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
@@ -53,7 +55,21 @@ export function inheritPlace(draft: Draft, former: Node, heir: string, time: num
     handToSecondary(draft, instance, former, time);
   endDoubts(draft, former.uuid, time);
   for (const disk of draft.find('disks', `copy ${former.uuid}`)) distrustReplica(draft, disk, former, time);
-  renameReferences(draft, former.uuid, heir);
+  if (followsCopies(draft)) forgetBackupsOn(draft, former.uuid);
+  renameReferences(draft, former.uuid, heir, referring_tables);
+}
+
+const followsCopies = (draft: Draft): boolean =>
+  levelHas(draft.cluster().feature_level, 'the protection of the copies on a node that leaves');
+
+/**
+ * Lets a host that joins again keep the copies that it had under its former UUID. Like a reinstalled host, it
+ * may have lost its directories, so its backups count only from the next one that succeeds.
+ */
+export function inheritCopies(draft: Draft, former: Node, heir: string): void {
+  if (!followsCopies(draft)) return;
+  forgetBackupsOn(draft, former.uuid);
+  renameReferences(draft, former.uuid, heir, ['snapshots', 'images', 'backup_targets', 'former_disks']);
 }
 
 /**
@@ -115,7 +131,12 @@ const referring_tables = [
   'former_disks',
 ] as const satisfies readonly TableName[];
 
-function renameReferences(draft: Draft, from: string, to: string): void {
+function renameReferences(
+  draft: Draft,
+  from: string,
+  to: string,
+  tables: readonly (typeof referring_tables)[number][],
+): void {
   function renamed(value: unknown): unknown {
     if (value === from) return to;
     if (typeof value !== 'object' || value === null) return value;
@@ -126,7 +147,7 @@ function renameReferences(draft: Draft, from: string, to: string): void {
     // The new host counts its boots from 1 again.
     return copy.node === to && 'boot' in copy ? { ...copy, boot: earlier_boot } : copy;
   }
-  for (const table of referring_tables)
+  for (const table of tables)
     for (const key of draft.keysUnder(table, '')) {
       const object = draft.get(table, key)!;
       if (JSON.stringify(object).includes(JSON.stringify(from)))

@@ -67,7 +67,7 @@ test('a pool keeps its disks and the volumes of running jobs', () => {
   }
 });
 
-test('detached disks, former replicas, snapshots and pending removals are contents of a pool', () => {
+test('detached disks, former replicas and disks, snapshots and pending removals are contents of a pool', () => {
   const state = poolState(fast);
   const [disk] = web.disks;
   const tables: Record<string, readonly object[]> = {
@@ -76,12 +76,13 @@ test('detached disks, former replicas, snapshots and pending removals are conten
       { ...disk, mirror: { nodes: ['b'], stale: ['c'] } },
     ],
     snapshots: [{ instance: '', volumes: [disk], copies: { d: 'stale' } }],
-    pending_removals: [{ node: 'e', disks: [{ template: 'file', spec: { logical_id: disk!.logical_id } }] }],
+    former_disks: [{ instance: '', disks: [disk], volumes: [{ disk: disk!.uuid, node: 'e' }] }],
+    pending_removals: [{ node: 'f', disks: [{ template: 'file', spec: { logical_id: disk!.logical_id } }] }],
   };
   const reader = { get: state.get.bind(state), list: (name: string) => (tables[name] ?? []) as never };
   assert.deepEqual(
     [...poolContents(reader, { kind: 'dir', location: '/srv/nvme' })].flatMap(({ nodes }) => nodes),
-    [...'abcde'],
+    [...'abcdef'],
   );
 });
 

@@ -71,6 +71,13 @@ export function* poolContents(state: Reader, place: PoolPlace): Iterable<Content
     if (volumes.some((volume) => isInside(volume, nodes[0])))
       yield { what: `snapshot ${name} of ${nameOf(instance)}`, nodes };
   }
+  for (const { instance, disks, volumes } of state.list('former_disks'))
+    for (const { disk, node } of volumes)
+      if (disks.some((each) => each.uuid === disk && isInside(each, node ?? '')))
+        yield {
+          what: `a former disk${instance === '' ? '' : ` of ${nameOf(instance)}`}`,
+          nodes: node === null ? [] : [node],
+        };
   for (const removal of state.list('pending_removals'))
     if ([...volumesIn(removal)].some((volume) => isInside(volume, removal.node)))
       yield {

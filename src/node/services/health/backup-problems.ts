@@ -2,6 +2,7 @@
 
 import { clusterSchedulesOf, overdueAt, overdueBackups } from '../../../config/backups/backup-coverage.ts';
 import { backupStatusKey, lastBackupFailed } from '../../../config/backups/backups.ts';
+import { isLostTarget } from '../../../config/backups/lost-targets.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { type Facts, type Finding, sentence } from './facts.ts';
 
@@ -80,8 +81,27 @@ function ofConfiguration({ state, wall_s }: Facts): readonly Finding[] {
   });
 }
 
+function lostTargets({ state }: Facts): readonly Finding[] {
+  return state
+    .list('backup_targets')
+    .filter(({ name }) => isLostTarget(state, name))
+    .map(({ name }) => ({
+      id: `backup-failed/_target/${name}`,
+      kind: 'backup-failed',
+      severity: 'warning',
+      subject: { type: 'cluster', name: state.get('cluster', cluster_key)!.cluster_name },
+      text: `The backup target ${name} is on a node that was removed.`,
+      detail: 'Its backups cannot be restored, and no new ones are made.',
+      next: 'Give its schedules or its site another target, and then remove it.',
+      command: `skein backup target remove ${name}`,
+      since: null,
+      alert_after_s: 0,
+    }));
+}
+
 export const backupProblems = (facts: Facts): readonly Finding[] => [
   ...failed(facts),
   ...overdue(facts),
   ...ofConfiguration(facts),
+  ...lostTargets(facts),
 ];

@@ -315,8 +315,14 @@ export const backupTargetRemove: Opcode<ReturnType<typeof parseName>> = {
   summary: ({ target }) => summary('OP_BACKUP_TARGET_REMOVE', target),
   locks: ({ target }) => [cluster_shared, targetLock(target, true)],
   async run(ctx: RunContext, { target }) {
+    const { node = null, location } = ctx.state.get('backup_targets', target) ?? {};
+    const holder = ctx.state.get('nodes', node ?? '');
     await ctx.commit('remove', [asAsked({ type: 'backup-target-remove', time: ctx.wall(), name: target })]);
     ctx.pointOfNoReturn();
+    if (holder !== undefined)
+      await ctx.log(
+        `its backups stay in ${location} on node ${holder.name}, and no longer prevent the removal of that node`,
+      );
     return null;
   },
 };

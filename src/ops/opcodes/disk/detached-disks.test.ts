@@ -31,7 +31,10 @@ async function setUp(template = 'file') {
 test('it outlives its instance, and holds its node, its template and the feature level', async () => {
   const { world, run } = await setUp();
   for (const instance_name of ['a', 'b']) await run({ OP_ID: 'OP_INSTANCE_REMOVE', instance_name });
-  assert.match(await run({ OP_ID: 'OP_NODE_REMOVE', node_name: 'n2' }), /n2 has the detached disk data/);
+  assert.match(
+    await run({ OP_ID: 'OP_NODE_REMOVE', node_name: 'n2' }),
+    /the detached disk data \(.*\) on node n2 is the only copy/,
+  );
   assert.match(await run({ OP_ID: 'OP_CLUSTER_DESTROY' }), /has the detached disk data/);
   assert.match(
     await run({ OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_disk_templates: ['diskless'] }),

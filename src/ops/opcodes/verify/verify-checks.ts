@@ -30,6 +30,7 @@ import { verifyCpus } from './verify-cpus.ts';
 import { verifyProbes } from './verify-probes.ts';
 import { verifySnapshots } from './verify-snapshots.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
+import { verifyTargets } from './verify-targets.ts';
 import { verifyVolumeGroups } from './verify-volume-groups.ts';
 
 export interface NodeReport {
@@ -214,7 +215,7 @@ export function verifyNodes(
     found.push(...verifyAccelerator(state, { uuid, name }, report));
     found.push(...verifyGuests(state, uuid, name, owned.get(uuid) ?? [], report, now_s));
   }
-  found.push(...verifyEqual(answered), ...verifyLevel(state, reports));
+  found.push(...verifyEqual(answered), ...verifyLevel(state, reports), ...verifyTargets(state));
   return found;
 }
 

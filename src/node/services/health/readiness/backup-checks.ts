@@ -1,4 +1,5 @@
 /** The checks of readiness that concern backups. A schedule counts only once it has produced one. Pure. */
+
 import {
   clusterSchedulesOf,
   covers,
@@ -6,7 +7,8 @@ import {
   overdueAt,
 } from '../../../../config/backups/backup-coverage.ts';
 import type { BackupSchedule } from '../../../../config/backups/backup-schedule.ts';
-import { type BackupTarget, backupStatusKey } from '../../../../config/backups/backups.ts';
+import type { BackupTarget } from '../../../../config/backups/backups.ts';
+import { backupStatusOf } from '../../../../config/backups/lost-targets.ts';
 import { runOfName } from '../../../../config/burnin/names.ts';
 import type { Instance } from '../../../../config/model.ts';
 import { named } from '../../../../text/names.ts';
@@ -76,7 +78,7 @@ function coverageGap(
   if (uncovered.length > 0)
     return missing(`No schedule backs up ${named(uncovered)}${where}.`, ...scheduleAll(facts, target));
   const isRecent = (uuid: string, schedule: BackupSchedule): boolean => {
-    const success = state.get('backup_status', backupStatusKey(uuid, schedule.target))?.success;
+    const success = backupStatusOf(state, uuid, schedule.target)?.success;
     return success ? wall_s <= overdueAt([success.time], schedule.period_s, wall_s) : false;
   };
   const waiting = guests.filter(({ uuid, own }) => !own.some((schedule) => isRecent(uuid, schedule)));

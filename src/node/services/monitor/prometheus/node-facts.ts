@@ -1,6 +1,7 @@
 /** Gathers the figures of this node and its instances for Prometheus. It needs no leader. */
+
 import { covers, overdueBackups } from '../../../../config/backups/backup-coverage.ts';
-import { backupStatusKey } from '../../../../config/backups/backups.ts';
+import { backupStatusOf } from '../../../../config/backups/lost-targets.ts';
 import type { Instance } from '../../../../config/model.ts';
 import type { Member } from '../../../base/member-types.ts';
 import type { Sample } from '../sampler.ts';
@@ -38,7 +39,7 @@ function instanceFacts(
   });
   const backups = state
     .list('backup_targets')
-    .flatMap(({ name }) => state.get('backup_status', backupStatusKey(instance.uuid, name)) ?? []);
+    .flatMap(({ name }) => backupStatusOf(state, instance.uuid, name) ?? []);
   const is_covered = state.list('backup_schedules').some((schedule) => covers(state, schedule, instance));
   const backup_overdue = is_covered ? overdue.has(instance.uuid) : null;
   const counters = sample.guests.get(instance.uuid) ?? null;

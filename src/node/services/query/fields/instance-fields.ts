@@ -1,6 +1,6 @@
 /** The query fields of instances. */
 
-import { backupStatusKey } from '../../../../config/backups/backups.ts';
+import { backupStatusOf } from '../../../../config/backups/lost-targets.ts';
 import { toGanetiTemplate, volumePath } from '../../../../config/disk-templates.ts';
 import { comparisonProblem, lastCompared } from '../../../../config/disks/comparisons.ts';
 import { stateDisks } from '../../../../config/disks/state-disks.ts';
@@ -272,10 +272,7 @@ const assignedAddress = ({ instance, context }: InstanceRow): string | null =>
 function lastBackup({ instance, context }: InstanceRow): number | null {
   const times = context.state
     .list('backup_targets')
-    .flatMap(
-      ({ name }) =>
-        context.state.get('backup_status', backupStatusKey(instance.uuid, name))?.success?.time ?? [],
-    );
+    .flatMap(({ name }) => backupStatusOf(context.state, instance.uuid, name)?.success?.time ?? []);
   return times.length > 0 ? Math.max(...times) : null;
 }
 
