@@ -10,6 +10,7 @@
 
 import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
+import type { ExportDoubt } from '../config/copies/doubt-marks.ts';
 import type { JobCommand } from '../config/copies/permitted.ts';
 import type { CopyQuestion } from '../config/copies/questions.ts';
 import type { Answer } from '../config/copies/rule.ts';
@@ -327,6 +328,8 @@ export interface LiveNode extends DiskSpace {
   readonly version?: string;
   /** The names of the instances that the node has exports of. Undefined if there are none. */
   readonly backups?: readonly string[];
+  /** The marks of the exports that were read from a doubtful replica. Undefined if there are none. */
+  readonly export_doubts?: readonly ExportDoubt[];
   /**
    * The path of the reboot program, if the node lacks that program. Undefined if the node has it, or if its
    * agent does not report this.

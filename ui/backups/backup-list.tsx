@@ -1,5 +1,6 @@
 /** The table of backups, of one instance or of all. */
 
+import { doubtText } from '../../src/config/copies/doubt-text.ts';
 import type { Action } from '../actions/action.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may, mayCall, mayInstance, operates, read_backup_files } from '../api/session.ts';
@@ -29,10 +30,11 @@ const instance_column: Column<Backup> = {
   sort: ({ instance }) => instance,
 };
 
-function Taken({ backup: { time, other_instance, renamed_to } }: { readonly backup: Backup }) {
+function Taken({ backup: { time, other_instance, renamed_to, doubt } }: { readonly backup: Backup }) {
   return (
     <>
-      <DateTime time={time} />
+      <DateTime time={time} /> {doubt && <Badge tone="warn">Doubtful</Badge>}
+      {doubt && <div class="hint">{doubtText('It', doubt)}.</div>}
       {other_instance && (
         <div class="hint">Belongs to {renamed_to ?? 'a removed instance that had this name'}</div>
       )}

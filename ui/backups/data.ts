@@ -1,4 +1,5 @@
 import type { Retention } from '../../src/config/backups/backup-schedule.ts';
+import type { Doubt } from '../../src/config/copies/doubt-marks.ts';
 import type { Action } from '../actions/action.ts';
 import { get, path } from '../api/client.ts';
 import { type ClusterEvent, jobHasEnded, jobHasOpcode } from '../api/events.ts';
@@ -14,6 +15,7 @@ export interface Backup extends BackupRef {
   readonly kind: string;
   readonly size_bytes: number;
   readonly problem: string | null;
+  readonly doubt?: Doubt | null;
   readonly verified: { readonly time: number; readonly error: string | null } | null;
 }
 

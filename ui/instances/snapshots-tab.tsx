@@ -1,4 +1,6 @@
 import { useSignal } from '@preact/signals';
+import type { Doubt } from '../../src/config/copies/doubt-marks.ts';
+import { doubtText } from '../../src/config/copies/doubt-text.ts';
 import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
@@ -24,9 +26,19 @@ interface Snapshot {
   readonly size: number;
   readonly consistency: string | null;
   readonly may_be_damaged: boolean | null;
+  readonly doubt: Doubt | '' | null;
 }
 
-const fields = ['name', 'ctime', 'description', 'status', 'size', 'consistency', 'may_be_damaged'] as const;
+const fields = [
+  'name',
+  'ctime',
+  'description',
+  'status',
+  'size',
+  'consistency',
+  'may_be_damaged',
+  'doubt',
+] as const;
 const consistencies: Readonly<Record<string, string>> = {
   stopped: 'Guest was stopped',
   frozen: 'File systems were frozen',
@@ -77,11 +89,17 @@ function Buttons({
   );
 }
 
-function Name({ snapshot: { name, status, description, may_be_damaged } }: { readonly snapshot: Snapshot }) {
+function Name({
+  snapshot: { name, status, description, may_be_damaged, doubt },
+}: {
+  readonly snapshot: Snapshot;
+}) {
   return (
     <>
       <strong>{name}</strong> {status !== 'ready' && <Badge tone="info">{status}</Badge>}
       {may_be_damaged && <Badge tone="warn">may be damaged</Badge>}
+      {doubt && <Badge tone="warn">doubtful</Badge>}
+      {doubt && <div class="hint">{doubtText('It', doubt)}.</div>}
       <div class="hint">{description}</div>
     </>
   );

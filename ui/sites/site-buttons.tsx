@@ -51,9 +51,9 @@ function PromoteDialog({ site, replicas }: Props) {
   const ignore_peer = useSignal(false);
   const points = replicas[0]!.points
     .map(
-      ({ id, time, local }): Option => [
+      ({ id, time, local, doubt }): Option => [
         id,
-        local ? `The disks of this site, saved on ${dateTime(time)}` : dateTime(time),
+        `${local ? 'The disks of this site, saved on ' : ''}${dateTime(time)}${doubt ? ' (doubtful)' : ''}`,
       ],
     )
     .reverse();

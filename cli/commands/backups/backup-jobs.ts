@@ -4,6 +4,7 @@
  */
 
 import type { Command } from 'commander';
+import { doubtText } from '../../../src/config/copies/doubt-text.ts';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import { counted } from '../../../src/text/quantities.ts';
 import { collect } from '../../options/collect.ts';
@@ -202,7 +203,8 @@ async function restore(
     );
   tellOwners(session, [backup]);
   const loss = `This will overwrite the disks of instance ${instance} with ${other_instance ? "another instance's" : 'its'} backup of ${formatTime(time)} UTC.`;
-  await confirm(session, loss, options.force === true || new_name !== undefined);
+  const doubt = backup.doubt ? ` ${doubtText('That backup', backup.doubt)}.` : '';
+  await confirm(session, loss + doubt, options.force === true || new_name !== undefined);
   const more = defined({
     new_name,
     disk_map,

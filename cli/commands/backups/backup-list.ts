@@ -4,6 +4,8 @@
  */
 
 import type { Command } from 'commander';
+import type { Doubt } from '../../../src/config/copies/doubt-marks.ts';
+import { doubtText } from '../../../src/config/copies/doubt-text.ts';
 import { hasReason } from '../../../src/errors/error-info.ts';
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import { oneLine } from '../../../src/text/escape.ts';
@@ -30,12 +32,18 @@ const columns = ['Instance', 'Backup', 'Target', 'Time', 'Kind', 'Size', 'Verifi
   (title): Column => ({ title, align: title === 'Size' ? 'right' : 'left' }),
 );
 
-function verdict({ problem, verified }: ListedBackup): string {
+function verification({ problem, verified }: ListedBackup): string {
   if (problem !== null) return 'BROKEN';
   if (verified === null) return '-';
   const day = formatTime(verified.time).slice(0, 10);
   if (verified.error !== null) return `FAILED ${day}`;
   return verified.booted ? `${day}, booted` : day;
+}
+
+function verdict(backup: ListedBackup): string {
+  const text = verification(backup);
+  if (!backup.doubt) return text;
+  return text === '-' ? 'DOUBTFUL' : `${text}, DOUBTFUL`;
 }
 
 /** Describes the other instance that owns a backup. The text follows the words "belongs to". */
@@ -58,6 +66,7 @@ function warn(session: Session, { backups, targets }: Listing): ExitStatus {
     const why = problem ?? verified?.error ?? null;
     return why === null ? [] : [`backup ${id}: ${why}`];
   });
+  const doubtful = backups.flatMap(({ id, doubt }) => (doubt ? doubtText(`backup ${id}`, doubt) : []));
   const by_owner = Map.groupBy(
     backups.filter((each) => each.other_instance),
     otherOwner,
@@ -68,7 +77,7 @@ function warn(session: Session, { backups, targets }: Listing): ExitStatus {
       : `${all.length} backups from ${all[0]!.id} to ${all.at(-1)!.id} belong to ${owner}`,
   );
   const warnings = targets.flatMap(({ warning }) => warning ?? []);
-  for (const line of [...foreign, ...warnings, ...damaged, ...unread])
+  for (const line of [...foreign, ...warnings, ...damaged, ...doubtful, ...unread])
     session.terminal.err(`skein: ${oneLine(line)}\n`);
   return unread.length > 0 ? exit_status.failure : exit_status.ok;
 }
@@ -88,8 +97,19 @@ async function list(
   options: BackupListOptions,
 ): Promise<ExitStatus> {
   const { node, target, headers, separator = null, stale = false } = options;
-  const listExports = () =>
-    printList(session, 'export', [], options, node === undefined ? null : ['==', 'node', node]);
+  async function listExports(): Promise<ExitStatus> {
+    const rows = await readableRows(session.query('export', [], stale));
+    const doubtful = rows.filter((row) => row.doubt && (node ?? row.node) === row.node);
+    // Scripts for Ganeti rely on its columns.
+    const beside = doubtful.length > 0 && !session.globals.ganeti ? ['doubt'] : [];
+    const only = node === undefined ? null : ['==', 'node', node];
+    const status = await printList(session, 'export', [], options, only, beside);
+    for (const row of doubtful) {
+      const text = doubtText(`the export of ${row.export} on node ${row.node}`, row.doubt as Doubt);
+      session.terminal.err(`skein: ${oneLine(text)}\n`);
+    }
+    return status;
+  }
   const is_narrowed = (instance ?? target) !== undefined;
   if (session.globals.ganeti || options.exports || (node ?? options.output) !== undefined) {
     if (is_narrowed)

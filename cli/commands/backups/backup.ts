@@ -41,6 +41,7 @@ interface ExportOptions extends SubmitOptions {
   readonly noshutdown?: boolean;
   readonly longSleep?: boolean;
   readonly dumps?: string;
+  readonly replaceGoodExport?: boolean;
 }
 
 export function exportOp(name: string, options: ExportOptions): OpInput {
@@ -54,6 +55,7 @@ export function exportOp(name: string, options: ExportOptions): OpInput {
     ...(options.shutdown === false ? { shutdown: false } : {}),
     ...(options.longSleep && { long_sleep: true }),
     ...(options.dumps !== undefined && { skein_dumps: options.dumps }),
+    ...(options.replaceGoodExport && { skein_replace_good_export: true }),
   };
 }
 
@@ -141,6 +143,10 @@ function addCommands(backup: Command, wrap: Wrap): void {
     )
     .option('--noshutdown', 'keep the guest running; its disks are saved as they were at one instant')
     .option('--long-sleep', 'keep the guest down until its disks are copied')
+    .option(
+      '--replace-good-export',
+      'replace the previous export even if the new one is read from a doubtful replica',
+    )
     .addOption(
       new Option(
         '--dumps <kind>',

@@ -86,14 +86,14 @@ function notesOf(site: string, { name, role, removed, error, standby }: Replica)
 }
 
 const pointRows = ({ name, points, before_restores = [] }: Replica, now_s: number): string[][] =>
-  points.map(({ id, time, size_bytes, local }) => [
+  points.map(({ id, time, size_bytes, local, doubt }) => [
     name,
     id,
     // The data of a recovery point made at this site dates from when the guest last ran here, which may be
     // long before the point was saved.
     `${local ? 'at least ' : ''}${span(now_s - time)}`,
     `${(size_bytes / bytes_per_mib).toFixed(1)} MiB`,
-    `${local ? 'this site' : 'other site'}${before_restores.includes(id) ? ', before a restore' : ''}`,
+    `${local ? 'this site' : 'other site'}${before_restores.includes(id) ? ', before a restore' : ''}${doubt ? ', DOUBTFUL' : ''}`,
   ]);
 
 function siteLines(site: Site, now_s: number, with_points: boolean): readonly string[] {

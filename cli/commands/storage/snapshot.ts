@@ -45,23 +45,25 @@ function registerCreate(parent: Command, wrap: Wrap): void {
 }
 
 /**
- * Returns whether any snapshot of these instances is marked `may_be_damaged`, which means that it may not
- * show the disks at one instant.
+ * Returns the marks that any snapshot of these instances has. With `may_be_damaged` it may not show the disks
+ * at one instant, and with `doubt` it was read from a doubtful replica.
  * @param instances the names of the instances, or undefined for all instances
  */
-async function hasDamaged(
+async function marksInUse(
   session: Session,
   instances: readonly unknown[] | undefined,
   stale: boolean,
-): Promise<boolean> {
+): Promise<readonly string[]> {
+  const marks = ['may_be_damaged', 'doubt'];
   const { data } = await session.call('query2', {
     what: 'snapshot',
-    fields: ['instance', 'may_be_damaged'],
+    fields: ['instance', ...marks],
     filter: null,
     names: [],
     stale,
   });
-  return data.some(([name, damaged]) => damaged?.[1] === true && instances?.includes(name?.[1]) !== false);
+  const rows = data.filter(([name]) => instances?.includes(name?.[1]) !== false);
+  return marks.filter((_mark, at) => rows.some((row) => row[at + 1]?.[1]));
 }
 
 async function listSnapshots(session: Session, args: string[], options: ListOptions): Promise<ExitStatus> {
@@ -70,10 +72,13 @@ async function listSnapshots(session: Session, args: string[], options: ListOpti
       ? undefined
       : await Promise.all(args.map(async (name) => (await session.queryOne('instance', name)).name));
   const filter = named ? ['|', ...named.map((name) => ['=', 'instance', name])] : null;
-  const is_marked = await hasDamaged(session, named, options.stale === true);
-  const beside = is_marked ? ['may_be_damaged'] : [];
+  const beside = await marksInUse(session, named, options.stale === true);
   const status = await printList(session, 'snapshot', named ? [] : args, options, filter, beside);
-  if (is_marked)
+  if (beside.includes('doubt'))
+    session.terminal.err(
+      'skein: a snapshot with a doubt was read from a replica that may have been damaged or out of date; keep an earlier one\n',
+    );
+  if (beside.includes('may_be_damaged'))
     session.terminal.err(
       'skein: a snapshot with may_be_damaged was copied from a running guest before feature level 4, and may hold later writes without earlier ones; take a new one\n',
     );

@@ -5,6 +5,7 @@
  */
 
 import * as z from 'zod';
+import { doubtKind } from '../copies/doubt-marks.ts';
 import * as is from '../field-schemas.ts';
 import { network_commands } from '../networks/apply-network.ts';
 import { newNetwork } from '../networks/network-schemas.ts';
@@ -50,6 +51,16 @@ export const point_commands = {
         refuse('stale', `recovery point ${id} of ${replica.folder} is no longer expected`);
       const point = { id, size_bytes, ...retention(draft, replica, incoming.time) };
       draft.put('site_replicas', instance, { ...replica, points: [...points, point] });
+    },
+  }),
+  /** Marks a recovery point that was read from a doubtful replica. */
+  'replica-point-doubt': command({
+    level: 7,
+    fields: { instance: is.id, id: pointId, doubt: doubtKind },
+    apply(draft, { instance, id, doubt }): void {
+      const replica = needStandby(draft, instance);
+      const points = replica.points.map((point) => (point.id === id ? { ...point, doubt } : point));
+      draft.put('site_replicas', instance, { ...replica, points });
     },
   }),
   /**

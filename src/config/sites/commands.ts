@@ -39,7 +39,16 @@ function forgetRemovals(draft: Draft): void {
   }
 }
 
+function forgetDoubts(draft: Draft): void {
+  for (const replica of [...draft.values('site_replicas')]) {
+    const points = replica.points.map(({ doubt: _unknown, ...point }) => point);
+    if (replica.points.some(({ doubt }) => doubt))
+      draft.put('site_replicas', replica.instance, { ...replica, points });
+  }
+}
+
 export function forgetAbove(draft: Draft, level: number): void {
+  if (level < 7) forgetDoubts(draft);
   for (const { pools, ...site } of [...draft.values('sites')])
     if (level < 6 && pools) draft.put('sites', site.name, site);
   if (level < 5) forgetRemovals(draft);

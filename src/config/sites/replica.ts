@@ -5,6 +5,7 @@
  */
 
 import * as z from 'zod';
+import { doubtKind } from '../copies/doubt-marks.ts';
 import * as is from '../field-schemas.ts';
 import type { Immutable } from '../table-schema.ts';
 import type { ReplicationSchedule } from './site.ts';
@@ -28,6 +29,8 @@ export const recoveryPoint = z.strictObject({
   size_bytes: is.count,
   /** Set if the point was saved from this site's own disks, when the instance became a standby. */
   local: z.exactOptional(z.literal(true)),
+  /** Set if the point was read from a doubtful replica, from feature level 7 on. */
+  doubt: z.exactOptional(doubtKind),
 });
 
 export type RecoveryPoint = Readonly<z.infer<typeof recoveryPoint>>;

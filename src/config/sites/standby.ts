@@ -71,11 +71,14 @@ export function pointAges({ points, schedule }: SiteReplica, now_s: number): rea
   return ages.reverse();
 }
 
+const lastGoodPoint = (points: readonly RecoveryPoint[]): string | undefined =>
+  points.findLast(({ doubt }) => doubt === undefined)?.id;
+
 export function expiredPoints(replica: SiteReplica, now_s: number): readonly RecoveryPoint[] {
   const { points, applied, loading, before_restores = [] } = replica;
   if (isRemoved(replica)) return [];
   const ages = pointAges(replica, now_s);
-  const in_use = [applied, loading?.from, loading?.to, ...before_restores];
+  const in_use = [applied, loading?.from, loading?.to, lastGoodPoint(points), ...before_restores];
   return points.filter(
     ({ id, time, keep, keep_until }, at) =>
       keep_until - time <= ages[at]! && points.length - 1 - at >= keep && !in_use.includes(id),
@@ -84,7 +87,8 @@ export function expiredPoints(replica: SiteReplica, now_s: number): readonly Rec
 
 /** The points that may expire once the primary site has removed the instance. */
 export function olderPoints({ points, applied, loading }: SiteReplica): readonly RecoveryPoint[] {
-  return points.slice(0, -1).filter(({ id }) => ![applied, loading?.from, loading?.to].includes(id));
+  const needed = [applied, loading?.from, loading?.to, lastGoodPoint(points)];
+  return points.slice(0, -1).filter(({ id }) => !needed.includes(id));
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 
 import * as z from 'zod';
+import { doubtOf } from '../copies/doubt.ts';
 import * as is from '../field-schemas.ts';
 import { checkEpoch } from '../instances/epoch.ts';
 import { checkLevel, levelHas } from '../levels.ts';
@@ -30,6 +31,13 @@ function store(draft: Draft, snapshot: Snapshot): void {
   const is_gone = snapshot.status === 'removing' && Object.keys(snapshot.copies).length === 0;
   if (is_gone) draft.delete('snapshots', snapshot.uuid);
   else draft.put('snapshots', snapshot.uuid, snapshot);
+}
+
+/** It is evaluated before and after the disks are read, because reading can reveal a failure. */
+function doubtMark(draft: Draft, instance: string): Pick<Snapshot, 'doubt'> {
+  const is_known = levelHas(draft.cluster().feature_level, 'the mark of a doubtful copy');
+  const doubt = is_known ? doubtOf(draft, draft.get('instances', instance)) : null;
+  return doubt === null ? {} : { doubt };
 }
 
 export const snapshot_commands = {
@@ -59,6 +67,7 @@ export const snapshot_commands = {
         ctime: time,
         status: 'creating',
         copies,
+        ...doubtMark(draft, instance.uuid),
         ...(is_known && { one_instant: true }),
         ...(levelHas(feature_level, 'the order of snapshots') && { log_index: draft.index }),
       });
@@ -71,7 +80,13 @@ export const snapshot_commands = {
       const snapshot = needSnapshot(draft, uuid);
       if (snapshot.status !== 'creating' || nodesWith(snapshot, 'complete').length === 0)
         refuse('stale', `snapshot ${snapshot.name} is not being created, or has no complete copy`);
-      store(draft, { ...snapshot, status: 'ready', consistency, paused_ms });
+      store(draft, {
+        ...doubtMark(draft, snapshot.instance),
+        ...snapshot,
+        status: 'ready',
+        consistency,
+        paused_ms,
+      });
     },
   }),
   /**

@@ -23,6 +23,9 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
 }
 
 export function forgetAbove(draft: Draft, level: number): void {
+  if (levelHas(level, 'the mark of a doubtful copy')) return;
+  for (const { doubt, ...snapshot } of [...draft.values('snapshots')])
+    if (doubt) draft.put('snapshots', snapshot.uuid, snapshot);
   if (levelHas(level, 'the order of snapshots')) return;
   for (const { log_index, ...snapshot } of [...draft.values('snapshots')])
     if (log_index !== undefined) draft.put('snapshots', snapshot.uuid, snapshot);

@@ -1,5 +1,6 @@
 /** Declares the table of the replicated state that holds instance snapshots. */
 
+import type { Doubt } from '../copies/doubt-marks.ts';
 import { table } from '../store/declare-table.ts';
 import type { Infer } from '../table-schema.ts';
 import type { CopyStatus, consistency, newSnapshot } from './snapshot-schemas.ts';
@@ -26,4 +27,6 @@ export interface Snapshot extends Infer<typeof newSnapshot> {
    * disks as they were at one instant.
    */
   readonly one_instant?: true;
+  /** Set if the snapshot was read from a doubtful replica, from feature level 7 on. */
+  readonly doubt?: Doubt;
 }

@@ -3,6 +3,7 @@
  * chain of qcow2 files: one for the full backup, and one for each incremental backup.
  */
 
+import type { Doubt } from '../../config/copies/doubt-marks.ts';
 import type { BlockChecksum } from '../nbd/block-checksums.ts';
 import type { DiskAccess } from '../storage/types.ts';
 import type { Encoding, FileSuffix, Filters, StoredAs } from './encoding/types.ts';
@@ -38,6 +39,8 @@ export interface BackupEntry {
    */
   readonly full_reason: string | null;
   readonly consistency: 'stopped' | 'frozen' | 'crash';
+  /** Set if the backup was read from a doubtful replica. */
+  readonly doubt?: Doubt;
   /**
    * A message that says why the backup cannot be restored, or null if listing the backups has shown no
    * problem.

@@ -3,7 +3,9 @@
  * every disk and a description. A new export is written to DIR/.NAME.new, and replaces the previous export
  * only when it is complete.
  */
+
 import { join } from 'node:path';
+import { type Doubt, doubtKind, type ExportDoubt } from '../../config/copies/doubt-marks.ts';
 import { createTurns } from '../../runtime/turns.ts';
 import { decodeFile } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
@@ -36,6 +38,15 @@ function readText(path: string): Promise<string | null> {
 async function dumpSize(path: string): Promise<number | null> {
   const found = await filesFor(path).lstat(path).catch(nullIfMissing);
   return found?.is_file ? found.size : null;
+}
+
+/** A description that cannot be read has no mark. An import reports what is wrong with it. */
+async function doubtIn(path: string): Promise<Doubt | undefined> {
+  try {
+    return doubtKind.safeParse(JSON.parse((await readText(path)) ?? '{}').doubt).data;
+  } catch {
+    return undefined;
+  }
 }
 
 /** @param dir The directory of the exports. It is created with the first export. */
@@ -108,6 +119,9 @@ export function createExportDriver(dir: string): BackupDriver {
    */
   let listed: { readonly changed_ms: number; readonly names: readonly string[] } | null = null;
 
+  /** The marks that were read for a cached list. */
+  const doubts_of = new WeakMap<readonly string[], readonly ExportDoubt[]>();
+
   const images = createImageStore(dir);
 
   return {
@@ -147,6 +161,19 @@ export function createExportDriver(dir: string): BackupDriver {
       // changing its parent directory.
       const is_final = Date.now() - changed_ms > settled_ms && found.length === names.length;
       listed = is_final ? { changed_ms, names: found } : null;
+      return found;
+    },
+
+    async doubts() {
+      const names = await this.list();
+      const known = doubts_of.get(names);
+      if (known !== undefined) return known;
+      const found: ExportDoubt[] = [];
+      for (const name of names) {
+        const doubt = await doubtIn(join(placeOf(name).path, description_file));
+        if (doubt !== undefined) found.push({ name, doubt });
+      }
+      doubts_of.set(names, found);
       return found;
     },
 

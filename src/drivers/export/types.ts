@@ -1,5 +1,6 @@
 /** The driver interface for backups of instances on this host. */
 
+import type { ExportDoubt } from '../../config/copies/doubt-marks.ts';
 import type { DiskAccess, DiskSpec, StorageDriver } from '../storage/types.ts';
 
 export const chunk_bytes = 1 << 20;
@@ -33,6 +34,8 @@ export interface BackupDriver {
    */
   imageOf(name: string, disk_uuid: string, complete: boolean): DiskSpec['logical_id'];
   list(): Promise<readonly string[]>;
+  /** Returns the marks of the backups that were read from a doubtful replica. */
+  doubts?(): Promise<readonly ExportDoubt[]>;
   /** Returns a counter that increases whenever this driver completes or removes a backup. */
   changes(): number;
   directoryOf(name: string): string;

@@ -35,7 +35,10 @@ export interface BackupRef extends SeriesRef {
   readonly id: string;
 }
 
-export type CreatedBackup = Pick<BackupEntry, 'id' | 'time' | 'kind' | 'size_bytes' | 'full_reason'> & {
+export type CreatedBackup = Pick<
+  BackupEntry,
+  'id' | 'time' | 'kind' | 'size_bytes' | 'full_reason' | 'doubt'
+> & {
   /**
    * Why an incremental backup compared checksums, or null if it used bitmaps. Earlier releases do not say.
    */
@@ -46,7 +49,7 @@ export type CreatedBackup = Pick<BackupEntry, 'id' | 'time' | 'kind' | 'size_byt
 type Recorded = { not_recorded: string | null };
 
 /** A backup in a target. */
-export interface StoredBackup {
+export interface StoredBackup extends Pick<BackupEntry, 'doubt'> {
   readonly id: string;
   readonly settings: InstanceBackup;
   /**

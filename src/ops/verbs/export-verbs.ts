@@ -3,6 +3,7 @@
  * They are implemented in src/node/local/exports.
  */
 
+import type { Doubt } from '../../config/copies/doubt-marks.ts';
 import type { DiskRole } from '../../config/disks/state-disks.ts';
 import type { Params } from '../../config/model.ts';
 import { verb } from './verb.ts';
@@ -42,6 +43,8 @@ export interface InstanceBackup {
   readonly warnings?: readonly string[];
   /** The backup's paths on the node that describes it. They are not stored in the backup. */
   readonly files?: { readonly dir: string; readonly images: readonly string[] };
+  /** Set in an export that was read from a doubtful replica. Earlier releases ignore it. */
+  readonly doubt?: Doubt;
   readonly name: string;
   /** Seconds since 1970. */
   readonly time: number;
@@ -116,14 +119,23 @@ export const export_verbs = {
       consistency: 'stopped' | 'frozen' | 'crash';
       dump_bytes: readonly number[];
       copied_bytes: number;
+      doubt?: Doubt;
     }
   >({ lease: true, abortable: true }),
   /**
    * Writes the description of the disks that `export.send` has sent here, and replaces the previous export
-   * with the new one.
+   * with the new one. One with a `doubt` replaces a good one only with `replace_good`.
    */
   'export.complete': verb<
-    { instance: string; name: string; time: number; by_script: boolean; dump_bytes: readonly number[] },
+    {
+      instance: string;
+      name: string;
+      time: number;
+      by_script: boolean;
+      dump_bytes: readonly number[];
+      doubt?: Doubt;
+      replace_good?: true;
+    },
     { dir: string }
   >({ lease: false }),
   /**

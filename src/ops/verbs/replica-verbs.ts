@@ -4,6 +4,7 @@
  * standby. The calls are implemented in src/node/local/sites/transfer and src/node/local/sites/points.
  */
 
+import type { Doubt } from '../../config/copies/doubt-marks.ts';
 import type { InstanceBackup } from './export-verbs.ts';
 import { verb } from './verb.ts';
 
@@ -25,6 +26,8 @@ export interface DiskPart {
 }
 
 export interface StoredPoint {
+  /** Set if it was read from a doubtful replica. */
+  readonly doubt?: Doubt;
   readonly id: string;
   readonly time: number;
   readonly size_bytes: number;
@@ -37,7 +40,7 @@ export interface SentPoint extends StoredPoint {
   readonly live: boolean;
 }
 
-export interface AcceptedPoint {
+export interface AcceptedPoint extends Pick<StoredPoint, 'doubt'> {
   readonly size_bytes: number;
   /** The settings as the other site has sent them. They must not be trusted. */
   readonly settings: InstanceBackup;

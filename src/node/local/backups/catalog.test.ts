@@ -154,3 +154,15 @@ test('a manifest that is not valid is listed as broken, and is not restored', as
     assert.throws(() => needBackup(catalog, null), expected);
   }
 });
+
+test('no backup passes the blocks of a doubtful one off as good', async () => {
+  const marked = { [`${id(2)}.json`]: JSON.stringify({ ...manifest(1, 2), doubt: 'failed' }) };
+  // The third backup is from an earlier release, which records no doubt.
+  const catalog = await catalogOf({ ...chain(1, 3), ...marked });
+  assert.deepEqual(
+    entriesOf(catalog).map(({ doubt }) => doubt),
+    [undefined, 'failed', 'failed'],
+  );
+  assert.match(String(chooseBase(catalog, 'web-1', disks)), /doubtful replica/);
+  assert.equal((chooseBase(catalog, 'web-1', disks, 1, true) as Manifest).id, id(3));
+});

@@ -7,6 +7,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { isDatedAhead } from '../../../config/backups/backup-dates.ts';
 import { isOfAnother, otherInstanceRefusal } from '../../../config/backups/backup-owner.ts';
+import type { Doubt } from '../../../config/copies/doubt-marks.ts';
 import type {
   BackupEntry,
   BackupFormat,
@@ -85,8 +86,15 @@ export function chainProblem(files: Catalog['files'], { chains }: Manifest): str
   return `the file ${wrong.name}${wrong.stored?.suffix ?? ''} ${files.has(wrong.name) ? 'has the wrong size' : 'is missing'}`;
 }
 
+/** An earlier release records no doubt, although its incremental backup keeps the blocks of a doubtful one. */
+export function doubtOfBackup({ manifests }: Pick<Catalog, 'manifests'>, manifest: Manifest): Doubt | null {
+  if (manifest.doubt !== undefined) return manifest.doubt;
+  const bases = idsOf(manifest).map((id) => manifests.get(id));
+  return bases.flatMap((base) => (typeof base === 'object' ? (base.doubt ?? []) : []))[0] ?? null;
+}
+
 function entryOf(
-  { folder, files, verifications }: Catalog,
+  { folder, files, verifications, manifests }: Catalog,
   id: string,
   manifest: Manifest | string,
 ): BackupEntry {
@@ -105,6 +113,7 @@ function entryOf(
   const { cluster_uuid, log_index } = manifest;
   const kind = full_reason === null ? 'incremental' : 'full';
   const problem = chainProblem(files, manifest);
+  const doubt = doubtOfBackup({ manifests }, manifest);
   return {
     ...known,
     instance_uuid,
@@ -116,6 +125,7 @@ function entryOf(
     size_bytes: ownBytes(manifest),
     full_reason,
     consistency,
+    ...(doubt && { doubt }),
     problem,
   };
 }
@@ -155,16 +165,21 @@ export function entriesOf(catalog: Catalog): readonly BackupEntry[] {
 export const entriesOfProject = (catalog: Catalog, project: string | undefined): readonly BackupEntry[] =>
   entriesOf(catalog).filter((entry) => project === undefined || entry.project === project);
 
-/** The backup that the next one can build on, or why the next one must be full. */
+/**
+ * The backup that the next one can build on, or why the next one must be full.
+ * @param is_doubtful Whether the next one will be marked as doubtful.
+ */
 export function chooseBase(
   catalog: Catalog,
   instance_uuid: string,
   disks: readonly { readonly uuid: string; readonly size: number }[],
   format: BackupFormat = 1,
+  is_doubtful = false,
 ): Manifest | string {
   const last = entriesOf(catalog).at(-1);
   if (last === undefined) return 'the target has no earlier backup under this name';
   if (last.problem !== null) return `the previous backup is broken: ${last.problem}`;
+  if (last.doubt && !is_doubtful) return 'the previous backup was read from a doubtful replica';
   const base = catalog.manifests.get(last.id) as Manifest;
   if (base.instance_uuid !== instance_uuid)
     return 'the instance was re-created after the previous backup, or that backup is of another instance';

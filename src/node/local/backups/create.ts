@@ -13,7 +13,7 @@ import type { Layer } from '../../../drivers/backup-store/types.ts';
 import type { CreatedBackup } from '../../../ops/verbs/backup-verbs.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
-import { type Capture, disksOfGuest, withCapture } from '../disks/capture.ts';
+import { type Capture, disksOfGuest, watchDoubt, withCapture } from '../disks/capture.ts';
 import { backupOf } from '../exports/backup.ts';
 import { chainProblem, chooseBase, hintsOf, positionAfter, readCatalog, sizesByName } from './catalog.ts';
 import { type Chains, changesOf, usableChains } from './changes.ts';
@@ -163,9 +163,10 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
   await removeGarbage(world, series, catalog, started_s, ctx.signal);
   const instance = { ...configured, disks: [...(await disksOfGuest(world, configured))] };
   const { disks } = backupOf(state, instance, started_s);
+  const doubtSoFar = watchDoubt(world, instance.uuid);
   const base = args.full
     ? 'a full backup was requested'
-    : chooseBase(catalog, instance.uuid, disks, series.target.format);
+    : chooseBase(catalog, instance.uuid, disks, series.target.format, doubtSoFar() !== null);
   const id = newBackupId(started_s, env.uuid());
   const { compare_reason, ...manifest } = await capture(
     world,
@@ -185,13 +186,15 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
   await needWritable(world, series);
   const { time, full_reason } = manifest;
   const place = { position: positionAfter(catalog, time), log_index: state.index };
-  await publish(series, { ...manifest, ...place }, ctx.signal);
+  const doubt = doubtSoFar();
+  await publish(series, { ...manifest, ...place, doubt }, ctx.signal);
   return {
     id,
     time,
     kind: full_reason === null ? 'incremental' : 'full',
     size_bytes: ownBytes(manifest),
     full_reason,
+    ...(doubt && { doubt }),
     ...(compare_reason !== undefined && { compare_reason }),
   };
 };

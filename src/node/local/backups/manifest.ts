@@ -6,6 +6,7 @@
 
 import { hash } from 'node:crypto';
 import * as z from 'zod';
+import { doubtKind } from '../../../config/copies/doubt-marks.ts';
 import { disk_roles } from '../../../config/disks/state-disks.ts';
 import * as is from '../../../config/field-schemas.ts';
 import { osParams, privateOsParams } from '../../../config/instances/cloud-init-values.ts';
@@ -127,6 +128,8 @@ const manifest = z
     /** Why this is a full backup. Null if the backup is incremental. */
     full_reason: z.nullable(is.text),
     consistency: z.enum(['stopped', 'frozen', 'crash']),
+    /** Why the replica that was read was doubtful, or null. Earlier releases neither write nor read it. */
+    doubt: z.exactOptional(z.nullable(doubtKind)),
     cluster_uuid: is.id,
     instance_uuid: is.id,
     original_uuid: z.exactOptional(is.id),

@@ -9,6 +9,7 @@ import { mergeInOrder } from '../../../config/backups/backup-dates.ts';
 import { findByIdentity, identityOf, isOfAnother, ownerOf } from '../../../config/backups/backup-owner.ts';
 import { type BackupTarget, duplicatesOf, duplicateWarning } from '../../../config/backups/backups.ts';
 import { isConfigFolder } from '../../../config/backups/config-backup.ts';
+import type { Doubt } from '../../../config/copies/doubt-marks.ts';
 import type { Instance } from '../../../config/model.ts';
 import { whyReserved } from '../../../config/sites/site-target.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
@@ -66,7 +67,10 @@ export async function listTarget(
   return entries;
 }
 
-interface ListedBackup extends Omit<BackupEntry, 'original_uuid' | 'project' | 'log' | 'inferred_time'> {
+interface ListedBackup
+  extends Omit<BackupEntry, 'original_uuid' | 'project' | 'log' | 'inferred_time' | 'doubt'> {
+  /** Why the replica that it was read from was doubtful, or null. */
+  readonly doubt: Doubt | null;
   /** The name of the backup's project, or null if it has none or the project no longer exists. */
   readonly project: string | null;
   readonly target: string;
@@ -106,6 +110,7 @@ function listed(
   const removed = owner === undefined;
   const own = {
     ...shown,
+    doubt: entry.doubt ?? null,
     project,
     target,
     removed,

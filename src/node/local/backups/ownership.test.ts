@@ -250,3 +250,19 @@ test('a node that may have lost its lock removes no files of a running backup, w
   await deleteBackups(cut_off, { ...series, ids: [id(1)] }, ctx);
   assert.ok(filesIn(vault).includes(join('web', diskFileName(id(2), 0))));
 });
+
+test('retention does not delete the last good backup for a doubtful one, but the user may', async (t) => {
+  const vault = await newVault(t);
+  const world = clusterWith('first', vault);
+  await claim(world);
+  for (const [n, doubt] of [null, 'differs', 'differs'].entries()) writeBackup(vault, n, { doubt });
+  const remove = (n: number, more: object) => deleteBackups(world, { ...series, ids: [id(n)], ...more }, ctx);
+  assert.match(String((await remove(0, { pruning: true })).skipped), /no good backup/);
+  assert.equal((await remove(1, { pruning: true })).skipped, undefined);
+  assert.equal((await findBackup(world, { ...series, id: null }, ctx)).doubt, 'differs');
+  await remove(0, {});
+  assert.deepEqual(
+    (await listBackups(world, series, ctx)).map((entry) => entry.id),
+    [id(2)],
+  );
+});

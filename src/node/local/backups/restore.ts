@@ -17,7 +17,7 @@ import { claimDisks } from '../disks/overwrite.ts';
 import { withActiveDisks } from '../guests/disk-activation.ts';
 import { awaitReady } from '../guests/readiness.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
-import { entriesOf, hintsOf, needBackup, readCatalog } from './catalog.ts';
+import { doubtOfBackup, entriesOf, hintsOf, needBackup, readCatalog } from './catalog.ts';
 import { disksOf, verificationName } from './manifest.ts';
 import { type OpenSeries, openSeries } from './series.ts';
 import { storeDriver } from './stores.ts';
@@ -30,9 +30,11 @@ export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {
   const { id, instance, cluster_uuid, pending_disks, inherited_params, project } = manifest;
   const newest = entriesOf(catalog).findLast((entry) => ownerOf(entry) === ownerOf(manifest));
   const latest = catalog.manifests.get(newest?.id ?? id);
+  const doubt = doubtOfBackup(catalog, manifest);
   return {
     id,
     settings: instance,
+    ...(doubt && { doubt }),
     ...(typeof latest === 'object' && { latest_tags: latest.instance.tags }),
     ...(manifest.guest && { guest: manifest.guest }),
     same_cluster: cluster_uuid === world.state.get('cluster', cluster_key)?.uuid,

@@ -1,13 +1,14 @@
 /** The node actions that list and delete backups. */
 
-import { isOfAnother, otherInstanceRefusal, ownerOf } from '../../../config/backups/backup-owner.ts';
+import { isOfAnother, otherInstanceRefusal } from '../../../config/backups/backup-owner.ts';
 import { duplicateWarning } from '../../../config/backups/backups.ts';
+import { judgeRetention, permitForBackup } from '../../../config/copies/stored-copies.ts';
 import type { BackupEntry } from '../../../drivers/backup-store/types.ts';
 import type { Actions } from '../../base/steps/types.ts';
 import { entriesOf, entriesOfProject, hintsOf, readCatalog } from './catalog.ts';
 import { findDuplicate } from './duplicates.ts';
 import { removeGarbage } from './garbage.ts';
-import { manifestName } from './manifest.ts';
+import { removeBackups, storedCopyOf } from './remove-backups.ts';
 import { openSeries } from './series.ts';
 import { needWritable } from './target-owner.ts';
 
@@ -16,30 +17,13 @@ export const listBackups: Actions['backup.list'] = async (world, args, ctx) => {
   return entriesOfProject(await readCatalog(series, hintsOf(world.state, args.target)), args.project);
 };
 
-const isGood = ({ problem, verified }: BackupEntry): boolean => problem === null && !verified?.error;
-
-/**
- * Returns the key by which the retention rules group backups. They count the backups of each instance
- * separately in each project.
- */
-const groupOf = (entry: BackupEntry): string => `${ownerOf(entry)} ${entry.project ?? ''}`;
-
-/**
- * Returns whether deleting `ids` would leave an instance without a good backup. The backups that retention
- * chose to keep may have been lost since they were listed.
- */
-function takesLastGood(entries: readonly BackupEntry[], ids: readonly string[]): boolean {
-  const good = entries.filter(isGood);
-  const kept = new Set(good.filter(({ id }) => !ids.includes(id)).map(groupOf));
-  return good.some((entry) => !kept.has(groupOf(entry)));
-}
-
 /**
  * Returns whether `ids` includes the newest good backup of an instance. A leader that runs an earlier release
  * sorts by date, so it may mistake the newest backup for the oldest.
  */
 function takesNewest(entries: readonly BackupEntry[], ids: readonly string[]): boolean {
-  const groups = Map.groupBy(entries.filter(isGood), groupOf);
+  const usable = entries.map(storedCopyOf).filter(({ problem }) => problem === null);
+  const groups = Map.groupBy(usable, ({ group }) => group);
   return [...groups.values()].some((group) => ids.includes(group.at(-1)!.id));
 }
 
@@ -62,7 +46,11 @@ export const deleteBackups: Actions['backup.delete'] = async (world, args, ctx) 
   const foreign = entries.find((entry) => ids.includes(entry.id) && isOfAnother(entry, owner));
   if (foreign !== undefined) throw new Error(otherInstanceRefusal(foreign.id, folder));
   const elsewhere = await Promise.all(other_names.map((name) => readCatalog({ store, folder: name })));
-  if (pruning && takesLastGood([...entries, ...elsewhere.flatMap(entriesOf)], ids))
+  // The backups that retention chose to keep may have been lost since they were listed.
+  const { permits, kept } = pruning
+    ? judgeRetention([...elsewhere.flatMap(entriesOf), ...entries].map(storedCopyOf), ids)
+    : { permits: ids.map((id) => permitForBackup(id, 'asked')), kept: [] };
+  if (kept.length > 0)
     return {
       freed_bytes: 0,
       skipped: `nothing was pruned, because no good backup of ${folder} would remain`,
@@ -74,7 +62,7 @@ export const deleteBackups: Actions['backup.delete'] = async (world, args, ctx) 
     };
   await needWritable(world, series, before);
   ctx.signal.throwIfAborted();
-  await store.remove(folder, ids.map(manifestName));
+  await removeBackups(series, permits);
   const catalog = await readCatalog(series);
   await needWritable(world, series);
   const garbage = await removeGarbage(world, series, catalog, started_s, ctx.signal);

@@ -3,6 +3,8 @@
  * or not the guest is running.
  */
 
+import { doubtOf } from '../../../config/copies/doubt.ts';
+import type { Doubt } from '../../../config/copies/doubt-marks.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { Instance } from '../../../config/model.ts';
 import type {
@@ -208,4 +210,14 @@ export async function withCapture<T>(
   );
   needSource(world, instance);
   return value;
+}
+
+/**
+ * Returns a function that says whether the instance's replicas were doubtful now or are when it is called.
+ * Call this before a capture and the result after it, because reading a replica can reveal its failure.
+ */
+export function watchDoubt(world: ActionWorld, uuid: string): () => Doubt | null {
+  const look = (): Doubt | null => doubtOf(world.state, world.state.get('instances', uuid));
+  const before = look();
+  return () => before ?? look();
 }

@@ -14,6 +14,7 @@ import type { InstanceBackup } from '../../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import { type Actions, instanceOf } from '../../base/steps/types.ts';
+import { watchDoubt } from '../disks/capture.ts';
 import { copying, specOf } from '../disks/disk.ts';
 import { copyDiskHere, read_method, readRange } from '../disks/disk-copy.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
@@ -78,6 +79,7 @@ export const writeBackup: Actions['backup.write'] = async (
   // Check again, because the disk may have failed while the guest was being stopped for the export.
   const unfit = unfitSource(state, instance);
   if (unfit !== null) throw new Error(unfit);
+  const doubtSoFar = watchDoubt(world, uuid);
   await backup.begin(name);
   try {
     let copied_bytes = 0;
@@ -96,7 +98,9 @@ export const writeBackup: Actions['backup.write'] = async (
         },
       });
     }
-    await backup.complete(name, JSON.stringify(backupOf(state, instance, env.wall_s()), null, 2));
+    const doubt = doubtSoFar();
+    const described = { ...backupOf(state, instance, env.wall_s()), ...(doubt && { doubt }) };
+    await backup.complete(name, JSON.stringify(described, null, 2));
     return { copied_bytes };
   } catch (error) {
     await backup.giveUp(name);

@@ -8,7 +8,7 @@ import { accessPath } from '../../../drivers/storage/types.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
-import { type Capture, type CapturedDisk, withCapture } from '../disks/capture.ts';
+import { type Capture, type CapturedDisk, watchDoubt, withCapture } from '../disks/capture.ts';
 import { copying } from '../disks/disk.ts';
 import { dump_timeout_ms, osRunOf, resumeInCapture } from '../guests/instance.ts';
 import { type Chunk, cutIntoChunks, dataChunks, overlapped, packChunk, patientAsk } from './export-chunks.ts';
@@ -128,11 +128,13 @@ export const sendDisks: Actions['export.send'] = async (world, args, ctx) => {
       await resumeInCapture(world, { instance: instance.uuid, epoch, hvparams: {}, paused: false }, ctx);
   }
   const options = { freeze: !untouched, whole: args.by_script, signal: ctx.signal, atInstant };
+  const doubtSoFar = watchDoubt(world, instance.uuid);
   return await withCapture(world, instance, options, async (capture) => {
     time ??= world.env.wall_s();
     const upload = new Upload(world, args, ctx);
     const dump_bytes = await upload.sendAll(capture);
     const consistency = untouched ? 'stopped' : capture.consistency;
-    return { time, consistency, dump_bytes, copied_bytes: upload.copied_bytes };
+    const doubt = doubtSoFar();
+    return { time, consistency, dump_bytes, copied_bytes: upload.copied_bytes, ...(doubt && { doubt }) };
   });
 };

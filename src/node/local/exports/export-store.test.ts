@@ -126,3 +126,22 @@ test('an export proves nothing if it is missing, replaced, or lacks a part of a 
   truncateSync(join(top, 'web', disk), size * 2 ** 20);
   assert.deepEqual([await problem(), await problem(6)], [null, 'was replaced by another export']);
 });
+
+test('a doubtful export is marked, and replaces a good one only on request', async (t) => {
+  const { uuid, world, backup } = setUp(t);
+  async function store(time: number, more: object): Promise<unknown> {
+    await backup.begin('web');
+    writeFileSync(String(backup.imageOf('web', 'disk-web', false)[1]), 'data');
+    const args = { instance: uuid, name: 'web', time, by_script: false, dump_bytes: [4], ...more };
+    await completeExport(world, args, ctx);
+    return await backup.doubts!();
+  }
+  assert.deepEqual(await store(1, {}), []);
+  await assert.rejects(store(2, { doubt: 'failed' }), /the good export of web is kept/);
+  assert.equal(JSON.parse((await backup.describe('web'))!).time, 1);
+  assert.deepEqual(await store(3, { doubt: 'failed', replace_good: true }), [
+    { name: 'web', doubt: 'failed' },
+  ]);
+  assert.deepEqual(await store(4, { doubt: 'differs' }), [{ name: 'web', doubt: 'differs' }]);
+  assert.deepEqual(await store(5, {}), []);
+});

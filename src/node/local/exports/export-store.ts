@@ -5,6 +5,8 @@
  */
 
 import { join } from 'node:path';
+import { doubtOfExport } from '../../../config/copies/doubt-marks.ts';
+import { exportRefusal } from '../../../config/copies/stored-copies.ts';
 import {
   config_file,
   isScriptDump,
@@ -26,10 +28,10 @@ export const discardExport: Actions['export.discard'] = async ({ drivers }, { na
 };
 
 export const completeExport: Actions['export.complete'] = async (world, args) => {
-  const { name, time, by_script, dump_bytes } = args;
+  const { name, time, by_script, dump_bytes, doubt, replace_good = false } = args;
   const { backup: store } = world.drivers;
   const instance = instanceOf(world, args.instance);
-  const raw = backupOf(world.state, instance, time);
+  const raw = { ...backupOf(world.state, instance, time), ...(doubt && { doubt }) };
   const scripted = raw.disks.map((disk, at) => (disk.role ? disk : { ...disk, dump_bytes: dump_bytes[at]! }));
   // Use version 2, because releases that know only version 1 would mistake the dumps of a script for raw
   // images.
@@ -41,6 +43,10 @@ export const completeExport: Actions['export.complete'] = async (world, args) =>
     for (const [at, { uuid }] of backup.disks.entries())
       if ((await store.dumpSize(String(store.imageOf(name, uuid, false)[1]))) !== dump_bytes[at])
         throw new Error(`the dump of disk ${at} is incomplete`);
+    if (doubt && (await store.list()).includes(name)) {
+      const refused = exportRefusal(name, doubtOfExport(await store.doubts?.(), name), doubt, replace_good);
+      if (refused !== null) throw new Error(refused);
+    }
     await store.complete(
       name,
       description,

@@ -3,6 +3,7 @@
  * are listed for every lease renewal, so that part must be cheap.
  */
 
+import type { ExportDoubt } from '../../../config/copies/doubt-marks.ts';
 import { sameData } from '../../../config/store/canonical.ts';
 import type { BackupDriver } from '../../../drivers/export/types.ts';
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
@@ -43,7 +44,7 @@ export function createFacts(
   measures: Measures,
   hypervisors: ReadonlyMap<string, HypervisorDriver>,
   os: OsDriver,
-  backup: Pick<BackupDriver, 'list' | 'changes'>,
+  backup: Pick<BackupDriver, 'list' | 'changes' | 'doubts'>,
   ailing: () => string,
   pollEnded: EndedGuests['look'],
   diskSpace: () => Promise<Space>,
@@ -52,10 +53,18 @@ export function createFacts(
   const { now_ms } = env;
   const timeout_ms = measures.storage_patience_ms;
   const listBackups = lastKnown(env, timeout_ms, 'the list of backups', [], () => backup.list());
+  const listDoubts = lastKnown(
+    env,
+    timeout_ms,
+    'the marks of exports',
+    [],
+    async () => (await backup.doubts?.()) ?? [],
+  );
   const listOs = lastKnown(env, timeout_ms, 'the OS definitions', [], () => os.list());
   const lastDiskSpace = lastKnown(env, timeout_ms, 'the free disk space', { total: 0, free: 0 }, diskSpace);
   let names: readonly string[] = [];
   let backups: readonly string[] = [];
+  let export_doubts: readonly ExportDoubt[] = [];
   let backups_at_ms = Number.NEGATIVE_INFINITY;
   let backup_changes = 0;
   let names_at_ms = Number.NEGATIVE_INFINITY;
@@ -67,7 +76,9 @@ export function createFacts(
     if (now_ms() - backups_at_ms > backups_max_age_ms || backup.changes() !== backup_changes) {
       backup_changes = backup.changes();
       backups_at_ms = now_ms();
-      backups = await listBackups();
+      const listed = await listBackups();
+      export_doubts = listed.length > 0 && backup.doubts ? await listDoubts() : [];
+      backups = listed;
     }
     if (now_ms() - names_at_ms > os_max_age_ms) {
       names_at_ms = now_ms();
@@ -115,6 +126,7 @@ export function createFacts(
         os: names,
         ...(accelerator && { accelerator }),
         ...(backups.length === 0 ? {} : { backups }),
+        ...(export_doubts.length > 0 && { export_doubts }),
         ...(wrong === '' ? {} : { ailing: wrong }),
         ...(gone.length === 0 ? {} : { ended: gone }),
         ...(endings.length > 0 && { endings }),

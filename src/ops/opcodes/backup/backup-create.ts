@@ -5,6 +5,7 @@
 
 import { duplicateWarning } from '../../../config/backups/backups.ts';
 import { runOfName } from '../../../config/burnin/names.ts';
+import { doubtOf } from '../../../config/copies/doubt.ts';
 import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -13,6 +14,7 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import type { CreatedBackup } from '../../verbs/backup-verbs.ts';
 import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
+import { warnOfDoubtfulCopy } from './doubt-warning.ts';
 import {
   duplicateTargets,
   mebibytes,
@@ -100,13 +102,9 @@ export const backupCreate: Opcode<CreateParams> = {
     await ctx.log(
       `wrote ${mebibytes(created.size_bytes)} to target ${target}${changeDetectionNote(created)}`,
     );
-    // The backup is not refused, because this replica is the best data that is left.
-    const disks = ctx.state.get('instances', instance)?.disks ?? [];
-    if (disks.some((disk) => ctx.state.get('disks', disk)?.mirror?.own_failed))
-      await ctx.log(
-        `this backup was read from a replica that has returned I/O errors, so it may lack writes; keep an earlier backup, and see skein instance why ${name}`,
-        'warning',
-      );
+    // A node with an earlier release reports no doubt.
+    const doubt = created.doubt ?? doubtOf(ctx.state, ctx.state.get('instances', instance));
+    await warnOfDoubtfulCopy(ctx, 'this backup', doubt, name);
     for (const other of duplicateTargets(ctx.state, target))
       await ctx.log(duplicateWarning(target, other), 'warning');
     return created;

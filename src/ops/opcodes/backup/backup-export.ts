@@ -4,6 +4,7 @@
  * (backup-send.ts).
  */
 
+import { doubtOf } from '../../../config/copies/doubt.ts';
 import { hasFilters } from '../../../config/firewall/members.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -25,6 +26,7 @@ import type { Opcode } from '../../types.ts';
 import type { ExportTarget } from '../../verbs/export-verbs.ts';
 import { findInstance, findNode, instance_ref, instanceLocks, nodeLock, refOf } from '../common/lookup.ts';
 import { sendElsewhere } from './backup-send.ts';
+import { warnOfDoubtfulCopy } from './doubt-warning.ts';
 import { dump_choices } from './export-plan.ts';
 import { exportToNode, type LocalExport } from './export-to-node.ts';
 import { compression, signedText, targets } from './transfer-params.ts';
@@ -55,6 +57,8 @@ const parse = parser({
   // The name of a temporary export, which must not replace the instance's regular export. If it is set, the
   // last element of the result is the export's directory.
   skein_export_name: nullable(name),
+  // Lets an export from a doubtful replica replace a good one.
+  skein_replace_good_export: optional(flag, false),
 });
 
 interface ExportParams extends LocalExport {
@@ -88,14 +92,23 @@ export const backupExport: Opcode<ExportParams> = {
       'shutdown',
       'long_sleep',
       'skein_dumps',
+      'skein_replace_good_export',
       'compress',
       'x509_key_name',
       'destination_x509_ca',
     ],
   },
   parse(input) {
-    const { instance_name, instance_uuid, mode, skein_dumps, skein_export_name, ...most } = parse(input);
-    const others = { ...most, dumps: skein_dumps, export_name: skein_export_name };
+    const {
+      instance_name,
+      instance_uuid,
+      mode,
+      skein_dumps,
+      skein_export_name,
+      skein_replace_good_export: replace_good,
+      ...most
+    } = parse(input);
+    const others = { ...most, replace_good, dumps: skein_dumps, export_name: skein_export_name };
     const wrong = skein_export_name === null ? null : checkInstanceName(skein_export_name);
     if (wrong !== null) throw wrongInput(`skein_export_name: ${wrong}`);
     if (others.long_sleep && !others.shutdown)
@@ -141,6 +154,12 @@ export const backupExport: Opcode<ExportParams> = {
           'security groups and source checks are not sent to the other cluster; set them there',
           'warning',
         );
+      await warnOfDoubtfulCopy(
+        ctx,
+        'the copy for the other cluster',
+        doubtOf(ctx.state, instance),
+        given.instance,
+      );
       return [true, (await sendElsewhere(ctx, given, target)).disks.map(() => true)];
     }
     const { facts, dir } = await exportToNode(ctx, given, target);

@@ -3,7 +3,10 @@
  * is complete.
  */
 
+import { doubtOf } from '../../../config/copies/doubt.ts';
+import { type Doubt, doubtOfExport } from '../../../config/copies/doubt-marks.ts';
 import { lossOfExported } from '../../../config/copies/leaving.ts';
+import { exportRefusal } from '../../../config/copies/stored-copies.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
@@ -13,6 +16,7 @@ import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { removeStopped } from '../instance/instance-remove.ts';
 import { startGuest } from '../instance/instance-steps.ts';
 import { neededOs, osRefused } from '../instance/os-check.ts';
+import { warnOfDoubtfulCopy } from './doubt-warning.ts';
 import { type ExportMethod, type ExportWishes, exportMethod, hasExportVerbs } from './export-plan.ts';
 import {
   type ExportSource,
@@ -26,6 +30,8 @@ import { checkLeaving } from './leaving.ts';
 export interface LocalExport extends ExportSource, ExportWishes {
   /** The name of the export, or null to use the name of the instance. */
   readonly export_name: string | null;
+  /** Whether an export from a doubtful replica may replace a good one. */
+  readonly replace_good?: boolean;
 }
 
 type Method = ExportMethod & { readonly os: string };
@@ -35,6 +41,8 @@ interface Plan {
   readonly target: { readonly uuid: string; readonly name: string };
   /** How the export is made. Undefined below feature level 3, and in jobs that an earlier release planned. */
   readonly method?: Method;
+  /** Why the replicas were doubtful when the job began, or null. Undefined if an earlier release planned it. */
+  readonly doubt?: Doubt | null;
 }
 
 interface Written {
@@ -43,9 +51,24 @@ interface Written {
   readonly dir?: string;
   /** The time in the export's description. Undefined below feature level 3. */
   readonly time?: number;
+  readonly doubt?: Doubt | null;
 }
 
 const report_timeout_ms = 10_000;
+
+/** Refuses before the guest is stopped. The node that stores the export checks this again at the end. */
+function keepGoodExport(
+  ctx: RunContext,
+  given: LocalExport,
+  node: string,
+  name: string,
+  doubt: Doubt | null,
+): void {
+  const { backups = [], export_doubts } = ctx.ports.live(node) ?? {};
+  if (!backups.includes(name)) return;
+  const refused = exportRefusal(name, doubtOfExport(export_doubts, name), doubt, given.replace_good === true);
+  if (refused !== null) throw new OpError('OpPrereqError', refused, 'wrong_state');
+}
 
 function plan(ctx: RunContext, given: LocalExport, node: string): Plan {
   const { uuid, name, offline } = needNode(ctx.state, node);
@@ -54,11 +77,13 @@ function plan(ctx: RunContext, given: LocalExport, node: string): Plan {
   const instance = needInstance(ctx.state, facts.uuid);
   if (given.remove_instance) checkLeaving(ctx, facts.uuid);
   const method = exportMethod(instance, given);
-  if (hasExportVerbs(ctx.state))
-    return { facts, target: { uuid, name }, method: { ...method, os: instance.os } };
+  const doubt = doubtOf(ctx.state, instance);
+  keepGoodExport(ctx, given, uuid, given.export_name ?? facts.name, doubt);
+  const common = { facts, target: { uuid, name }, doubt };
+  if (hasExportVerbs(ctx.state)) return { ...common, method: { ...method, os: instance.os } };
   if (method.guest === 'up' || given.dumps === 'script' || given.export_name !== null)
     throw wrongInput('this kind of export needs feature level 3; run skein cluster upgrade');
-  return { facts, target: { uuid, name } };
+  return common;
 }
 
 /**
@@ -121,17 +146,23 @@ async function write(
   if (by_script) await ctx.log('the export script of its OS definition decides which data is saved');
   const paused_epoch = guest === 'restart' ? owner.epoch : null;
   const send = { instance, to, name, by_script, compress: given.compress, paused_epoch };
-  const { time, dump_bytes, copied_bytes, consistency } = await ctx.step(
-    'send',
-    owner.node,
-    'export.send',
-    send,
-  );
+  const sent = await ctx.step('send', owner.node, 'export.send', send);
+  const { time, dump_bytes, copied_bytes, consistency } = sent;
+  // An earlier release may have recorded the next step without the mark, and a replay must ask for the same.
+  const doubt = planned.doubt === undefined ? null : (sent.doubt ?? planned.doubt);
   const { dir } = await ctx.step(
     'complete',
     to,
     'export.complete',
-    { instance, name, time, by_script, dump_bytes },
+    {
+      instance,
+      name,
+      time,
+      by_script,
+      dump_bytes,
+      ...(doubt && { doubt }),
+      ...(given.replace_good && { replace_good: true }),
+    },
     {
       commit: () => staysDown(ctx, facts, given),
     },
@@ -141,7 +172,7 @@ async function write(
       'the guest was running and no guest agent froze its file systems, so the disks are saved as after a power failure',
       guest === 'up' ? 'message' : 'warning',
     );
-  return { facts, copied_bytes, dir, time };
+  return { facts, copied_bytes, dir, time, doubt };
 }
 
 export async function exportToNode(ctx: RunContext, given: LocalExport, node: string): Promise<Written> {
@@ -159,6 +190,7 @@ export async function exportToNode(ctx: RunContext, given: LocalExport, node: st
   await ctx.log(
     `created backup ${name} on node ${target.name}: ${Math.round(written.copied_bytes / 2 ** 20)} MiB`,
   );
+  await warnOfDoubtfulCopy(ctx, 'this export', written.doubt ?? planned.doubt, facts.name);
   const which = { name, ...(time !== undefined && { time }) };
   const loss = () => lossOfExported(ctx.state, needInstance(ctx.state, facts.uuid), target.uuid, which);
   if (given.remove_instance)

@@ -20,6 +20,7 @@ import {
 import { restoredParams } from '../disk/own-params.ts';
 import { stateDiskRequest } from '../disk/state-disks.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
+import { warnOfDoubtfulSource } from './doubt-warning.ts';
 import { hasExportVerbs } from './export-plan.ts';
 
 export interface BackupSource {
@@ -73,6 +74,7 @@ export async function findBackup(ctx: RunContext, { node, name, path }: BackupSo
   });
   if (typeof source !== 'string' && backup?.files) await ctx.log(`using the export in ${backup.files.dir}`);
   for (const warning of backup?.warnings ?? []) await ctx.log(warning, 'warning');
+  await warnOfDoubtfulSource(ctx, `the export ${name}`, backup?.doubt);
   if (backup !== null) return { node: uuid, backup };
   throw new OpError(
     'OpPrereqError',

@@ -17,6 +17,7 @@ import { flag, name, nullable, optional, type Param, shorten, wrongInput } from 
 import { OpError } from '../../types.ts';
 import type { BackupRef, SeriesRef, StoredBackup } from '../../verbs/backup-verbs.ts';
 import { cluster_shared, findInstance, unavailableText } from '../common/lookup.ts';
+import { warnOfDoubtfulSource } from './doubt-warning.ts';
 
 const id_pattern = /^\d{8}T\d{6}Z-[0-9a-f]{6}$/;
 
@@ -205,6 +206,7 @@ export async function locateBackup(
 ): Promise<LocatedBackup> {
   const { series, node } = await placeSeries(ctx, 'find-node', request);
   const { id, ...found } = await ctx.step('find', node, 'backup.find', { ...series, id: request.id });
+  await warnOfDoubtfulSource(ctx, `backup ${id}`, found.doubt);
   return { ...found, backup: { ...series, id }, node };
 }
 

@@ -133,8 +133,9 @@ export const backupPrune: Opcode<Given> = {
       if (owner === '') return [];
       const own = all
         .filter((entry) => ownerOf(entry) === owner)
-        .map(({ id, project, time, log, inferred_time, problem, verified }) => ({
+        .map(({ id, project, time, log, inferred_time, problem, verified, doubt }) => ({
           id,
+          doubt,
           project,
           time,
           // `log` is a backup's position in the Raft log, by which backups are ordered. A node with an

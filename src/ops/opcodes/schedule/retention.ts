@@ -3,12 +3,15 @@
 import { keepsAll } from '../../../config/backups/backup-coverage.ts';
 import { isDatedAhead } from '../../../config/backups/backup-dates.ts';
 import { type Retention, retention_rules } from '../../../config/backups/backup-schedule.ts';
+import type { Doubt } from '../../../config/copies/doubt-marks.ts';
 
 export interface DatedBackup {
   readonly id: string;
   readonly time: number;
   /** Whether the backup is incomplete, or has failed its verification. */
   readonly damaged: boolean;
+  /** Set if the backup was read from a doubtful replica. */
+  readonly doubt?: Doubt | undefined;
   /**
    * Backups are normally ordered without relying on clocks. If this backup's position in that order had to be
    * inferred from a date, this is that date in Unix seconds. Undefined if its position is known for certain.
@@ -86,7 +89,7 @@ function doubtfulAmong(backups: readonly DatedBackup[], now_s: number): Readonly
 /**
  * Returns the IDs of the backups to delete. A damaged backup never displaces a good one. It is kept as long
  * as it would be if it were good, because it may only seem damaged when the backup storage did not answer.
- * The same applies to a backup whose position in the order is doubtful.
+ * The same applies to a backup that was read from a doubtful replica, or whose position in the order is doubtful.
  * @param backups The backups, oldest first, regardless of their dates.
  * @param now_s The current time. It can only cause more backups to be kept.
  */
@@ -97,9 +100,10 @@ export function expiredBackups(
   now_s = Infinity,
 ): readonly string[] {
   if (keepsAll(keep)) return [];
-  const good = backups.filter(({ damaged }) => !damaged);
+  const usable = backups.filter(({ damaged }) => !damaged);
+  const good = usable.filter(({ doubt }) => doubt === undefined);
   const doubtful = doubtfulAmong(backups, now_s);
   const certain = good.filter((backup) => !doubtful.has(backup));
-  const kept = new Set([backups, good, certain].flatMap((some) => keptAmong(some, keep, timezone)));
+  const kept = new Set([backups, usable, good, certain].flatMap((some) => keptAmong(some, keep, timezone)));
   return backups.flatMap(({ id }) => (kept.has(id) ? [] : [id]));
 }

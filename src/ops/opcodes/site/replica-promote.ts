@@ -12,6 +12,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, number, optional, parser, shorten } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import { warnOfDoubtfulSource } from '../backup/doubt-warning.ts';
 import { bringToPoint, claimAgain, standbyLocks } from './bring-to-point.ts';
 import { wrongState } from './chosen.ts';
 
@@ -94,6 +95,8 @@ export const replicaPromote: Opcode<Given> = {
   async run(ctx: RunContext, given) {
     const instance = given.instance_uuid;
     const { point, start } = await ctx.learn('point', () => planPromotion(ctx.state, given));
+    const stored = ctx.state.get('site_replicas', instance)?.points.find(({ id }) => id === point?.id);
+    await warnOfDoubtfulSource(ctx, `recovery point ${point?.id}`, stored?.doubt);
     if (point !== null && point.time !== null) {
       await bringToPoint(ctx, instance, point.id).catch((error: unknown) => {
         throw withAlternative(ctx.state, given, point.id, error);

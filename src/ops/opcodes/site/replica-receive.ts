@@ -5,6 +5,9 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { levelHasCommand } from '../../../config/commands.ts';
+import type { Doubt } from '../../../config/copies/doubt-marks.ts';
+import type { JobCommand } from '../../../config/copies/permitted.ts';
 import type { LockRequest } from '../../../config/model.ts';
 import { comparisonOf, mayCompare } from '../../../config/sites/comparison.ts';
 import type { SiteReplica } from '../../../config/sites/replica.ts';
@@ -20,7 +23,9 @@ import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import type { AcceptedPoint } from '../../verbs/replica-verbs.ts';
+import { warnOfDoubtfulSource } from '../backup/doubt-warning.ts';
 import { seriesLocks } from '../backup/target-lookup.ts';
+import { clusterOf } from '../common/lookup.ts';
 import { bringToPoint, needStandby, placePoint, standbyLocks } from './bring-to-point.ts';
 import { compareDisks } from './verify/compare-disks.ts';
 
@@ -92,12 +97,21 @@ function orWarn<T>(ctx: RunContext, outcome: string, step: Promise<T>): Promise<
   });
 }
 
+/** Below feature level 7, only the point's manifest has the mark. */
+function doubtMark(ctx: RunContext, instance: string, id: string, doubt: Doubt | undefined): JobCommand[] {
+  const is_known = levelHasCommand(clusterOf(ctx.state).feature_level, 'replica-point-doubt');
+  return doubt && is_known ? [{ type: 'replica-point-doubt', time: ctx.wall(), instance, id, doubt }] : [];
+}
+
 async function seed(ctx: RunContext, instance: string, { standby }: Work): Promise<void> {
   const outcome = 'the disks were not saved as a recovery point, so the next transfer may be a full one';
   const point =
     standby && (await orWarn(ctx, outcome, ctx.step('seed', standby.node, 'replica.seed', { instance })));
   const saved = point && { id: point.id, size_bytes: point.size_bytes };
-  await ctx.commit('seeded', [{ type: 'replica-seeded', time: ctx.wall(), instance, saved }]);
+  await ctx.commit('seeded', [
+    { type: 'replica-seeded', time: ctx.wall(), instance, saved },
+    ...(point ? doubtMark(ctx, instance, point.id, point.doubt) : []),
+  ]);
 }
 
 /**
@@ -116,7 +130,11 @@ async function accept(ctx: RunContext, instance: string, id: string): Promise<Ac
   const { node } = await ctx.learn('accept-node', () => placePoint(ctx, instance, id));
   const accepted = await ctx.step('accept', node, 'replica.accept', { instance, id });
   const { size_bytes } = accepted;
-  await ctx.commit('accepted', [{ type: 'replica-point-add', time: ctx.wall(), instance, id, size_bytes }]);
+  await ctx.commit('accepted', [
+    { type: 'replica-point-add', time: ctx.wall(), instance, id, size_bytes },
+    ...doubtMark(ctx, instance, id, accepted.doubt),
+  ]);
+  await warnOfDoubtfulSource(ctx, `recovery point ${id}`, accepted.doubt);
   return accepted;
 }
 

@@ -12,6 +12,7 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import type { SentPoint } from '../../verbs/replica-verbs.ts';
+import { warnOfDoubtfulCopy } from '../backup/doubt-warning.ts';
 import { mebibytes } from '../backup/target-lookup.ts';
 import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
 
@@ -54,6 +55,7 @@ async function deliver(ctx: RunContext, prefix: string, args: SendArgs) {
     return [{ type: 'replica-delivered', time: ctx.wall(), instance, point: { id, time, size_bytes } }];
   };
   const sent = await ctx.step(`${prefix}-send`, plan.node, 'replica.send', args, { commit });
+  if (!('wait' in sent)) await warnOfDoubtfulCopy(ctx, `recovery point ${sent.id}`, sent.doubt, plan.name);
   const text =
     'wait' in sent
       ? `site ${plan.site} is not ready for instance ${plan.name}: ${sent.wait}`

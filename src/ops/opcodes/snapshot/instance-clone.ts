@@ -6,6 +6,7 @@
 
 import { isIPv6 } from 'node:net';
 import type { StateView } from '../../../config/api.ts';
+import { doubtOf } from '../../../config/copies/doubt.ts';
 import { template_names } from '../../../config/disk-templates.ts';
 import { withoutSmbiosUuid } from '../../../config/hypervisors/smbios-uuid.ts';
 import type { Disk, Nic, Params } from '../../../config/model.ts';
@@ -18,6 +19,7 @@ import { droppedTagWarnings, memberCopy } from '../../members/member-copy.ts';
 import { flag, name, nullable, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
+import { warnOfDoubtfulSource } from '../backup/doubt-warning.ts';
 import {
   diskLocks,
   type InstanceFacts,
@@ -154,6 +156,7 @@ async function copyDisks(ctx: RunContext, source: Source, plan: FillTarget, free
   if (node === facts.owner.node) {
     await needRecordedSizes(ctx, facts);
     await ctx.step('clone', node, 'instance.clone', { source: facts.uuid, freeze, ...target });
+    await warnOfDoubtfulSource(ctx, 'the clone', doubtOf(ctx.state, ctx.state.get('instances', facts.uuid)));
     return;
   }
   // Cloning to another node needs a temporary snapshot. Only the source's node can capture the disks at one

@@ -3,6 +3,7 @@
  * written.
  */
 
+import { doubtOf } from '../../../config/copies/doubt.ts';
 import { withoutData } from '../../../config/copies/permitted.ts';
 import { templateOf } from '../../../config/disk-templates.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
@@ -13,6 +14,7 @@ import { flag, name, nullable, optional, parser, text, wrongInput } from '../../
 import { needNamedPools } from '../../planning/pool-claims.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import { warnOfDoubtfulCopy } from '../backup/doubt-warning.ts';
 import {
   clusterOf,
   diskLocks,
@@ -150,6 +152,10 @@ export async function takeSnapshot(
       'warning',
     );
   await ctx.commit('snapshot-ready', [{ type: 'snapshot-ready', time: ctx.wall(), uuid, ...taken }]);
+  // Below feature level 7, the snapshot carries no mark.
+  const doubt =
+    ctx.state.get('snapshots', uuid)?.doubt ?? doubtOf(ctx.state, ctx.state.get('instances', instance));
+  await warnOfDoubtfulCopy(ctx, 'this snapshot', doubt, facts.name);
   if (taken.consistency === 'crash' && request.freeze)
     await ctx.log('no guest agent froze the file systems, so the disks are saved as after a power failure');
   return plan;

@@ -13,6 +13,7 @@ import {
 import type { RunContext } from '../../engine/op-context.ts';
 import { shorten } from '../../params.ts';
 import { OpError } from '../../types.ts';
+import { warnOfDoubtfulSource } from '../backup/doubt-warning.ts';
 import { type InstanceFacts, isLost } from '../common/lookup.ts';
 
 type Named = Pick<InstanceFacts, 'uuid' | 'name'>;
@@ -45,6 +46,7 @@ export function needReadySnapshot(state: StateView, instance: Named, ref: string
 export async function warnIfDamaged(ctx: RunContext, uuid: string): Promise<void> {
   const snapshot = ctx.state.get('snapshots', uuid);
   if (snapshot && mayBeDamaged(snapshot)) await ctx.log(damageWarning(snapshot.name), 'warning');
+  await warnOfDoubtfulSource(ctx, `snapshot ${snapshot?.name}`, snapshot?.doubt);
 }
 
 /** Throws an OpError if the instance's snapshots forbid the change. See {@link snapshotsForbid}. */

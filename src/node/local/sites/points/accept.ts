@@ -129,6 +129,7 @@ export const acceptPoint: Actions['replica.accept'] = async (world, args, ctx) =
   return {
     size_bytes: ownBytes(manifest),
     settings,
+    ...(manifest.doubt && { doubt: manifest.doubt }),
     ...(offered.urgent && { awaited: manifest.consistency === 'stopped' ? 'stopped' : 'running' }),
     compact: manifest.chains.some(({ length }) => length > longest),
   };

@@ -4,13 +4,14 @@
  * standby).
  */
 
+import { judgeRetention, permitForBackup } from '../../../../config/copies/stored-copies.ts';
 import type { SiteReplica } from '../../../../config/sites/replica.ts';
 import { secondsToExpiry } from '../../../../config/sites/standby.ts';
 import type { Series } from '../../../../drivers/backup-store/types.ts';
 import type { Actions, ActionWorld } from '../../../base/steps/types.ts';
 import { type Catalog, entriesOf, readCatalog } from '../../backups/catalog.ts';
 import { removeGarbage } from '../../backups/garbage.ts';
-import { manifestName } from '../../backups/manifest.ts';
+import { removeBackups, storedCopyOf } from '../../backups/remove-backups.ts';
 import { needWritable } from '../../backups/target-owner.ts';
 import { abandonedParts } from '../transfer/part-files.ts';
 import { needStandby, openPoints } from './point-store.ts';
@@ -32,7 +33,7 @@ function unrecorded(catalog: Catalog, { instance, points, incoming }: SiteReplic
  */
 async function removeWhileExpired(
   { state, mayStart }: ActionWorld,
-  { store, folder }: Series,
+  series: Series,
   instance: string,
   ids: readonly string[],
   signal: AbortSignal,
@@ -44,7 +45,7 @@ async function removeWhileExpired(
     const refusal = mayStart();
     if (refusal !== null && at === 0) throw new Error(`the recovery points are kept for now: ${refusal}`);
     if (refusal !== null || !replica || secondsToExpiry(state, replica) !== 0) return ids.slice(at);
-    await store.remove(folder, [manifestName(id)]);
+    await removeBackups(series, [permitForBackup(id, 'asked')]);
   }
   return [];
 }
@@ -66,11 +67,17 @@ export const prunePoints: Actions['replica.prune'] = async (world, { instance, i
     throw new Error(
       'the recovery points are kept, because the instance has returned or --keep-removed has changed',
     );
-  const kept = removed ? await removeWhileExpired(world, series, instance, ids, ctx.signal) : [];
+  // The points of all projects are copies of the same standby, so they form one group.
+  const recorded = entriesOf(catalog)
+    .filter((entry) => replica.points.some(({ id }) => id === entry.id))
+    .map((entry) => ({ ...storedCopyOf(entry), group: instance }));
+  const { permits, kept } = removed
+    ? { permits: [], kept: await removeWhileExpired(world, series, instance, ids, ctx.signal) }
+    : judgeRetention(recorded, ids);
   const strays = unrecorded(catalog, replica);
   const unwanted = [...ids.filter((id) => !kept.includes(id)), ...strays];
   ctx.signal.throwIfAborted();
-  await store.remove(folder, (removed ? strays : unwanted).map(manifestName));
+  await removeBackups(series, [...permits, ...strays.map((id) => permitForBackup(id, 'empty'))]);
   const manifests = new Map([...catalog.manifests].filter(([id]) => !unwanted.includes(id)));
   await removeGarbage(world, series, { ...catalog, manifests }, started_s, ctx.signal);
   await store.remove(folder, abandonedParts(state, [...catalog.files.keys()]));

@@ -16,7 +16,7 @@ import { inheritedParams } from '../../backups/create.ts';
 import { diskFileName, type Manifest } from '../../backups/manifest.ts';
 import type { OpenSeries } from '../../backups/series.ts';
 import { storeDriver } from '../../backups/stores.ts';
-import { type Capture, disksOfGuest, withCapture } from '../../disks/capture.ts';
+import { type Capture, disksOfGuest, watchDoubt, withCapture } from '../../disks/capture.ts';
 import { backupOf } from '../../exports/backup.ts';
 import { earlierChain, type Increment, matchBase } from './increment.ts';
 
@@ -87,7 +87,10 @@ export async function savePoint(
   const continues = matchBase(base, settings.disks);
   // Use no bitmap if any disk needs a full copy. With a bitmap, a capture preserves only the changed blocks,
   // which is not enough for a full copy.
-  const since = base === null || continues.includes(null) ? null : base.id;
+  const is_new = base === null || continues.includes(null);
+  // A bitmap would also keep the blocks of a doubtful point that the guest has not written since.
+  const doubtSoFar = watchDoubt(world, instance.uuid);
+  const since = is_new || (base.doubt && doubtSoFar() === null) ? null : base.id;
   const options = { signal: to.task('').signal, ...(bitmaps && { tracking: { ...bitmaps, id, since } }) };
   return withCapture(world, instance, options, async (captured) => {
     if (String(await disksOfGuest(world, instanceOf(world, instance.uuid))) !== String(instance.disks))
@@ -105,7 +108,8 @@ export async function savePoint(
       guest: guestSettings(state, instance),
       chains: (await saveDisks(sourcesOf(captured, base, continues))).map((layer) => [layer]),
     };
-    const untracked = since === null ? 'a disk is new' : captured.untracked;
-    return { manifest, base: base?.id ?? null, continues, untracked };
+    const why_whole = is_new ? 'a disk is new' : 'the previous point was read from a doubtful replica';
+    const untracked = since === null ? why_whole : captured.untracked;
+    return { manifest: { ...manifest, doubt: doubtSoFar() }, base: base?.id ?? null, continues, untracked };
   });
 }

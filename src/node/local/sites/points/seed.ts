@@ -27,5 +27,10 @@ export const seedPoint: Actions['replica.seed'] = async (world, { instance }, ct
     throw new Error(`the guest of ${manifest.instance.name} is still running`);
   needStandby(state, instance);
   await publishPoint(world, series, manifest);
-  return { id: manifest.id, time: manifest.time, size_bytes: ownBytes(manifest) };
+  return {
+    id: manifest.id,
+    time: manifest.time,
+    size_bytes: ownBytes(manifest),
+    ...(manifest.doubt && { doubt: manifest.doubt }),
+  };
 };

@@ -88,6 +88,7 @@ export const uploadPoint: Upload = async (world, request, ctx) => {
     id,
     time: offer.manifest.time,
     size_bytes: ownBytes(offer.manifest),
+    ...(offer.manifest.doubt && { doubt: offer.manifest.doubt }),
     live: offer.manifest.consistency !== 'stopped',
     method: methodOf(offer, untracked) + reuseOf(reused.bytes),
   };

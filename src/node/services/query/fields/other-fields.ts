@@ -1,5 +1,7 @@
 /** The query fields of disks, tags and exports. */
+
 import type { StateView } from '../../../../config/api.ts';
+import { type Doubt, doubtOfExport } from '../../../../config/copies/doubt-marks.ts';
 import { shownLogicalId } from '../../../../config/disks/drbd.ts';
 import type { Disk } from '../../../../config/model.ts';
 import { projectOfDisk } from '../../../../config/projects/usage.ts';
@@ -117,18 +119,31 @@ const tag_fields: readonly Field<TagRow>[] = [
 export interface ExportRow {
   readonly node: string;
   readonly export: string | null;
+  readonly doubt: Doubt | null;
 }
 
 /** Returns the exports that the nodes list in their current reports. */
 function exportRows({ state, heard }: QueryContext): readonly ExportRow[] {
-  return state
-    .list('nodes')
-    .flatMap((node) => (heard(node)?.backups ?? []).map((name) => ({ node: node.name, export: name })));
+  return state.list('nodes').flatMap((node) =>
+    (heard(node)?.backups ?? []).map((name) => ({
+      node: node.name,
+      export: name,
+      doubt: doubtOfExport(heard(node)?.export_doubts, name),
+    })),
+  );
 }
 
 const export_fields: readonly Field<ExportRow>[] = [
   field('node', 'Node', 'text', 'Node name', ({ node }) => node, { compared: 'hostname', live: true }),
   field('export', 'Export', 'text', 'Export name', (row) => row.export, { live: true }),
+  field(
+    'doubt',
+    'Doubt',
+    'text',
+    'Why the replica that it was read from was doubtful: failed, differs or recovered; otherwise empty',
+    ({ doubt }) => doubt ?? '',
+    { live: true },
+  ),
 ];
 
 export const disk_resource: Resource = createResource({

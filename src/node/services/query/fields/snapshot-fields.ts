@@ -59,6 +59,13 @@ const snapshot_fields: readonly Field<SnapshotRow>[] = [
     'Whether it was copied from a running guest before feature level 4, and may not be of one instant',
     mayBeDamaged,
   ),
+  field(
+    'doubt',
+    'Doubt',
+    'text',
+    'Why the replica that it was read from was doubtful: failed, differs or recovered; otherwise empty',
+    ({ doubt = '' }) => doubt,
+  ),
   field('method', 'Method', 'text', "native (the storage's own snapshots) or copy", ({ method }) => method),
   field(
     'nodes',

@@ -1,6 +1,7 @@
 /** The route that lists backups. Backups are made, verified, restored and deleted by submitting opcodes. */
 
 import { backup_target_kinds } from '../../../../config/backups/backups.ts';
+import { doubt_kinds } from '../../../../config/copies/doubt-marks.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
 import { having, listOf, text } from '../answer-schema.ts';
 import { get, type Resource } from '../resource.ts';
@@ -29,6 +30,7 @@ const backup: Schemas<Listing['backups'][number]> = {
   size_bytes: { type: 'integer' },
   full_reason: text_or_null,
   consistency: { enum: ['stopped', 'frozen', 'crash'] },
+  doubt: { enum: [...doubt_kinds, null], description: 'Why the replica that it was read from was doubtful.' },
   problem: text_or_null,
   verified: { anyOf: [verification, { type: 'null' }] },
 };
