@@ -47,6 +47,8 @@ export interface Backup {
    * place does not touch them.
    */
   readonly spared: readonly string[];
+  /** The UUIDs that the disks in the backup had. */
+  readonly uuids: readonly string[];
 }
 
 export interface Export {

@@ -51,7 +51,8 @@ export async function addNewBackups(
     const contents = await judgeNewCopy(walk, source, await readBackup(walk, backup), labelOf(backup));
     const isSpared = (_: string, at: number): boolean => !source.disks.some(({ disk }) => disk === disks[at]);
     const spared = walk.row(source.instance)['disk.uuids'].filter(isSpared);
-    walk.model.backups.push({ ...backup, owner, contents, spared });
+    const uuids = walk.row(source.instance)['disk.uuids'].filter((uuid) => !spared.includes(uuid));
+    walk.model.backups.push({ ...backup, owner, contents, spared, uuids });
   }
 }
 
@@ -97,9 +98,15 @@ export function restoreInPlace(
   const fits =
     backup.contents.length === disks.length &&
     backup.contents.every((content, at) => sizeOf(content) <= sizeOf(disks[at]!.content));
+  // Disks that have changed since the backup may be ambiguous, so the walk says which one gets which data.
+  const present = uuids.filter((uuid) => !backup.spared.includes(uuid));
+  const has_changed = present.length === backup.uuids.length && String(present) !== String(backup.uuids);
+  const map = has_changed && {
+    disk_map: Object.fromEntries(backup.uuids.map((uuid, at) => [uuid, present[at]])),
+  };
   return whileStopped(walk, instance, async (if_running) => {
     const refusal = if_running || (!fits && /under a new name/);
-    const op = { OP_ID: 'OP_BACKUP_RESTORE', id: backup.id, ...series };
+    const op = { OP_ID: 'OP_BACKUP_RESTORE', id: backup.id, ...series, ...map };
     if (!(await walk.job(op, { refusal, repeat: true }))) return;
     for (const [at, disk] of disks.entries())
       disk.content = grown(backup.contents[at]!, sizeOf(disk.content));

@@ -113,14 +113,15 @@ function ambiguity(
   const later = dataIndexes(present).length - has.length;
   const note = later === 0 ? '' : `, not counting ${later} that its guest did not have at the time`;
   const open = [...saved.keys()].filter((at) => !pairs.has(at));
+  const lost = open.filter((at) => had.includes(at));
   const free = has.filter((index) => ![...pairs.values()].includes(index));
   const problems = [
     had.length !== has.length &&
       `the backup has ${counted(had.length, 'disk')}, but the instance has ${has.length}${note}`,
-    ...open.map((at) =>
-      saved[at]!.role === undefined
-        ? `no disk of the instance is known to be ${label(saved, at)} of the backup`
-        : `the backup has a ${saved[at]!.role} state disk, but the instance has none`,
+    lost.length > 0 &&
+      `no disk of the instance is known to be ${lost.map((at) => label(saved, at)).join(' or ')} of the backup`,
+    ...open.map(
+      (at) => saved[at]!.role && `the backup has a ${saved[at]!.role} state disk, but the instance has none`,
     ),
     free.length > 0 &&
       `the instance's ${free.map((index) => label(present, index)).join(' and ')} cannot be found in the backup`,
