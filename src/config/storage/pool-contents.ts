@@ -14,6 +14,8 @@ interface Content {
   readonly what: string;
   /** The UUIDs of the nodes that need the pool for it. */
   readonly nodes: readonly string[];
+  /** Set for a former disk, which its host deletes by itself once the successor is proven. */
+  readonly is_former?: true;
 }
 
 export const readerOf = (draft: Draft): Reader => ({
@@ -77,6 +79,7 @@ export function* poolContents(state: Reader, place: PoolPlace): Iterable<Content
         yield {
           what: `a former disk${instance === '' ? '' : ` of ${nameOf(instance)}`}`,
           nodes: node === null ? [] : [node],
+          is_former: true,
         };
   for (const removal of state.list('pending_removals'))
     if ([...volumesIn(removal)].some((volume) => isInside(volume, removal.node)))

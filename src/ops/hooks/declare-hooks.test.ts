@@ -137,7 +137,7 @@ const day = [
   ],
   ['node-migrate', 'NODE_MIGRATE', { node_name: 'n3' }, '1/1', 'NODE_NAME=n3'],
   ['node-modify', 'NODE_SET_PARAMS', { node_name: 'n3', drained: true }, '13/13', 'DRAINED=True'],
-  ['node-remove', 'NODE_REMOVE', { node_name: 'n3' }, '12/123', 'NODE_NAME=n3'],
+  ['node-remove', 'NODE_REMOVE', { node_name: 'n3', give_up: ['exports'] }, '12/123', 'NODE_NAME=n3'],
   ['node-remove', 'NODE_REMOVE', { node_name: 'n2', dry_run: true }, '1/', 'NODE_NAME=n2'],
   ['node-remove', 'NODE_REMOVE', { node_name: 'n2' }, '1/12', 'NODE_NAME=n2'],
   ['cluster-destroy', 'CLUSTER_DESTROY', { dry_run: true }, '/', ''],

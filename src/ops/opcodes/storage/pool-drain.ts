@@ -155,7 +155,11 @@ export const poolDrain: Opcode<Given> = {
       if (problem !== null) await ctx.log(`job ${job} failed to move ${move.what}: ${problem}`, 'warning');
     }
     const left = await ctx.learn('left', () =>
-      firstOf([...new Set([...poolContents(ctx.state, source)].map(({ what }) => what))]),
+      firstOf([
+        ...new Set(
+          [...poolContents(ctx.state, source)].flatMap(({ what, is_former }) => (is_former ? [] : what)),
+        ),
+      ]),
     );
     if (left !== '')
       throw new OpError('OpExecError', `storage pool ${source.name} still holds ${left}`, 'wrong_state');
