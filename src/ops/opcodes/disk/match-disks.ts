@@ -1,7 +1,7 @@
 /**
  * Decides which disk of an instance gets which disk of a backup or a snapshot. A disk is known by its UUID,
  * its serial number, its role or its name. Its position counts only if nothing else is left of it, as after a
- * conversion. The functions have no side effects.
+ * conversion by release 0.3.0. The functions have no side effects.
  */
 
 import type { Disk } from '../../../config/model.ts';

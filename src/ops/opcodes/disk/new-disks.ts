@@ -70,12 +70,11 @@ export function planNewDisks(
   sub_directory: string | null = null,
   params: Params = {},
 ): readonly NewDisk[] {
-  // If the instance is replicated to a second cluster, the new disks keep the old serial numbers, by which
-  // the two clusters match their disks.
-  const has_replica = ctx.state.get('site_replicas', instance.uuid) !== undefined;
-  const requests = requestsLike(ctx.state, instance, template, params).map((request, at) =>
-    has_replica ? { ...request, serial: diskSerial(instance.disks[at]!) } : request,
-  );
+  // The new disks keep the old serial numbers, by which a guest, a restore and a second site know them.
+  const requests = requestsLike(ctx.state, instance, template, params).map((request, at) => ({
+    ...request,
+    serial: diskSerial(instance.disks[at]!),
+  }));
   if (usesDiskGate(template) && requests.some(({ mode }) => mode === 'ro'))
     throw new OpError(
       'OpPrereqError',
