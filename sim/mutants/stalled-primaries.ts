@@ -6,6 +6,32 @@ import type { Mutant } from './mutant.ts';
 
 export const stalled_primary_mutants: readonly Mutant[] = [
   {
+    name: 'hung-start-unproven',
+    danger: 'A guest whose storage hangs soon after its start fails over to a replica that lacks its writes.',
+    simulator: 'scenarios',
+    scenario: 'start-hangs-after-writes',
+    edits: [
+      {
+        file: 'src/node/local/mirror/unwritten-start.ts',
+        find: 'return await isUnwritten();',
+        replace: 'return true;',
+      },
+    ],
+  },
+  {
+    name: 'hung-start-keeps-secondary-out',
+    danger: 'A guest that was started on hung storage stays down beside a replica that has every write.',
+    simulator: 'scenarios',
+    scenario: 'start-on-hung-storage',
+    edits: [
+      {
+        file: 'src/node/local/guests/instance.ts',
+        find: 'if (boot.proof) watchStart(world, instance, boot.proof);',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'stuck-guest-keeps-network',
     danger: 'The kernel still sends the packets of a guest that runs elsewhere.',
     simulator: 'scenarios',

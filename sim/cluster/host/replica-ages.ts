@@ -81,6 +81,10 @@ export function simGenerations(
     // Returns a value that changes when the replica is written. It does not reflect a replacement by the
     // administrator, so the checks before each use of the replica have to detect that.
     activity: async (disk) => String(copies.get(need(disk))),
+    async watchWrites(disk) {
+      const before = copies.get(need(disk)) ?? 0;
+      return async () => (copies.get(need(disk)) ?? 0) === before;
+    },
     hide: async () => undefined,
   };
 }

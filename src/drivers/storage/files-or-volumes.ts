@@ -49,6 +49,7 @@ export function filesOrVolumes(
       read: (disk) => of(disk).generations!.read(disk),
       update: (disk, ...rest) => of(disk).generations!.update(disk, ...rest),
       activity: (disk) => of(disk).generations!.activity(disk),
+      watchWrites: (disk) => of(disk).generations!.watchWrites(disk),
       hide: (disk) => of(disk).generations!.hide(disk),
     },
     snapshots: {

@@ -269,6 +269,11 @@ export interface Generations {
   /** A text that changes when the volume is written or replaced. It is cheap to get. */
   activity(disk: DiskSpec): Promise<string>;
   /**
+   * Returns a function that resolves to true only if no write to the active volume has completed since this
+   * call. It works even while the storage takes no writes.
+   */
+  watchWrites(disk: DiskSpec): Promise<() => Promise<boolean>>;
+  /**
    * Removes the generation's separate file, if there is one, because an earlier release would report it as an
    * unknown file.
    */

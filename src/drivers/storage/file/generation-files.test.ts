@@ -76,3 +76,12 @@ test('the hidden file is not listed, and goes with a downgrade or with its image
   await Promise.all([store(5), driver.remove(disk), assert.rejects(store(6), /does not exist/)]);
   assert.deepEqual(readdirSync(base), []);
 });
+
+test('a new generation does not count as a write to the image', { skip }, async (t) => {
+  const { driver, disk, store } = await twoGenerations(t);
+  const isUnwritten = await driver.generations.watchWrites(disk);
+  await store(3);
+  assert.equal(await isUnwritten(), true);
+  await driver.write(disk, 0, Buffer.from('x'));
+  assert.equal(await isUnwritten(), false);
+});

@@ -16,6 +16,7 @@ import { generationText, nullIfAbsent, parseGeneration } from '../generations.ts
 import type { DiskSpec, Generation, Generations } from '../types.ts';
 import { removeImage } from './image-lifecycle.ts';
 import { codeOf, hasDirectory, type ImagePath, imageSize } from './image-path.ts';
+import { watchImageWrites } from './watch-writes.ts';
 
 const prefix = '.generation-';
 const attribute_name = 'user.skein.generation';
@@ -151,6 +152,7 @@ export function createGenerationFiles(pathOf: (disk: DiskSpec) => ImagePath): Ge
       const { ino, mtime_ms } = await files.lstat(path);
       return `${ino} ${mtime_ms}`;
     },
+    watchWrites: async (disk) => watchImageWrites(pathOf(disk)),
     hide: (disk) =>
       inTurn(disk, async (where, file) => {
         if (

@@ -13,8 +13,14 @@ import type { Lvm } from './lvm-command.ts';
 import { idOf, nameOf, pathOf, volumesOf } from './volume.ts';
 
 const prefix = 'skein_generation+';
-/** The position of the count of written sectors in a block device's `stat` file. */
-const sectors_written = 6;
+/** Positions in a block device's `stat` file. */
+const [reads_done, sectors_written] = [0, 6];
+
+const deviceOf = async (disk: DiskSpec): Promise<string> => basename(await realpath(pathOf(nameOf(disk))));
+
+async function countersOf(device: string): Promise<readonly string[]> {
+  return (await readFile(`/sys/class/block/${device}/stat`, 'utf8')).trim().split(/\s+/);
+}
 
 /**
  * Returns the highest generation among the tags. A volume can have two tags if a command that had timed out
@@ -49,9 +55,19 @@ export function createGenerationTags(lvm: Lvm): Generations {
       return generation;
     },
     async activity(disk) {
-      const device = basename(await realpath(pathOf(nameOf(disk))));
-      const counters = await readFile(`/sys/class/block/${device}/stat`, 'utf8');
-      return `${device} ${counters.trim().split(/\s+/)[sectors_written]}`;
+      const device = await deviceOf(disk);
+      return `${device} ${(await countersOf(device))[sectors_written]}`;
+    },
+    async watchWrites(disk) {
+      const device = await deviceOf(disk);
+      const before = await countersOf(device);
+      return async () => {
+        const now = await countersOf(device);
+        // An administrator can turn the counters off. A counted read shows that they work.
+        const is_counting = now[reads_done] !== before[reads_done];
+        const is_same = (await deviceOf(disk)) === device && now[sectors_written] === before[sectors_written];
+        return is_counting && is_same;
+      };
     },
     hide: () => Promise.resolve(),
   };

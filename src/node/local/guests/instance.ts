@@ -42,6 +42,7 @@ import { needNoOrphan } from '../mirror/guest-here.ts';
 import { stopForFailover } from '../mirror/hung-primary.ts';
 import { endPoweredOff } from '../mirror/power-offs.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
+import { beginProof, type UnwrittenProof, watchStart } from '../mirror/unwritten-start.ts';
 import { fenceProgram } from '../steps/fence-program.ts';
 import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from './disk-activation.ts';
 import { prepareVariableStore } from './firmware.ts';
@@ -151,11 +152,14 @@ export async function bootInstance(
   try {
     await launch(world, args, boot);
   } catch (error) {
-    if (!boot.may_write && signal !== undefined && usesDiskGate(instance.disk_template))
+    const isUntouched = boot.may_write ? boot.proof : async () => true;
+    if (isUntouched && signal !== undefined && usesDiskGate(instance.disk_template))
       await world.controlGuest(instance.uuid, () =>
-        restoreSecondaries(world, instance.uuid, boot.fresh, check),
+        restoreSecondaries(world, instance.uuid, boot.fresh, check, isUntouched),
       );
     throw error;
+  } finally {
+    if (boot.proof) watchStart(world, instance, boot.proof);
   }
   return null;
 }
@@ -171,6 +175,8 @@ interface Boot {
   readonly fresh: FreshEpochs;
   /** True once the start has progressed so far that the hypervisor may have written to the disks. */
   may_write: boolean;
+  /** Set if this start has given up secondary replicas that had every write. */
+  proof?: UnwrittenProof;
 }
 
 async function launch(
@@ -187,6 +193,7 @@ async function launch(
   const mirrors = await world.controlGuest(instance.uuid, () =>
     mirrorsForStart(world, instance, driver, check, boot.fresh),
   );
+  if (boot.fresh.size > 0) boot.proof = await beginProof(world, instance, boot.fresh);
   const now = instanceOf(world, args.instance);
   const beparams = { ...now.beparams, ...args.beparams };
   const own = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());

@@ -29,11 +29,13 @@ import { deleteVolume } from '../disks/delete-volume.ts';
 import { clientRecorder, hasClients } from '../disks/disk-clients.ts';
 import { withOwnMedia, withoutOwnMedia } from '../images/media.ts';
 import { withSeedContents } from '../images/seed-volume.ts';
+import { mirroredDisks } from '../mirror/disks.ts';
 import { checkReplicas, proveDrained } from '../mirror/drained.ts';
 import { awaitSwitch } from '../mirror/failed-primary/await-switch.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
 import { mirrorAfterMigration } from '../mirror/migration-handover.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
+import { needWritableReplicas } from '../mirror/test-writes.ts';
 import { sendConnections } from '../networks/migrate-connections.ts';
 import { activateDisk, deactivateInstance, heldDisks } from './disk-activation.ts';
 import { unlessFrozen } from './frozen-disks.ts';
@@ -109,6 +111,7 @@ export const receiveInstance: Actions['instance.receive'] = async (
   for (const disk of heldDisks(world.state, instance))
     if (guest.disks.some(({ uuid }) => uuid === disk.spec.uuid))
       paths.set(disk.spec.uuid, await activateDisk(world, disk, 'migration'));
+  await needWritableReplicas(world, mirroredDisks(world.state, instance), 'the guest stays where it is');
   const node = world.state.get('nodes', world.node_uuid);
   if (!node) throw new Error('this node is not in the configuration');
   const address = node.secondary_ip || node.primary_ip;

@@ -7,7 +7,6 @@ import { isUnwritten } from '../../../config/disks/generations.ts';
 import { stoppedRecordObstacle } from '../../../config/disks/stopped-sync.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { levelHas } from '../../../config/levels.ts';
-import type { Instance } from '../../../config/model.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { type MirroredDisk, mirroredDisks } from './disks.ts';
 import { hasGuest } from './guest-here.ts';
@@ -33,8 +32,8 @@ export function isSecondaryComplete(
 }
 
 /**
- * Marks the secondary replicas as in sync again. The caller must be sure that the hypervisor has not written
- * to the disks. It never rejects.
+ * Marks the secondary replicas as in sync again. It never rejects.
+ * @param isUntouched Whether the hypervisor, which has ended by then, has not written to the disk.
  * @param check Throws if the job step that starts the guest is over, because another start may then have
  * written in the same epoch.
  */
@@ -43,31 +42,27 @@ export async function restoreSecondaries(
   uuid: string,
   fresh: FreshEpochs,
   check: () => void,
+  isUntouched: (disk: MirroredDisk) => Promise<boolean>,
 ): Promise<void> {
   const { state, drivers, env } = world;
   const instance = state.get('instances', uuid);
-  if (instance === undefined || !mayRestore(world, instance)) return;
+  if (instance === undefined || !mayRestore(world) || stoppedRecordObstacle(state, instance) !== null) return;
   const unwritten = mirroredDisks(state, instance).filter(
     (one) =>
       one.mirror.in_sync.length === 1 &&
       (fresh.get(one.disk.uuid) === one.mirror.epoch || isSecondaryComplete(world, one)),
   );
   try {
-    for (const { disk, mirror } of unwritten) {
+    for (const one of unwritten) {
+      const { disk, mirror } = one;
       // Withdraw the permission to write without the secondary in this epoch. After that, any writer must
       // raise the disk's epoch first, and the `mirror-in-sync` entry below would then be refused.
       await drivers.mirror.withdraw(disk.uuid, mirror.epoch);
       if (await hasGuest(world, uuid)) return;
+      if (!(await isUntouched(one))) continue;
       await drivers.mirror.close(disk.uuid, mirror.epoch);
       check();
-      await world.propose({
-        type: 'mirror-in-sync',
-        time: env.wall_s(),
-        uuid,
-        if_epoch: instance.owner.epoch,
-        disk: disk.uuid,
-        if_disk_epoch: mirror.epoch,
-      });
+      await proposeInSync(world, one);
     }
   } catch (error) {
     const fields = { instance: instance.name, error: (error as Error).message };
@@ -75,6 +70,16 @@ export async function restoreSecondaries(
   }
 }
 
-const mayRestore = ({ state }: ActionWorld, instance: Instance): boolean =>
-  levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the repair of partial failures') &&
-  stoppedRecordObstacle(state, instance) === null;
+export function proposeInSync(world: ActionWorld, { instance, disk, mirror }: MirroredDisk): Promise<void> {
+  return world.propose({
+    type: 'mirror-in-sync',
+    time: world.env.wall_s(),
+    uuid: instance.uuid,
+    if_epoch: instance.owner.epoch,
+    disk: disk.uuid,
+    if_disk_epoch: mirror.epoch,
+  });
+}
+
+export const mayRestore = ({ state }: ActionWorld): boolean =>
+  levelHas(state.get('cluster', cluster_key)?.feature_level ?? 1, 'the repair of partial failures');

@@ -26,6 +26,7 @@ function hostWith(...more: readonly Command[]): ActionWorld {
     node_uuid: 'node-1',
     env: { wall_s: () => now, after: later, log: () => undefined },
     propose: async (proposed: Command) => void accept(state, proposed),
+    measures: {},
     drivers: {
       mirror: { withdrawn: async () => 0, close: done, lead: done, release: done, socketOf: () => '/gate' },
       storage: new Map([['mirror', { info: async () => ({ exists: true, size: 1, path: '/disk' }) }]]),
@@ -62,4 +63,13 @@ test('both copies that a clean stop left the same are taken for that once, too',
   const world = hostWith(in_sync, even);
   assert.equal(await isEven(world, false), true);
   assert.equal(await isEven(world, false), false);
+});
+
+test('a primary replica whose storage hangs does not cost the secondary its place', async () => {
+  const storage = { problemOf: async () => ({ kind: 'hangs', text: 'does not answer' }) };
+  const world = { ...hostWith(in_sync), measures: { storage } } as unknown as ActionWorld;
+  await assert.rejects(isEven(world, false), /does not answer.*skein instance failover web1/);
+  assert.deepEqual(world.state.get('disks', disk)?.mirror?.in_sync, ['node-1', 'node-2']);
+  // Without a complete secondary there is nothing to protect, so the start is not delayed.
+  assert.equal(await isEven({ ...hostWith(), measures: world.measures }, false), false);
 });

@@ -10,12 +10,14 @@ import { isUnwritten } from '../../../config/disks/generations.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { GuestMirror } from '../../../drivers/hypervisor/types.ts';
+import { isLost } from '../../../ops/opcodes/common/lookup.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 import { type FreshEpochs, isSecondaryComplete } from './failed-start.ts';
 import { guestOptions } from './guest-options.ts';
+import { needWritableReplicas } from './test-writes.ts';
 
 const attempts = 10;
 const retry_ms = 500;
@@ -51,6 +53,7 @@ export async function prepareMirrors(
   // function proposes no Raft log entry that could be refused instead.
   const choice = instance && openChoice(world.state, instance);
   if (choice) throw new Error(choice);
+  await needBetterThanSecondaries(world, disksOf(world, instance, concerns));
   // `close` blocks writes from the previous primary, even if its process is still running. It can run
   // alongside the proposal, because this node never agrees to be a secondary while it owns the instance.
   const to_fence = disksOf(world, instance, concerns);
@@ -76,6 +79,21 @@ export async function prepareMirrors(
   };
   await Promise.all(disks.map(begin));
   return sockets;
+}
+
+/**
+ * Tests the primary replicas before complete secondary ones are given up for them. A failover from a lost host
+ * has no other replica to fall back on, and does not wait for the test.
+ */
+async function needBetterThanSecondaries(world: ActionWorld, disks: readonly MirroredDisk[]): Promise<void> {
+  const isUsable = (uuid: string): boolean => {
+    const node = world.state.get('nodes', uuid);
+    return node !== undefined && !node.offline && !isLost(node);
+  };
+  const at_stake = disks.filter((one) => isSecondaryComplete(world, one) && one.mirror.nodes.every(isUsable));
+  if (at_stake.length === 0) return;
+  const remedy = `the secondary replica has all data, and this uses it: skein instance failover ${at_stake[0]!.instance.name}`;
+  await needWritableReplicas(world, at_stake, remedy);
 }
 
 const disksOf = (
