@@ -52,7 +52,6 @@ import {
   needNode,
   refOf,
 } from '../common/lookup.ts';
-import { primaryHangs } from '../disk/stalled-storage.ts';
 import { stopStep } from '../instance/instance-steps.ts';
 import { dryStartArgs } from '../instance/start-check.ts';
 import { repairMayMove, startSomewhere } from './failover-start.ts';
@@ -263,7 +262,8 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
     ...needsOn(state, facts.uuid, target.uuid, held_mib),
     ...(kept && { disks: [] }),
     ...(did_not_start && { dry_start: dryStartArgs(instance) }),
-    ...(primaryHangs(instance, ctx.ports.live(facts.owner.node)) && { test_writes: true }),
+    // A guest is not stopped for a replica that takes no writes. The test comes before the downtime.
+    ...(usesDiskGate(facts.disk_template) && source === 'ask' && { test_writes: true }),
   };
   const to_secondary =
     usesDiskGate(facts.disk_template) && !holder && !given.heir && target.uuid !== facts.owner.node;

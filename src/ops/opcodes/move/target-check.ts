@@ -28,8 +28,8 @@ export interface Needs {
   /** The UUIDs of the disks that must exist on the node, in order. */
   readonly disks: readonly string[];
   /**
-   * Makes the node test writing to the disks. The guest has not written for a while, so a replica that counts
-   * as in sync may be on storage that hangs too.
+   * Makes the node test writing to the disks. If the guest has not written for a while, a replica that counts
+   * as in sync may be on storage that hangs.
    */
   readonly test_writes?: boolean;
   /**
