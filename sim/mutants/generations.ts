@@ -159,6 +159,20 @@ export const generation_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'generation-gives-up-unmounted-secondary',
+    danger:
+      'A secondary replica with every write is lost to a failover, because it was unmounted for a while.',
+    simulator: 'scenarios',
+    scenario: 'generation-secondary-unmounted',
+    edits: [
+      {
+        file: 'src/node/local/mirror/generations/loop.ts',
+        find: 'if (is_needless &&',
+        replace: 'if (false &&',
+      },
+    ],
+  },
+  {
     name: 'generation-fault-is-final',
     danger: 'A replica whose storage was mounted late is never used again.',
     simulator: 'scenarios',

@@ -85,6 +85,7 @@ export function simGenerations(
       const before = copies.get(need(disk)) ?? 0;
       return async () => (copies.get(need(disk)) ?? 0) === before;
     },
+    fateOf: async (disk) => (ages.missing.has(disk.uuid) ? 'unmounted' : 'unknown'),
     hide: async () => undefined,
   };
 }

@@ -12,6 +12,7 @@ import { realPlace } from '../storage/mount-info.ts';
 import { isOnRootFileSystem } from '../storage/root-file-system.ts';
 import { filesIn, isHanging, type OpenFile, type StorageFiles } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
+import { orderAfterMounts, runsAsService } from './mount-order.ts';
 import { probe_file_prefix, type StorageProbe } from './types.ts';
 
 const write_timeout_ms = 30_000;
@@ -101,6 +102,13 @@ export const storage_probe: StorageProbe = {
   async locate(directory) {
     const path = await withoutLinks(filesIn(directory), directory);
     return realPlace(await readFile('/proc/self/mountinfo', 'utf8'), path);
+  },
+  async keepMounted(directories) {
+    if (!(await runsAsService())) return;
+    const targets = await Promise.all(
+      directories.map((each) => withoutLinks(filesIn(each), each).catch(() => each)),
+    );
+    await orderAfterMounts([...directories, ...targets]);
   },
   async problemOf(directory) {
     try {

@@ -34,6 +34,8 @@ export interface StorageProbe {
   hasMarker(directory: string, name: string): Promise<boolean>;
   /** Follows links and mounts. The end of the path need not exist. */
   locate(directory: string): Promise<RealPlace>;
+  /** Has systemd mount these directories before the service starts, and unmount them after it has stopped. */
+  keepMounted?(directories: readonly string[]): Promise<void>;
 }
 
 export interface HealthDriver {

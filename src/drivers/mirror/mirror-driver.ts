@@ -19,7 +19,7 @@ import type { Fields, GateClient } from './gate-client.ts';
 import { gateKey } from './gate-key.ts';
 import { createGateProcess, type GateOptions, gateDisks, gateEntry } from './gate-process.ts';
 import { openPromises } from './promises.ts';
-import { type ExportOptions, endExport, exportFor } from './replica-exports.ts';
+import { type ExportOptions, endExport, exportFor, runningExport } from './replica-exports.ts';
 import { replicaBytes } from './replica-volume.ts';
 import { createSkippedSyncs } from './skipped-syncs.ts';
 import { checkSocketPath } from './socket-path.ts';
@@ -74,6 +74,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
     socketOf,
 
     awaitDirectWrites,
+
+    exportPid: async (disk) => (await runningExport(options.keeper, disk))?.pid,
 
     skipped_syncs: createSkippedSyncs(options, (disk, act) => turns.take(disk, act)),
 

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { default_path, requireProgram } from '../process/program-path.ts';
 import { steadyMs } from '../process/steady-clock.ts';
-import type { ProcessKeeper } from '../process/types.ts';
+import type { KeptProcess, ProcessKeeper } from '../process/types.ts';
 import { withoutFua } from '../storage/without-fua.ts';
 import { DriverError } from '../types.ts';
 import type { GateClient } from './gate-client.ts';
@@ -51,7 +51,7 @@ const exportBytes = (tag: string): number => Number.parseInt(tag, 10);
 const exportSocket = (tag: string): string => tag.slice(tag.indexOf(' ') + 1);
 const exportName = (disk: string): string => `export/${disk}`;
 
-async function runningExport(keeper: ProcessKeeper, disk: string) {
+export async function runningExport(keeper: ProcessKeeper, disk: string): Promise<KeptProcess | undefined> {
   return (await keeper.list()).find(({ name }) => name === exportName(disk));
 }
 

@@ -157,6 +157,8 @@ export interface MirrorDriver {
    */
   forget(disk: string, epochOf?: EpochOf): Promise<void>;
   status(): Promise<readonly MirrorStatus[]>;
+  /** The process that has this host's secondary replica open, if there is one. Simulated hosts have none. */
+  exportPid?(disk: string): Promise<number | undefined>;
   /** Rejects while this host's replica has direct writes in flight. Simulated hosts have none. */
   awaitDirectWrites?(path: string): Promise<void>;
   /**

@@ -50,6 +50,7 @@ export function filesOrVolumes(
       update: (disk, ...rest) => of(disk).generations!.update(disk, ...rest),
       activity: (disk) => of(disk).generations!.activity(disk),
       watchWrites: (disk) => of(disk).generations!.watchWrites(disk),
+      fateOf: (disk, pid) => of(disk).generations!.fateOf(disk, pid),
       hide: (disk) => of(disk).generations!.hide(disk),
     },
     snapshots: {

@@ -252,6 +252,15 @@ export interface Generation {
   readonly number: number;
 }
 
+/**
+ * What has become of a volume that a process has open.
+ *
+ * - `in-place`: its name still leads to it.
+ * - `unmounted`: it exists, but its storage is no longer where the host expects it.
+ * - `displaced`: it was deleted, moved away or replaced.
+ */
+export type OpenFate = 'in-place' | 'unmounted' | 'displaced' | 'unknown';
+
 export interface Generations {
   /** Resolves to null if the volume exists without a generation. It does not wait for an {@link update}. */
   read(disk: DiskSpec): Promise<Generation | 'missing' | null>;
@@ -273,6 +282,8 @@ export interface Generations {
    * call. It works even while the storage takes no writes.
    */
   watchWrites(disk: DiskSpec): Promise<() => Promise<boolean>>;
+  /** @param pid The process that has the volume open, if it is known. */
+  fateOf(disk: DiskSpec, pid?: number): Promise<OpenFate>;
   /**
    * Removes the generation's separate file, if there is one, because an earlier release would report it as an
    * unknown file.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -85,3 +85,21 @@ test('a new generation does not count as a write to the image', { skip }, async 
   await driver.write(disk, 0, Buffer.from('x'));
   assert.equal(await isUnwritten(), false);
 });
+
+for (const [what, script, expected] of [
+  ['nothing happens', 'true', 'in-place'],
+  ['its storage leaves an empty directory', 'mv disks away; mkdir disks', 'unmounted'],
+  ['its storage directory vanishes', 'mv disks away', 'unmounted'],
+  ['it is deleted', 'rm disks/vm/a-1', 'displaced'],
+  ['it is deleted with its pool', 'rm -r disks', 'displaced'],
+  ['it is moved out of its pool', 'mv disks/vm away', 'displaced'],
+  ['a copy takes its place', 'mv disks away; cp -a away disks', 'displaced'],
+])
+  test(`an open image is ${expected} if ${what}`, { skip }, async (t) => {
+    const { base, path, driver, disk, sh } = await twoGenerations(t);
+    await driver.markers.add(base, 'pool');
+    const descriptor = openSync(path, 'r');
+    t.after(() => closeSync(descriptor));
+    sh(script);
+    assert.equal(await driver.generations.fateOf(disk, process.pid), expected);
+  });

@@ -16,6 +16,7 @@ import { generationText, nullIfAbsent, parseGeneration } from '../generations.ts
 import type { DiskSpec, Generation, Generations } from '../types.ts';
 import { removeImage } from './image-lifecycle.ts';
 import { codeOf, hasDirectory, type ImagePath, imageSize } from './image-path.ts';
+import { fateOfImage } from './open-image.ts';
 import { watchImageWrites } from './watch-writes.ts';
 
 const prefix = '.generation-';
@@ -153,6 +154,7 @@ export function createGenerationFiles(pathOf: (disk: DiskSpec) => ImagePath): Ge
       return `${ino} ${mtime_ms}`;
     },
     watchWrites: async (disk) => watchImageWrites(pathOf(disk)),
+    fateOf: async (disk, pid) => fateOfImage(pathOf(disk), pid),
     hide: (disk) =>
       inTurn(disk, async (where, file) => {
         if (

@@ -69,6 +69,8 @@ export function createGenerationTags(lvm: Lvm): Generations {
         return is_counting && is_same;
       };
     },
+    // LVM does not remove an open volume, so one that has vanished with its group returns with it.
+    fateOf: async (disk) => ((await tagsOf(disk).catch(nullIfAbsent)) === null ? 'unmounted' : 'unknown'),
     hide: () => Promise.resolve(),
   };
 }

@@ -22,7 +22,7 @@ export interface StorageWatch {
 export interface StorageWatchDeps {
   readonly env: Pick<Env, 'after' | 'log'>;
   /** Undefined if there is nothing to monitor, as in simulations. */
-  readonly probe: Pick<StorageProbe, 'problemOf'> | undefined;
+  readonly probe: Pick<StorageProbe, 'problemOf' | 'keepMounted'> | undefined;
   directories(): readonly StorageDir[];
   onChange(text: string): void;
 }
@@ -35,6 +35,7 @@ const every_ms = 15_000;
 
 export function createStorageWatch({ env, probe, directories, onChange }: StorageWatchDeps): StorageWatch {
   const problems = new Map<string, StorageProblem>();
+  let kept_mounted = '';
 
   async function test({ path, label, needed, shared }: StorageDir): Promise<void> {
     const problem = await probe?.problemOf(path);
@@ -54,6 +55,12 @@ export function createStorageWatch({ env, probe, directories, onChange }: Storag
     const now = directories();
     for (const path of problems.keys()) if (!now.some((each) => each.path === path)) problems.delete(path);
     for (const directory of now) void test(directory);
+    const paths = now.map(({ path }) => path);
+    if (paths.join() === kept_mounted) return;
+    kept_mounted = paths.join();
+    probe?.keepMounted?.(paths).catch(({ message }: Error) => {
+      env.log('warn', 'cannot order the service after the mounts of its storage', { error: message });
+    });
   }
 
   const task = startTask(env, 'storage-tests', { every_ms: () => (probe ? every_ms : null), run: tick });

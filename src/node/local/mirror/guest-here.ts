@@ -3,6 +3,7 @@
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
+import type { GuestInfo } from '../../../drivers/hypervisor/types.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import type { MirroredDisk } from './disks.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
@@ -42,13 +43,21 @@ export async function awaitLeftWrites(
 }
 
 export async function hasGuest(
-  { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
+  deps: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
   uuid: string,
 ): Promise<boolean> {
+  return (await guestsOf(deps, uuid)) !== null;
+}
+
+/** Resolves to null if there is no guest. The list is empty if there is only a process of an earlier keeper. */
+export async function guestsOf(
+  { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
+  uuid: string,
+): Promise<readonly GuestInfo[] | null> {
   const lists = await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.list()));
   // The target process of an incoming migration is ignored, because it writes nothing until this node owns
   // the instance.
   const awaited = state.get('instances', uuid)?.migration?.epoch;
-  if (await hasOrphan(drivers, state.get('instances', uuid))) return true;
-  return lists.flat().some((guest) => guest.uuid === uuid && guest.epoch !== awaited);
+  const guests = lists.flat().filter((guest) => guest.uuid === uuid && guest.epoch !== awaited);
+  return (await hasOrphan(drivers, state.get('instances', uuid))) || guests.length > 0 ? guests : null;
 }

@@ -5,14 +5,14 @@
  * (docs/internals/replica-generations.md).
  */
 
-import { faultOn, faultText, recordedGeneration } from '../../../../config/disks/generations.ts';
+import { faultOn, faultText, isAbsent, recordedGeneration } from '../../../../config/disks/generations.ts';
 import { outdatedPrimary } from '../../../../config/ha/good-replica.ts';
 import type { Instance, ReplicaFault } from '../../../../config/model.ts';
-import type { Generation, Generations } from '../../../../drivers/storage/types.ts';
+import type { Generation, Generations, OpenFate } from '../../../../drivers/storage/types.ts';
 import { because, withInfo } from '../../../../errors/error-info.ts';
 import { storageOf } from '../../../base/host/drivers.ts';
 import { type MirroredDisk, mirroredDisks } from '../disks.ts';
-import { hasGuest } from '../guest-here.ts';
+import { guestsOf, hasGuest } from '../guest-here.ts';
 import type { MirrorLoopDeps } from '../loop-deps.ts';
 
 export type CheckDeps = Pick<MirrorLoopDeps, 'env' | 'state' | 'drivers' | 'node_uuid' | 'propose'>;
@@ -52,10 +52,32 @@ async function observe(
   }
 }
 
-async function isOpen(deps: CheckDeps, { instance, disk, mirror }: MirroredDisk): Promise<boolean> {
-  if (instance.owner.node === deps.node_uuid) return hasGuest(deps, instance.uuid);
-  const statuses = mirror.even ? [] : await deps.drivers.mirror.status();
-  return statuses.some((one) => one.role === 'replica' && one.disk === disk.uuid && one.connected);
+/** Resolves to null if no process may be writing the replica. */
+async function fateIfOpen(deps: CheckDeps, one: MirroredDisk): Promise<OpenFate | null> {
+  const { drivers } = deps;
+  const { instance, disk, mirror, spec } = one;
+  let pid: number | undefined;
+  if (instance.owner.node === deps.node_uuid) {
+    const guests = await guestsOf(deps, instance.uuid);
+    if (guests === null) return null;
+    pid = guests[0]?.pid;
+  } else {
+    const statuses = mirror.even ? [] : await drivers.mirror.status();
+    if (!statuses.some((each) => each.role === 'replica' && each.disk === disk.uuid && each.connected))
+      return null;
+    pid = await drivers.mirror.exportPid?.(disk.uuid);
+  }
+  return generationsOf(deps, one)
+    .fateOf(spec, pid)
+    .catch(() => 'unknown');
+}
+
+/**
+ * Whether a process writes to a file that will not return, so that no copy of it can be current. An unmounted
+ * file returns with those writes, and may have returned already.
+ */
+function isLostUnderWriter(fate: OpenFate | null, fault: ReplicaFault): boolean {
+  return fate !== null && fate !== 'unmounted' && !(fate === 'in-place' && isAbsent(fault));
 }
 
 /**
@@ -84,12 +106,19 @@ export async function checkReplica(
   if (fault === (faultOn(mirror, node) ?? null)) return problem;
   const time = env.wall_s();
   if (fault === null) {
+    const fate = await fateIfOpen(deps, one);
+    if (fate === 'displaced' || fate === 'unmounted') {
+      // What has returned is a copy, because the guest still writes to another file.
+      const mark = { time, disk, node, if_number: number, fault: 'old', is_open: true } as const;
+      await deps.propose({ type: 'mirror-outdated', ...mark });
+      return faultText(state, one.disk, node, 'old');
+    }
     const replicas = [{ disk, since: mirror.since, id, number }];
     await deps.propose({ type: 'mirror-generations', time, node, replicas });
     return null;
   }
   env.log('error', 'a replica is outdated', { instance: one.instance.name, disk, fault });
-  const is_open = !faultOn(mirror, node) && (await isOpen(deps, one));
+  const is_open = !faultOn(mirror, node) && isLostUnderWriter(await fateIfOpen(deps, one), fault);
   // Close the NBD export through which the primary node writes to this replica, because it may still be
   // writing to the file that was replaced. Keep it open if the primary replica has failed, because the guest
   // may then depend on it.

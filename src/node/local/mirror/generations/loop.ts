@@ -259,8 +259,10 @@ export class GenerationLoop {
   }
 
   async #rebuildSecondary({ instance, disk, mirror }: MirroredDisk): Promise<void> {
-    const is_given_up = mirror.in_sync.length === 1 && isAbsent(mirror.outdated?.[0]?.fault);
-    if (is_given_up || secondaryRefusal(this.#deps.state, instance, 'resync') !== null) return;
+    // A missing secondary may return unchanged, and still has every write while the instance is stopped.
+    const is_needless = mirror.in_sync.length === 1 || mirror.even || instance.admin_state !== 'up';
+    if (is_needless && isAbsent(mirror.outdated?.[0]?.fault)) return;
+    if (secondaryRefusal(this.#deps.state, instance, 'resync') !== null) return;
     if ((await replicaProblem(this.#deps, instance)) !== null) return;
     const time = this.#deps.env.wall_s();
     await this.#deps.propose({ type: 'mirror-rebuild', time, disk: disk.uuid, if_epoch: mirror.epoch });
