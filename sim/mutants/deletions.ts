@@ -41,6 +41,19 @@ export const deletion_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'rebuilt-replica-not-kept',
+    danger: 'A secondary replica that is rebuilt in place is deleted while its successor is still empty.',
+    simulator: 'scenarios',
+    scenario: 'mirror-rebuilt-primary-lost',
+    edits: [
+      {
+        file: 'src/config/disks/aside-replicas.ts',
+        find: "if (status === 'released' || mirror === undefined) return true;",
+        replace: "if (status !== 'leaving' || mirror === undefined) return true;",
+      },
+    ],
+  },
+  {
     name: 'kept-replica-deleted-by-its-host',
     danger: 'A host deletes a stale DRBD replica although the log says that it is kept.',
     simulator: 'scenarios',

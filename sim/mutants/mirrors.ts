@@ -209,7 +209,7 @@ export const mirror_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/opcodes/disk/instance-replace-disks.ts',
-        find: '    if (in_place) await removeFormer(ctx, plan);\n    await makeCopies(ctx, new_disks, to.uuid);\n',
+        find: '    if (in_place) await removeFormer(ctx, plan, aside);\n    await makeCopies(ctx, new_disks, to.uuid);\n',
         replace: '    if (from !== to.uuid) await makeCopies(ctx, new_disks, to.uuid);\n',
       },
       {

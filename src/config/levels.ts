@@ -101,6 +101,9 @@ const since = {
   'matching disks by their identity': 7,
   'the mark of a doubtful copy': 7,
   'the protection of the copies on a node that leaves': 7,
+  'a replica that is set aside': 7,
+  'a failover to a released replica': 7,
+  'a failure that outlasts a replacement': 7,
 };
 
 type Feature = keyof typeof since;

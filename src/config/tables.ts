@@ -81,6 +81,7 @@ export const table_names = [
   'pending_removals',
   'pool_markers',
   'former_disks',
+  'aside_replicas',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -50,6 +50,14 @@ export function removeCopy(store: MirrorStore, disk: string): void {
   store.ages.forget(disk);
 }
 
+/** Moves a replica's content to a volume with another UUID. */
+export function renameCopy(store: MirrorStore, from: string, to: string): void {
+  const [content, file] = [store.copies.get(from), store.files.get(from)];
+  if (content !== undefined) store.copies.set(to, content);
+  if (file !== undefined) store.files.set(to, file);
+  removeCopy(store, from);
+}
+
 export const newMirrorStore = (): MirrorStore => ({
   copies: new Map(),
   files: new Map(),

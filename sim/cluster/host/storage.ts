@@ -21,7 +21,7 @@ import { createSimRbd, type RbdDeps } from './ceph.ts';
 import { createSimDrbd, isDrbd } from './drbd/driver.ts';
 import { device_prefix } from './drbd/net.ts';
 import type { DrbdDeps } from './drbd/replication.ts';
-import { type MirrorStore, removeCopy } from './mirror.ts';
+import { type MirrorStore, removeCopy, renameCopy } from './mirror.ts';
 import { simGenerations } from './replica-ages.ts';
 import type { SimProcess } from './sim-process.ts';
 
@@ -176,6 +176,13 @@ export function createSimStorage(
             if (usesDiskGate(template)) removeCopy(volumes.mirrors, disk.uuid);
           }),
         ),
+      rename: (from, to) =>
+        act(() => {
+          if (files.has(pathOf(to))) throw new DriverError('exists', `"${pathOf(to)}" exists`);
+          files.set(pathOf(to), files.get(pathOf(from))!);
+          files.delete(pathOf(from));
+          renameCopy(volumes.mirrors, from.uuid, to.uuid);
+        }),
       info: (disk) =>
         delayed('info', disk, () =>
           proc.answer(knobs.range(0.2, 3), () => ({

@@ -4,6 +4,7 @@
  * or null.
  */
 
+import { asideVolume } from '../../../src/config/disks/aside-replicas.ts';
 import { stoppedSyncObstacle } from '../../../src/config/disks/stopped-sync.ts';
 import { limits } from '../../../src/config/limits.ts';
 import type { Instance, Job } from '../../../src/config/model.ts';
@@ -166,6 +167,11 @@ export function leftOver(cluster: SimCluster): string | null {
       const copies = holders?.map((uuid) => state.get('nodes', uuid)?.name ?? '?') ?? [owner];
       for (const name of copies) own.set(name, (own.get(name) ?? new Set()).add(path));
     }
+  }
+  for (const { node, volume, status } of state.list('aside_replicas')) {
+    const { logical_id } = asideVolume(volume, status === 'returned' ? 'partial' : 'kept');
+    const name = state.get('nodes', node)?.name ?? '?';
+    own.set(name, (own.get(name) ?? new Set()).add(String(logical_id[1])));
   }
   for (const snapshot of state.list('snapshots'))
     for (const node of nodesWith(snapshot, 'complete')) {

@@ -12,11 +12,12 @@ import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance, KeptReplica, Node } from '../model.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
+import { releaseAside } from './apply-aside.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
 import { protectsDifferences, recordedDifference } from './comparisons.ts';
 import { withReplicaOn } from './drbd.ts';
 import { choosableNodes, currentNodes, forgetGenerations } from './generations.ts';
-import { isKeptOn, isOutOfSyncOn, isReleasedOn } from './kept-replicas.ts';
+import { isKeptOn, isOutOfSyncOn, isReleasedOn, releasedHolders } from './kept-replicas.ts';
 
 /**
  * Which old replicas are kept. `earlier` keeps those that were already kept, `all` also keeps those that are
@@ -61,6 +62,7 @@ export function releaseIfInSync(draft: Draft, instance: Instance, time: number):
   )
     return;
   if (protectsDifferences(draft) && recordedDifference(draft, instance) !== null) return;
+  releaseAside(draft, instance);
   for (const disk of disks) {
     const { kept, ...mirror } = disk.mirror!;
     if (kept !== undefined) draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
@@ -71,7 +73,7 @@ export function releaseIfInSync(draft: Draft, instance: Instance, time: number):
  * Makes the replicas that `node` has kept the only current ones. All others are kept in turn, so that a wrong
  * choice can be corrected. A disk that was added after the replacement must have been created on that node. A
  * secondary replica that is out of sync counts as kept, and so does either replica while the primary one is
- * outdated.
+ * outdated. Released replicas count too, as long as their node has deleted none of them.
  */
 export function promoteKept(draft: Draft, instance: Instance, node: Node, time: number): void {
   checkLevel('a kept replica', draft.cluster().feature_level);
@@ -81,7 +83,8 @@ export function promoteKept(draft: Draft, instance: Instance, node: Node, time: 
     isOutOfSyncOn(disks, node.uuid);
   const is_chosen = choosableNodes(draft, instance).includes(node.uuid);
   const has_none = !is_secondary && !is_chosen && !disks.some(({ mirror }) => isKeptOn(mirror, node.uuid));
-  if (has_none || disks.some(({ mirror }) => isReleasedOn(mirror, node.uuid)))
+  const is_partial = has_none || disks.some(({ mirror }) => isReleasedOn(mirror, node.uuid));
+  if (is_partial && !releasedHolders(draft, instance).includes(node.uuid))
     refuse('invalid', `node ${node.name} has no kept replica of instance ${instance.name}`);
   continueOn(draft, instance, node, time);
 }
@@ -105,6 +108,8 @@ export function continueOn(draft: Draft, instance: Instance, node: Node, time: n
  * @throws a refusal if the node keeps a replica and is still healthy and not marked offline
  */
 export function forgetKeptReplicas(draft: Draft, node: Node, time: number): void {
+  for (const { disk, node: holder } of [...draft.values('aside_replicas')])
+    if (holder === node.uuid) draft.delete('aside_replicas', disk);
   for (const disk of draft.find('disks', `stale ${node.uuid}`)) {
     if (!isKeptOn(disk.mirror, node.uuid)) continue;
     if (!node.offline && node.health === 'member')

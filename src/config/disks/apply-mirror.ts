@@ -16,12 +16,13 @@ import { checkDifference, checkSecondary } from '../copies/secondary.ts';
 import { isReplicated, usesDrbd } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { contestedCopy, openChoice } from '../ha/good-replica.ts';
-import { checkLevel } from '../levels.ts';
+import { checkLevel, levelHas } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance, Node } from '../model.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
+import { releaseAside, setAside, setAsideStatus } from './apply-aside.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
 import { formerReplicas, releaseIfInSync } from './apply-kept.ts';
 import { carryDifference } from './comparisons.ts';
@@ -145,6 +146,8 @@ export const mirror_commands = {
        * are kept.
        */
       keep: z.exactOptional(z.enum(['all', 'earlier'])),
+      /** The secondary node sets its replicas aside instead of deleting them (see apply-aside.ts). */
+      aside: z.exactOptional(z.literal(true)),
     },
     apply(draft, command): void {
       const instance = inEpoch(draft, command.uuid, command.if_epoch);
@@ -163,6 +166,11 @@ export const mirror_commands = {
           'invalid',
           `instance ${instance.name} has ${node.name} as its primary node; the secondary replica needs a different node`,
         );
+      if (!command.keep) releaseAside(draft, instance);
+      if (command.aside) setAside(draft, instance, command.time);
+      // A new secondary does not make a failed primary replica good. Only the user can vouch for it.
+      const keeps_failure =
+        !is_chosen && levelHas(draft.cluster().feature_level, 'a failure that outlasts a replacement');
       for (const disk of mirroredDisks(draft, instance)) {
         const nodes = node === null ? [owner.node] : [owner.node, node.uuid];
         // While the node is still removing its old replica, it could delete the newly created one by mistake.
@@ -179,6 +187,7 @@ export const mirror_commands = {
           since: epoch,
           ...formerReplicas(disk, instance.name, nodes, command.keep, command.time),
           ...(disk.mirror.activated && { activated: true }),
+          ...(keeps_failure && disk.mirror.own_failed && { own_failed: true }),
         };
         const moves = node !== null && usesDrbd(disk.dev_type);
         const logical_id = moves ? withReplicaOn(disk.logical_id, node.uuid, owner.node) : disk.logical_id;
@@ -190,8 +199,8 @@ export const mirror_commands = {
     },
   }),
   /**
-   * Records that the node has deleted its former replica of the disk. Does nothing if it had none, if the
-   * replica is to be kept, or if the disk is gone.
+   * Records that the node has deleted its former replica of the disk, or has set it aside. Does nothing if it
+   * had none, if the replica is to be kept, or if the disk is gone.
    */
   'mirror-copy-gone': command({
     level: 1,
@@ -199,6 +208,9 @@ export const mirror_commands = {
     apply(draft, { disk: uuid, node, time }): void {
       const disk = draft.get('disks', uuid);
       if (disk?.mirror?.stale?.includes(node) !== true || isKeptOn(disk.mirror, node)) return;
+      const aside = draft.get('aside_replicas', uuid);
+      if (aside?.node === node && aside.status === 'returning') return;
+      if (aside?.node === node && aside.status === 'leaving') setAsideStatus(draft, aside, 'kept');
       const { stale, ...rest } = disk.mirror;
       const left = stale.filter((other) => other !== node);
       const mirror = left.length === 0 ? rest : { ...rest, stale: left };

@@ -9,6 +9,7 @@ import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
 import { mergeUnique } from '../store/merge-unique.ts';
+import { aside_commands } from './apply-aside.ts';
 import { detached_commands } from './apply-detached.ts';
 import { disk_commands } from './apply-disk.ts';
 import { disks_commands } from './apply-disks.ts';
@@ -24,6 +25,7 @@ import { removal_commands } from './pending-removals.ts';
 import { isSwitched, switch_level } from './switched.ts';
 
 export const commands = mergeUnique([
+  aside_commands,
   comparison_commands,
   detached_commands,
   disk_commands,

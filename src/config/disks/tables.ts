@@ -15,7 +15,29 @@ export const disk_tables = {
   replica_generations: table<ReplicaGenerations>({ level: 6, disposable: true }),
   pending_removals: table<PendingRemoval>({ level: 6, disposable: true }),
   former_disks: table<FormerDisks>({ level: 7, disposable: true }),
+  aside_replicas: table<AsideReplica>({
+    level: 7,
+    what: 'replicas that are kept until their successors are in sync',
+  }),
 };
+
+/**
+ * A former secondary replica that stays under another name until its successor on the same node is in sync.
+ * Its key is the UUID of the disk. It outlasts the disk, until the node has deleted the volume.
+ */
+export interface AsideReplica extends KeptReplica {
+  readonly disk: string;
+  readonly instance: string;
+  readonly log_index: number;
+  readonly dev_type: string;
+  /** The replica under its ordinary name. */
+  readonly volume: Infer<typeof schemas.volume>;
+  /**
+   * The node renames the replica while it is `leaving` or `returning`. Once it has `returned`, the record
+   * stands for its unfinished successor.
+   */
+  readonly status: 'leaving' | 'kept' | 'returning' | 'returned' | 'released';
+}
 
 /** The disks that one move or conversion has replaced, as long as a host has one of their volumes. */
 export interface FormerDisks {

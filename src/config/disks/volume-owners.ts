@@ -1,7 +1,7 @@
 /** Finds the disk or snapshot that a logical volume belongs to. The functions have no side effects. */
 
 import { templateOf } from '../disk-templates.ts';
-import type { Disk, Snapshot } from '../model.ts';
+import type { Disk } from '../model.ts';
 
 const leading_uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/;
 
@@ -14,7 +14,10 @@ export const isDiskVolumeName = (name: string): boolean => leading_uuid.test(nam
  */
 export function volumeOwners(
   disks: readonly Disk[],
-  snapshots: readonly Snapshot[] = [],
+  snapshots: readonly {
+    readonly instance: string;
+    readonly volumes: readonly Pick<Disk, 'logical_id'>[];
+  }[] = [],
 ): (group: string, name: string) => Pick<Disk, 'instance'> | undefined {
   const by_id = new Map<string, Pick<Disk, 'instance'>>();
   const by_uuid = new Map<string, Disk>();

@@ -129,6 +129,7 @@ const referring_tables = [
   'replica_generations',
   'pending_removals',
   'former_disks',
+  'aside_replicas',
 ] as const satisfies readonly TableName[];
 
 function renameReferences(

@@ -68,6 +68,9 @@ export function* poolContents(state: Reader, place: PoolPlace): Iterable<Content
     yield { what, nodes };
     if (disk.mirror?.stale) yield { what: `a former replica of ${what}`, nodes: disk.mirror.stale };
   }
+  for (const { instance, node, dev_type, volume } of state.list('aside_replicas'))
+    if (isInside({ ...volume, dev_type }, node))
+      yield { what: `a former replica of ${nameOf(instance)}`, nodes: [node] };
   for (const { name, instance, volumes, copies } of state.list('snapshots')) {
     const nodes = Object.keys(copies);
     if (volumes.some((volume) => isInside(volume, nodes[0])))

@@ -36,6 +36,7 @@ export function filesOrVolumes(
     copy: (disk, ...rest) => of(disk).copy(disk, ...rest),
     grow: (disk) => of(disk).grow(disk),
     remove: (disk) => of(disk).remove(disk),
+    rename: (from, to) => of(from).rename!(from, to),
     activate: (disk, use) => of(disk).activate(disk, use),
     deactivate: (disk) => of(disk).deactivate(disk),
     async fit(disks, round) {

@@ -187,6 +187,11 @@ export interface StorageDriver extends VolumeIo {
   grow(disk: DiskSpec, fence?: WriteFence): Promise<void>;
   /** Deactivates the volume first, if necessary. */
   remove(disk: DiskSpec): Promise<void>;
+  /**
+   * Durably gives a closed volume another name in the same directory or volume group. Rejects if that name is
+   * taken. Present if the volumes can be replicas of a `mirror` disk.
+   */
+  rename?(from: DiskSpec, to: DiskSpec): Promise<void>;
   /** Makes an existing volume usable on this host. It must be cheap for a volume that is active already. */
   activate(disk: DiskSpec, use: DiskUse): Promise<DiskAccess>;
   /**

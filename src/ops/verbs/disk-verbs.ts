@@ -97,9 +97,12 @@ export const disk_verbs = {
     abortable: true,
     attempt_minutes: 60,
   }),
-  /** Compares this host's copy of a mirrored disk with the other one, while its guest runs. */
+  /**
+   * Compares this host's copy of a mirrored disk with the other one, while its guest runs. With `only_own`, it
+   * only reads this host's copy. A host with release 0.3.0 ignores that, and so reads both.
+   */
   'disk.compare': verb<
-    { disk: string },
+    { disk: string; only_own?: boolean },
     {
       compared_bytes: number;
       differing: readonly { readonly offset: number; readonly length: number }[];

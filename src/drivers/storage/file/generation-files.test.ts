@@ -103,3 +103,18 @@ for (const [what, script, expected] of [
     sh(script);
     assert.equal(await driver.generations.fateOf(disk, process.pid), expected);
   });
+
+test('an image that is set aside survives its successor, and replaces no other image', {
+  skip,
+}, async (t) => {
+  const { base, driver, disk, read } = await twoGenerations(t);
+  const aside = { ...disk, uuid: 'kept', logical_id: ['loop', join(base, 'vm/kept')] };
+  await driver.write(disk, 0, Buffer.from('x'));
+  await driver.rename(disk, aside);
+  await driver.create(disk);
+  assert.equal(await read(), null);
+  await assert.rejects(driver.rename(aside, disk), /already exists/);
+  await driver.remove(disk);
+  await driver.rename(aside, disk);
+  assert.equal(Buffer.from(await driver.read(disk, 0, 1)).toString(), 'x');
+});

@@ -127,6 +127,8 @@ async function store(
 export interface GenerationFiles extends Generations {
   /** Removes the image together with its generation. */
   removeImage(disk: DiskSpec): Promise<void>;
+  /** Renames the image, and removes its generation file, which the next image in its place must not get. */
+  renameImage(from: DiskSpec, to: DiskSpec): Promise<void>;
 }
 
 export function createGenerationFiles(pathOf: (disk: DiskSpec) => ImagePath): GenerationFiles {
@@ -167,6 +169,15 @@ export function createGenerationFiles(pathOf: (disk: DiskSpec) => ImagePath): Ge
         const generation = generationOf(await readStored(where, file));
         if (generation !== null) await setAttribute(where, where.path, generationText(generation));
         await where.files.rm(file, { force: true });
+      }),
+    renameImage: (from, to) =>
+      inTurn(from, async (where, file) => {
+        const target = pathOf(to);
+        if ((await imageSize(target)) !== null)
+          throw new DriverError('exists', `"${target.path}" already exists`);
+        await where.files.rm(file, { force: true });
+        await where.files.rename(where.path, target.path);
+        await where.files.syncDirectory(where.directory);
       }),
     removeImage: (disk) =>
       inTurn(disk, async (where, file) => {

@@ -90,7 +90,7 @@ export function createImageFileDriver(
       }),
 
     remove: async (disk) => (generations ? generations.removeImage(disk) : removeImage(pathOf(disk))),
-    ...(generations && { generations }),
+    ...(generations && { generations, rename: generations.renameImage }),
     activate: async (disk) => ({ kind: 'file', path: pathOf(disk).path }),
     deactivate: () => Promise.resolve(),
     snapshots: createReflinkSnapshots(pathOf),

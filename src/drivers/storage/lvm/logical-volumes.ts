@@ -312,6 +312,11 @@ export function createLogicalVolumeDriver(
     remove: (disk) =>
       changing(disk, (volume) => removeVolumes(volume.group, [temporaryOf(volume).name, volume.name])),
 
+    rename: (from, to) =>
+      changing(from, ({ group, name }) =>
+        changingSpace(lvm.change('lvrename', group, name, nameOf(to).name)),
+      ),
+
     activate: (disk) =>
       changing(disk, async (volume) => {
         const found = await makeUsable(lvm, volume);

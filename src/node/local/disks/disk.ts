@@ -18,6 +18,7 @@ import { compareCopies, type Hasher, hash_method, hasherOf, mayDiscard } from '.
 import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
 import { replicaProblem } from '../mirror/generations/check.ts';
 import { needNoOrphan } from '../mirror/guest-here.ts';
+import { readWholeReplica } from '../mirror/read-replica.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
 import { deleteVolume } from './delete-volume.ts';
 import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
@@ -126,6 +127,7 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
   const instance = disk && state.get('instances', disk.instance);
   const mirrored = instance && replicatedDisks(state, instance).find((one) => one.disk.uuid === args.disk);
   if (!mirrored) throw new Error(`disk ${args.disk} does not exist in the configuration, or is not mirrored`);
+  if (args.only_own) return await readWholeReplica(world, mirrored, ctx);
   const other = otherNode(mirrored, world.node_uuid);
   const size_bytes = mirrored.spec.size * bytes_per_mib;
   const own = hasherOf(storageOf(world.drivers, mirrored.disk.dev_type), mirrored.spec);

@@ -7,6 +7,7 @@ import { basename, join } from 'node:path';
 import { poolKey, sharedPoolKey, storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
 import { presentAndFormerDisks } from '../../../config/copies/former-disks.ts';
 import { sharedPoolTemplates, templateOf, volumePath } from '../../../config/disk-templates.ts';
+import { asideVolumes } from '../../../config/disks/aside-replicas.ts';
 import { needsMarker } from '../../../config/storage/markers.ts';
 import { nodePools } from '../../../config/storage/node-pools.ts';
 import { volumesOfJobs } from '../../../config/storage/pool-contents.ts';
@@ -138,9 +139,11 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
   const { state, measures } = world;
   const of_earlier_jobs = volumesOfJobs(state);
   const known_paths = new Set(
-    [...presentAndFormerDisks(state), ...state.list('snapshots').flatMap(({ volumes }) => volumes)].map(
-      (volume) => volumePath(volume.dev_type, volume.logical_id),
-    ),
+    [
+      ...presentAndFormerDisks(state),
+      ...state.list('snapshots').flatMap(({ volumes }) => volumes),
+      ...state.list('aside_replicas').flatMap(asideVolumes),
+    ].map((volume) => volumePath(volume.dev_type, volume.logical_id)),
   );
   const targets = state.list('backup_targets').map(({ location }) => join(location, '/'));
   const isKnown = (file: string): boolean =>

@@ -6,6 +6,7 @@
 import { volumeGroupOf } from '../../../config/cluster/storage-dirs.ts';
 import { presentAndFormerDisks } from '../../../config/copies/former-disks.ts';
 import { isLocal, templateOf } from '../../../config/disk-templates.ts';
+import { asideVolumes } from '../../../config/disks/aside-replicas.ts';
 import { reservedBy } from '../../../config/disks/reserved-volumes.ts';
 import { isDiskVolumeName, volumeOwners } from '../../../config/disks/volume-owners.ts';
 import { nodePools } from '../../../config/storage/node-pools.ts';
@@ -69,7 +70,8 @@ export const fitDisks: Actions['disk.fit'] = async (world, { disks }) => {
  * only those that are named like disks count there.
  */
 function orphansIn({ state }: ActionWorld, { groups }: LvmReport, cluster_group: string): readonly string[] {
-  const ownerOf = volumeOwners(presentAndFormerDisks(state), state.list('snapshots'));
+  const aside = state.list('aside_replicas').map((record) => ({ ...record, volumes: asideVolumes(record) }));
+  const ownerOf = volumeOwners(presentAndFormerDisks(state), [...state.list('snapshots'), ...aside]);
   const isReserved = reservedBy(state.get('cluster', 'cluster')?.reserved_lvs);
   return groups.flatMap(({ name: group, volumes }) =>
     volumes

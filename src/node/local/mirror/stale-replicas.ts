@@ -3,23 +3,38 @@
  * another host, and are no longer kept as a fallback.
  */
 
+import { isChangingPlace } from '../../../config/disks/aside-replicas.ts';
 import { isReleasedOn } from '../../../config/disks/kept-replicas.ts';
 import type { Disk } from '../../../config/model.ts';
 import { startTask, type Task } from '../../../runtime/task.ts';
 import { within } from '../../../runtime/within.ts';
 import { deleteVolume } from '../disks/delete-volume.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
+import { AsideReplicas } from './aside-replicas.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
 
 const retry_ms = 1_000;
 
 function staleReplicas({ state, node_uuid }: Pick<MirrorLoopDeps, 'state' | 'node_uuid'>): readonly Disk[] {
-  return state.find('disks', `stale ${node_uuid}`).filter(({ mirror }) => isReleasedOn(mirror, node_uuid));
+  return state
+    .find('disks', `stale ${node_uuid}`)
+    .filter(
+      ({ uuid, mirror }) => isReleasedOn(mirror, node_uuid) && !isChangingPlace(state, uuid, node_uuid),
+    );
 }
 
-async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'boot'>): Promise<void> {
+async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'boot'>, aside: AsideReplicas): Promise<void> {
   const { env, state } = deps;
   let refusal: string | undefined;
+  for (const record of aside.pending())
+    await within(
+      env.after,
+      aside.advance(record),
+      act_timeout_ms,
+      `renaming or removing disk ${record.disk}`,
+    ).catch(({ message }: Error) => {
+      refusal ??= message;
+    });
   for (const disk of staleReplicas(deps)) {
     const instance = state.get('instances', disk.instance);
     const spec = instance && diskSpecs(state, instance).find(({ uuid }) => uuid === disk.uuid);
@@ -49,11 +64,13 @@ export function startStaleReplicaRemover(deps: Omit<MirrorLoopDeps, 'boot'>): Ta
   // A failure is only logged, and does not count as a failure of the task. The replica may be on a failed disk,
   // which is reported separately.
   let last_error = '';
+  const aside = new AsideReplicas(deps);
+  const isIdle = (): boolean => staleReplicas(deps).length === 0 && aside.pending().length === 0;
   const task = startTask(deps.env, 'stale-replicas', {
     first_ms: null,
-    every_ms: () => (staleReplicas(deps).length === 0 ? null : last_error === '' ? 0 : retry_ms),
+    every_ms: () => (isIdle() ? null : last_error === '' ? 0 : retry_ms),
     async run() {
-      const error = await removeStaleReplicas(deps).then(
+      const error = await removeStaleReplicas(deps, aside).then(
         () => '',
         ({ message }: Error) => message,
       );

@@ -14,7 +14,7 @@ import { secondaryRefusal } from '../../../config/copies/secondary.ts';
 import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { recordedDifference } from '../../../config/disks/comparisons.ts';
-import { isOutOfSyncOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
+import { isOutOfSyncOn, keptReplicas, releasedHolders } from '../../../config/disks/kept-replicas.ts';
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
 import { waitForSite, waitForTurn } from '../../../config/ha/cold-start.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
@@ -266,7 +266,14 @@ function lastReplica(state: StateView, { name, owner }: Instance, disks: readonl
 }
 
 function former(state: StateView, instance: Instance): readonly Remark[] {
-  return waysBack(state, instance).map((text) => remark('replica-kept', text));
+  const is_down = state.get('nodes', instance.owner.node)?.health !== 'member';
+  const released = (is_down ? releasedHolders(state, instance) : [])
+    .map((node) => state.get('nodes', node)?.name ?? node)
+    .map(
+      (name) =>
+        `node ${name} has not deleted its former replica yet; if the current replicas are lost for good, to use it and lose all later writes: skein instance failover --from-kept-replica -n ${name} ${instance.name}`,
+    );
+  return [...waysBack(state, instance), ...released].map((text) => remark('replica-kept', text));
 }
 
 function kept(state: StateView, instance: Instance): readonly Remark[] {

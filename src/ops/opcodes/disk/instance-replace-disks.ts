@@ -2,7 +2,7 @@
  * Replaces the secondary replicas of an instance's mirrored disks, either on another node or by re-creating
  * them on the same node. Until the new replicas are in sync, only the primary replicas are valid. A running
  * guest keeps running, and its host resyncs the new replicas. The former secondary node keeps its replicas
- * until then (docs/internals/deletion.md).
+ * until then (docs/internals/replacing-replicas.md).
  */
 
 import { permitted } from '../../../config/copies/permitted.ts';
@@ -40,6 +40,7 @@ import { carrySnapshots, snapshotsToCarry } from '../snapshot/snapshot-copies.ts
 import { nodeName } from '../snapshot/snapshot-lookup.ts';
 import { checkPrimaryReplicas } from './check-primary.ts';
 import { lastingProblem } from './disk-problems.ts';
+import { claimSpaceAside, fitsAside, needReadablePrimary } from './former-replica.ts';
 import { replacePrimary } from './replace-primary.ts';
 import { permitFor, refuseIfForbidden } from './secondary-permit.ts';
 
@@ -93,6 +94,10 @@ interface Plan {
   readonly reused?: readonly string[];
   /** Whether the node `to` still keeps a former replica that must be deleted first. */
   readonly deletes_kept?: boolean;
+  /** Set if the node `from` seems to have the space to keep its replicas beside the new ones. */
+  readonly may_set_aside?: boolean;
+  /** Set if the former replicas are not kept, although the user has not asked for that. */
+  readonly needs_reading?: boolean;
 }
 
 export const instanceReplaceDisks: Opcode<ReplaceParams> = {
@@ -185,7 +190,13 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
         'environment_error',
       );
     await checkPrimaryReplicas(ctx, facts.uuid);
-    if (in_place) await removeFormer(ctx, plan);
+    const aside = plan.may_set_aside === true && (await fitsAside(ctx, facts, to.uuid));
+    if (plan.needs_reading && !aside) {
+      // The reading takes long, so what would be refused afterwards is refused now.
+      await permitFor(ctx, facts, changeOf(ctx, given));
+      await needReadablePrimary(ctx, facts, nodeName(ctx.state, from ?? ''));
+    }
+    if (in_place) await removeFormer(ctx, plan, aside);
     await makeCopies(ctx, new_disks, to.uuid);
     const permit = await permitFor(ctx, facts, changeOf(ctx, given));
     // After this commit, the former replica is no longer valid.
@@ -203,7 +214,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     await ctx.log(
       `the secondary replica of instance ${facts.name} is now on node ${to.name}; it can be used for failover when it is in sync (skein instance list -o name,mirror)`,
     );
-    if (keeps && from !== null && !in_place)
+    if (keeps && from !== null && (aside || !in_place))
       await ctx.log(`node ${nodeName(ctx.state, from)} keeps the former replica until then`);
     await carrySnapshots(ctx, facts, to.uuid);
     return null;
@@ -226,11 +237,11 @@ function hasFailedVolume({ ports }: RunContext, { owner, disks }: Instance): boo
 }
 
 /**
- * Removes the old replicas from the node that will get the new ones. From before the old files are deleted
- * until the new ones exist, the configuration has no secondary replica. Otherwise data that was resynced to a
- * deleted file would count as present in the new file.
+ * Removes the old replicas from the node that will get the new ones, or has it set them `aside`. From before
+ * the old files go until the new ones exist, the configuration has no secondary replica. Otherwise data that
+ * was resynced to an old file would count as present in the new file.
  */
-async function removeFormer(ctx: RunContext, { facts, to, keeps }: Plan): Promise<void> {
+async function removeFormer(ctx: RunContext, { facts, to, keeps }: Plan, aside: boolean): Promise<void> {
   const { uuid, name: instance, owner } = facts;
   const keep = keeps && ({ keep: 'earlier' } as const);
   const permit = await permitFor(ctx, facts, 'discard');
@@ -242,16 +253,19 @@ async function removeFormer(ctx: RunContext, { facts, to, keeps }: Plan): Promis
       if_epoch: owner.epoch,
       node: null,
       ...keep,
+      ...(aside && { aside }),
     }),
   ]);
   // Canceling the job now would leave the instance without a secondary replica.
   ctx.pointOfNoReturn();
   // The node deletes its stale replicas by itself and records that it has done so, just as after it returns
   // from being lost.
-  const isGone = () =>
-    (ctx.state.get('instances', uuid)?.disks ?? []).every(
-      (disk) => ctx.state.get('disks', disk)?.mirror?.stale?.includes(to.uuid) !== true,
-    );
+  const holdsSpace = (disk: string): boolean => {
+    const record = ctx.state.get('aside_replicas', disk);
+    if (record?.node === to.uuid && record.status === 'released') return true;
+    return ctx.state.get('disks', disk)?.mirror?.stale?.includes(to.uuid) === true;
+  };
+  const isGone = () => !ctx.state.get('instances', uuid)?.disks.some(holdsSpace);
   const gone = await ctx.learn('gone', () =>
     ctx.until(isGone, remove_timeout_ms, `node ${to.name} to remove its old replica`),
   );
@@ -294,7 +308,15 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
     const { uuid, name: node_name } = needUsableNode(needNode(ctx.state, from));
     needNamedPools(ctx, uuid, disks);
     needLikeSectors(ctx, replicas, uuid);
-    return { facts, from, to: { uuid, name: node_name }, keeps };
+    const space = given.early_release ? null : claimSpaceAside(ctx, uuid, disks);
+    return {
+      facts,
+      from,
+      to: { uuid, name: node_name },
+      keeps,
+      needs_reading: !given.early_release,
+      ...(space && { space, may_set_aside: true }),
+    };
   }
   const named = given.node === null ? null : needNode(ctx.state, given.node);
   const reusedOn = (node: string): readonly string[] =>
@@ -311,6 +333,10 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
       `instance ${facts.name} already has a replica on node ${named.name}${deletes_kept ? ', which is kept until its successor is in sync; to delete it and create a new one there, add --early-release' : ''}`,
       'wrong_state',
     );
+  // A node may lack the space for new replicas only because of those that it has set aside.
+  const frees_aside =
+    given.early_release &&
+    disks.some(({ uuid }) => named && ctx.state.get('aside_replicas', uuid)?.node === named.uuid);
   const to = named === null ? await pickNode(ctx, instance, holders, taken) : needUsableNode(named);
   if (!given.skein_repair) checkMoveInProject(ctx.state, instance, to);
   needLikeSectors(ctx, replicas, to.uuid);
@@ -318,7 +344,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   const warning = await secondWarning(ctx, instance, to);
   // A replica that is reused or deleted first already has its space on the node.
   const added = disks.map((disk) =>
-    deletes_kept || isReusable(disk, to.uuid) ? { ...disk, size: 0 } : disk,
+    deletes_kept || frees_aside || isReusable(disk, to.uuid) ? { ...disk, size: 0 } : disk,
   );
   return {
     facts,
@@ -328,8 +354,9 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
     ignored,
     warning,
     keeps,
-    reused: reusedOn(to.uuid),
-    deletes_kept,
+    reused: frees_aside ? [] : reusedOn(to.uuid),
+    deletes_kept: deletes_kept || frees_aside,
+    needs_reading: !keeps && !given.early_release && !given.skein_repair && from !== null,
   };
 }
 

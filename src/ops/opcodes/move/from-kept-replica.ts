@@ -5,15 +5,23 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { lossOfUnfinished } from '../../../config/copies/aside.ts';
+import { usableAside } from '../../../config/disks/aside-replicas.ts';
 import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { choosableNodes } from '../../../config/disks/generations.ts';
-import { isKeptOn, isOutOfSyncOn, keptReplicas } from '../../../config/disks/kept-replicas.ts';
+import {
+  isKeptOn,
+  isOutOfSyncOn,
+  keptReplicas,
+  releasedHolders,
+} from '../../../config/disks/kept-replicas.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
+import type { AsideReplica } from '../../../config/disks/tables.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
-import { clusterOf, type InstanceFacts, isLost, needNode } from '../common/lookup.ts';
+import { clusterOf, type InstanceFacts, isLost, needInstance, needNode } from '../common/lookup.ts';
 
 export interface KeptSource {
   readonly warning: string;
@@ -44,14 +52,20 @@ function isLastReplica(state: StateView, instance: Instance, node: Node): boolea
  * @throws OpError unless `node` has a replica of the instance that this option may use.
  */
 export function keptSource(state: StateView, instance: Instance, node: Node): KeptSource {
-  if (choosableNodes(state, instance).includes(node.uuid))
+  const aside = asideOn(state, instance, node.uuid);
+  if (aside.length === 0 && choosableNodes(state, instance).includes(node.uuid))
     return {
       warning: `instance ${instance.name} continues from its replica on node ${node.name}, which may lack writes, and the other replica is kept; check its data, and then create a secondary replica with skein instance replace-disks ${instance.name}`,
       added: [],
     };
-  if (isLastReplica(state, instance, node))
+  if (aside.length === 0 && isLastReplica(state, instance, node))
     return {
       warning: `instance ${instance.name} continues from its replica on node ${node.name}, which was out of sync: it lacks the latest writes, and is damaged if a resync to it was unfinished; check its data, and then create a secondary replica with skein instance replace-disks ${instance.name}`,
+      added: [],
+    };
+  if (aside.length === 0 && releasedHolders(state, instance).includes(node.uuid))
+    return {
+      warning: `instance ${instance.name} continues from the replica that node ${node.name} had not deleted yet: it lacks at least what was written after it was replaced; check its data, and then create a secondary replica with skein instance replace-disks ${instance.name}`,
       added: [],
     };
   const all = keptReplicas(state, instance);
@@ -69,8 +83,43 @@ export function keptSource(state: StateView, instance: Instance, node: Node): Ke
     : 'it was out of sync when it was replaced, so it is older than that and may be incomplete';
   return {
     warning: `instance ${instance.name} continues from the replica that node ${node.name} has kept: ${risk}; check its data, and then create a secondary replica with skein instance replace-disks ${instance.name}`,
-    added: instance.disks.filter((uuid) => !isKeptOn(state.get('disks', uuid)?.mirror, node.uuid)),
+    added: instance.disks.filter((uuid) => {
+      const mirror = state.get('disks', uuid)?.mirror;
+      const is_aside =
+        aside.some(({ disk }) => disk === uuid) || (aside.length > 0 && mirror?.nodes.includes(node.uuid));
+      return !is_aside && !isKeptOn(mirror, node.uuid);
+    }),
   };
+}
+
+const asideOn = (state: StateView, instance: Instance, node: string): readonly AsideReplica[] =>
+  usableAside(state, instance).filter((record) => record.node === node);
+
+const rename_timeout_ms = 120_000;
+
+/** Has the node put back the replicas that it has set aside. Without any, it records no step. */
+async function returnAside(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  node: Pick<Node, 'uuid' | 'name'>,
+): Promise<void> {
+  const records = () => asideOn(ctx.state, needInstance(ctx.state, facts.uuid), node.uuid);
+  if (ctx.upcoming() === null ? records().length === 0 : ctx.upcoming() !== 'aside-left') return;
+  async function awaitEnd(step: string, status: AsideReplica['status']): Promise<void> {
+    const isOver = (): boolean => records().every((record) => record.status !== status);
+    const what = `node ${node.name} to rename its replica`;
+    if (await ctx.learn(step, () => ctx.until(isOver, rename_timeout_ms, what))) return;
+    const text = `node ${node.name} has not renamed its kept replica of instance ${facts.name} yet; check its storage, and try again`;
+    throw new OpError('OpExecError', text, 'environment_error');
+  }
+  await awaitEnd('aside-left', 'leaving');
+  await ctx.permit(() =>
+    lossOfUnfinished(ctx.state, needInstance(ctx.state, facts.uuid), node.uuid, records()),
+  );
+  await ctx.commit('aside-return', [
+    { type: 'aside-return', time: ctx.wall(), uuid: facts.uuid, node: node.uuid },
+  ]);
+  await awaitEnd('aside-returned', 'returning');
 }
 
 /** Makes sure that the node has a volume for every disk, before anything is stopped or given up. */
@@ -80,6 +129,7 @@ export async function prepareKeptDisks(
   node: Pick<Node, 'uuid' | 'name'>,
   added: readonly string[],
 ): Promise<void> {
+  await returnAside(ctx, facts, node);
   for (const { template, spec } of facts.disks) {
     const disk = { disk: spec.uuid };
     if (added.includes(spec.uuid)) {

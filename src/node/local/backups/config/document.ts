@@ -46,6 +46,7 @@ export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, strin
   external_users: 'Their provider must confirm them again.',
   replica_comparisons: 'They describe the lost disks.',
   pending_removals: 'They describe the lost disks.',
+  aside_replicas: 'They describe the lost disks.',
   former_disks: 'They describe the lost disks.',
   pool_markers: 'They describe the storage of the lost hosts.',
   replica_generations: 'They describe the lost disks.',

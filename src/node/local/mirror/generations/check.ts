@@ -69,7 +69,7 @@ async function fateIfOpen(deps: CheckDeps, one: MirroredDisk): Promise<OpenFate 
   }
   return generationsOf(deps, one)
     .fateOf(spec, pid)
-    .catch(() => 'unknown');
+    .catch((): OpenFate => 'unknown');
 }
 
 /**
