@@ -23,18 +23,17 @@ export function parseMountInfo(mountinfo: string): readonly Mount[] {
   });
 }
 
-/** @param path A path without symbolic links. */
-export function realPlace(mountinfo: string, path: string): RealPlace {
-  const {
-    device = '',
-    root = '/',
-    point = '/',
-    type,
-    source = '',
-  } = parseMountInfo(mountinfo)
+/** Returns the mount that has a path without symbolic links. */
+export function mountOf(mountinfo: string, path: string): Mount | undefined {
+  return parseMountInfo(mountinfo)
     .filter((mount) => join(path, '/').startsWith(join(mount.point, '/')))
     .sort((a, b) => a.point.length - b.point.length)
-    .at(-1) ?? {};
+    .at(-1);
+}
+
+/** @param path A path without symbolic links. */
+export function realPlace(mountinfo: string, path: string): RealPlace {
+  const { device = '', root = '/', point = '/', type, source = '' } = mountOf(mountinfo, path) ?? {};
   // The exports of an NFS server can have the same device and root, and differ only in their sources.
   const origin = join(device, source, root, relative(point, path), '.');
   // Each ZFS dataset is a device, but all of them take their space from the ZFS pool.

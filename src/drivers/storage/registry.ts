@@ -16,6 +16,7 @@ import { createDisklessDriver } from './diskless.ts';
 import { createDrbdDriver } from './drbd/drbd.ts';
 import { createExternalStorageDriver } from './ext/external-storage.ts';
 import { createImageFileDriver, type ImageFileOptions } from './file/image-file.ts';
+import { withMountMemory } from './file/mounted-markers.ts';
 import { filesOrVolumes } from './files-or-volumes.ts';
 import { createGlusterDriver } from './gluster/gluster-files.ts';
 import { createVolumeAdoption } from './lvm/adoption.ts';
@@ -50,7 +51,9 @@ function directoryOf(template: TemplateName, host: StorageHost): ImageFileOption
 }
 
 function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {
-  return createImageFileDriver(template, directoryOf(template, host));
+  const driver = createImageFileDriver(template, directoryOf(template, host));
+  const data_dir = host.directories?.data;
+  return data_dir === undefined ? driver : { ...driver, markers: withMountMemory(driver.markers!, data_dir) };
 }
 
 function logicalVolumes(template: TemplateName, host: StorageHost): StorageDriver {
