@@ -98,4 +98,17 @@ export const failed_primary_mutants: readonly Mutant[] = [
     'mirror-switched-cannot-migrate',
     [repair, "? 'migrate' : 'restart'", "? 'migrate' : 'migrate'"],
   ),
+  {
+    name: 'switch-forgotten-by-recovery',
+    danger: 'After a recovery from an earlier log, a failed primary replica counts as current.',
+    simulator: 'scenarios',
+    scenario: 'mirror-switched-stale-log-guest-ended',
+    edits: [
+      {
+        file: 'src/node/local/mirror/failed-primary/lost-switch.ts',
+        find: 'if (!is_recovered || !is_pair) {',
+        replace: 'if (true) {',
+      },
+    ],
+  },
 ];

@@ -173,6 +173,19 @@ export const generation_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'generation-abandons-open-file',
+    danger: 'The only current data is in a deleted file, and is lost when its guest ends.',
+    simulator: 'scenarios',
+    scenario: 'generation-rescued-from-open-file',
+    edits: [
+      {
+        file: 'src/node/local/mirror/generations/loop.ts',
+        find: 'await this.#rescueOpenFile(one);',
+        replace: ';',
+      },
+    ],
+  },
+  {
     name: 'generation-fault-is-final',
     danger: 'A replica whose storage was mounted late is never used again.',
     simulator: 'scenarios',

@@ -14,7 +14,13 @@
  */
 
 import type { GuestDisk, GuestInfo, GuestMirror } from '../../../src/drivers/hypervisor/types.ts';
-import type { MirrorDriver, MirrorJob, MirrorSpec, MirrorStatus } from '../../../src/drivers/mirror/types.ts';
+import type {
+  MirrorDriver,
+  MirrorJob,
+  MirrorSpec,
+  MirrorStatus,
+  SwitchNote,
+} from '../../../src/drivers/mirror/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import { createTurns } from '../../../src/runtime/turns.ts';
 import type { Knobs } from '../../kit/knobs.ts';
@@ -38,6 +44,7 @@ export interface MirrorStore {
    */
   readonly closed_before_restore: Map<string, number>;
   readonly ages: ReplicaAges;
+  readonly switches: Map<string, SwitchNote>;
 }
 
 /**
@@ -64,6 +71,7 @@ export const newMirrorStore = (): MirrorStore => ({
   promises: new Map(),
   closed_before_restore: new Map(),
   ages: new ReplicaAges(),
+  switches: new Map(),
 });
 
 /**
@@ -606,6 +614,11 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
   return {
     capabilities: () => tell(() => ({ available: true, reason: '', details: {} })),
     identity: () => tell(() => ({ port: 1822, fingerprint: kernel.host })),
+    switches: {
+      get: async (instance) => store.switches.get(instance) ?? null,
+      set: async (instance, note) =>
+        void (note ? store.switches.set(instance, note) : store.switches.delete(instance)),
+    },
     socketOf: (disk) => `/run/p-${disk}`,
     lead: (spec, peer) =>
       turns.take(spec.disk, () =>

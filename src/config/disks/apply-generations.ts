@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { checkDifference, checkSecondary } from '../copies/secondary.ts';
 import * as is from '../field-schemas.ts';
+import { checkLevel } from '../levels.ts';
 import type { Disk, DiskMirror, ReplicaFault } from '../model.ts';
 import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
@@ -107,16 +108,24 @@ export const generation_commands = {
    */
   'mirror-rebuild': command({
     level: 6,
-    fields: { disk: is.id, if_epoch: is.ordinal },
-    apply(draft, { disk: uuid, if_epoch, time }): void {
+    fields: {
+      disk: is.id,
+      if_epoch: is.ordinal,
+      /** The primary replicas may be missing, because the guest runs and still has them open. */
+      is_open: z.exactOptional(z.literal(true)),
+    },
+    apply(draft, { disk: uuid, if_epoch, is_open, time }): void {
+      if (is_open) checkLevel('a resync from an open file', draft.cluster().feature_level);
       const disk = draft.get('disks', uuid);
-      const [outdated] = disk?.mirror?.outdated ?? [];
+      const source = is_open && draft.get('instances', disk?.instance ?? '')?.owner.node;
+      const outdated = disk?.mirror?.outdated?.find((replica) => replica.node !== source);
       if (disk?.mirror?.epoch !== if_epoch || outdated === undefined)
         refuse('stale', `disk ${uuid} has no outdated replica in epoch ${if_epoch}`);
       const instance = draft.instance(disk.instance);
       const { node } = instance.owner;
       const [problem] = outdatedReplicas(draft, instance, node);
-      if (problem !== undefined) refuse('denied', problem);
+      if (is_open) checkSecondary(draft, instance, 'resync');
+      else if (problem !== undefined) refuse('denied', problem);
       checkSecondary(draft, instance, 'outdate');
       checkDifference(draft, instance, 'resync');
       const { even: _differs, doubted: _disproven, ...known } = disk.mirror;

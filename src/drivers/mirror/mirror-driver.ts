@@ -23,6 +23,7 @@ import { type ExportOptions, endExport, exportFor, runningExport } from './repli
 import { replicaBytes } from './replica-volume.ts';
 import { createSkippedSyncs } from './skipped-syncs.ts';
 import { checkSocketPath } from './socket-path.ts';
+import { openSwitchNotes } from './switch-notes.ts';
 import type { MirrorDriver, MirrorPeer, MirrorStatus } from './types.ts';
 
 export interface MirrorDriverOptions extends GateOptions, ExportOptions {
@@ -74,6 +75,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
     socketOf,
 
     awaitDirectWrites,
+
+    switches: openSwitchNotes(options.data_dir),
 
     exportPid: async (disk) => (await runningExport(options.keeper, disk))?.pid,
 

@@ -157,6 +157,7 @@ export interface MirrorDriver {
    */
   forget(disk: string, epochOf?: EpochOf): Promise<void>;
   status(): Promise<readonly MirrorStatus[]>;
+  readonly switches: SwitchNotes;
   /** The process that has this host's secondary replica open, if there is one. Simulated hosts have none. */
   exportPid?(disk: string): Promise<number | undefined>;
   /** Rejects while this host's replica has direct writes in flight. Simulated hosts have none. */
@@ -166,6 +167,21 @@ export interface MirrorDriver {
    * simulated host lacks it.
    */
   readonly skipped_syncs?: SkippedSyncs;
+}
+
+/** Says that a guest of this host has continued on its secondary replicas, because the primary ones failed. */
+export interface SwitchNote {
+  /** The UUID of the secondary node. */
+  readonly node: string;
+  readonly owner_epoch: number;
+  /** The cluster's generation, which rises with each recovery. */
+  readonly generation: number;
+}
+
+/** The durable notes of this host, by the UUID of the instance. */
+export interface SwitchNotes {
+  get(instance: string): Promise<SwitchNote | null>;
+  set(instance: string, note: SwitchNote | null): Promise<void>;
 }
 
 /**

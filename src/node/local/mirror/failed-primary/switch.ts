@@ -11,6 +11,7 @@ import type { DiskMemory } from '../disk-memory.ts';
 import type { MirroredDisk } from '../disks.ts';
 import type { MirrorLoopDeps } from '../loop-deps.ts';
 import { gateStep, hasEverything, needsResend } from './decide.ts';
+import { noteSwitch } from './lost-switch.ts';
 
 export interface FailedGuest {
   readonly driver: HypervisorDriver;
@@ -104,6 +105,10 @@ export async function useSecondaries(deps: MirrorLoopDeps, failed: FailedGuest, 
   if (guest.paused_by_disks === undefined) return;
   const gates = await gatesOf(deps, failed);
   if (gates.some((gate) => gate?.mode !== 'relay' || gate.compares === false)) return;
+  // The data directory may be on the failed disk too. The Raft log has the switch, so the guest continues anyway.
+  await noteSwitch(deps, failed.disks[0]!.instance, node).catch(({ message }: Error) =>
+    deps.env.log('warn', 'cannot store a note of the switch', { instance: guest.name, error: message }),
+  );
   const mirroring = featureOf(driver, 'mirror');
   await mirroring.switchTo(guest.name, node);
   if (mayResume(deps, guest)) await mirroring.retry(guest.name);

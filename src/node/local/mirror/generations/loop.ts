@@ -10,6 +10,7 @@ import { usesDiskGate, volumeTemplate } from '../../../../config/disk-templates.
 import { generations_per_entry } from '../../../../config/disks/apply-generations.ts';
 import { faultOn, isAbsent, recordedGeneration } from '../../../../config/disks/generations.ts';
 import { cluster_key } from '../../../../config/keys.ts';
+import { levelHas } from '../../../../config/levels.ts';
 import type { Instance } from '../../../../config/model.ts';
 import type { GuestInfo } from '../../../../drivers/hypervisor/types.ts';
 import type { Generation } from '../../../../drivers/storage/types.ts';
@@ -17,6 +18,7 @@ import { startTask, type Task } from '../../../../runtime/task.ts';
 import { createTurns } from '../../../../runtime/turns.ts';
 import { within } from '../../../../runtime/within.ts';
 import { type MirroredDisk, mirroredDisks } from '../disks.ts';
+import { recallSwitch } from '../failed-primary/lost-switch.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from '../loop-deps.ts';
 import { isUsedByJob } from '../used-by-job.ts';
 import { checkReplica, faultOf, generationsOf, replicaProblem } from './check.ts';
@@ -224,6 +226,8 @@ export class GenerationLoop {
       return null;
     }
     this.#hidden.delete(uuid);
+    if (!this.#seen.has(uuid)) await recallSwitch(this.#deps, instance_uuid);
+    if (mirror.outdated?.length === 2 && instance.owner.node === node_uuid) await this.#rescueOpenFile(one);
     if (faultOn(mirror, node_uuid)) return (await checkReplica(this.#deps, one)) ? this.#rest(uuid) : null;
     if (mirror.outdated && instance.owner.node === node_uuid) await this.#rebuildSecondary(one);
     const activity = await this.#activity(one);
@@ -266,6 +270,22 @@ export class GenerationLoop {
     if ((await replicaProblem(this.#deps, instance)) !== null) return;
     const time = this.#deps.env.wall_s();
     await this.#deps.propose({ type: 'mirror-rebuild', time, disk: disk.uuid, if_epoch: mirror.epoch });
+  }
+
+  /** Gives up an outdated secondary for a primary replica that now exists only as its guest's open file. */
+  async #rescueOpenFile({ instance, disk, mirror }: MirroredDisk): Promise<void> {
+    const { env, state, node_uuid, propose } = this.#deps;
+    const level = state.get('cluster', cluster_key)?.feature_level ?? 1;
+    const is_possible = mirror.outdated!.every(({ node, fault }) => isAbsent(fault) === (node === node_uuid));
+    if (!is_possible || !levelHas(level, 'a resync from an open file')) return;
+    if (secondaryRefusal(state, instance, 'resync') !== null || !(await this.#isRunning(instance))) return;
+    await propose({
+      type: 'mirror-rebuild',
+      time: env.wall_s(),
+      disk: disk.uuid,
+      if_epoch: mirror.epoch,
+      is_open: true,
+    });
   }
 
   /**
