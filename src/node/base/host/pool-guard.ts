@@ -1,6 +1,6 @@
 /**
  * Makes the storage drivers respect the markers of pools. Without its marker, a pool receives no volume, and
- * no volume counts as deleted. A volume that exists stays usable, so a lost marker stops no guest.
+ * no missing volume counts as deleted. A volume that exists stays usable, so a lost marker stops no guest.
  *
  * Generations are not guarded. A replica that is absent must be recorded as missing, or it would stay in
  * sync. That record already allows for a late mount.
@@ -48,7 +48,13 @@ function guarded(driver: StorageDriver, checkOf: CheckOf): StorageDriver {
     },
     create: (disk) => changing(disk, () => driver.create(disk)),
     copy: (disk, ...rest) => changing(disk, () => driver.copy(disk, ...rest)),
-    remove: (disk) => changing(disk, () => driver.remove(disk)),
+    remove(disk) {
+      const checked = checkOf(disk)?.().catch(async (error: unknown) => {
+        // A volume that is there can be deleted. Only its absence proves nothing without the marker.
+        if (!(await driver.info(disk).catch(() => null))?.exists) throw error;
+      });
+      return checked?.then(() => driver.remove(disk)) ?? driver.remove(disk);
+    },
     ...(fenced && { fenced: (fence, use) => fenced(fence, (inner) => use(guarded(inner, checkOf))) }),
   };
 }

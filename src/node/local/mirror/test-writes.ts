@@ -44,7 +44,7 @@ export async function needWritableReplicas(
   remedy: string,
 ): Promise<void> {
   // A simulated host has no probe.
-  if (host.measures.storage === undefined) return;
+  if (disks.length === 0 || host.measures.storage === undefined) return;
   const problem = (await Promise.all(disks.map((one) => problemOf(host, one)))).find((text) => text !== null);
   if (problem === undefined) return;
   const node = host.state.get('nodes', host.node_uuid)?.name;

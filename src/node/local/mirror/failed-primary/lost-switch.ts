@@ -3,7 +3,7 @@
  * earlier Raft log would otherwise take the failed primary replicas for current once the guest has ended.
  */
 
-import { switchedTo } from '../../../../config/disks/switched.ts';
+import { switch_level, switchedTo } from '../../../../config/disks/switched.ts';
 import { cluster_key } from '../../../../config/keys.ts';
 import type { Instance } from '../../../../config/model.ts';
 import { mirroredDisks } from '../disks.ts';
@@ -11,7 +11,7 @@ import type { MirrorLoopDeps } from '../loop-deps.ts';
 
 type Deps = Pick<MirrorLoopDeps, 'env' | 'state' | 'drivers' | 'node_uuid' | 'propose'>;
 
-const recoveriesOf = ({ state }: Deps): number => state.get('cluster', cluster_key)?.generation ?? 0;
+export const recoveriesOf = ({ state }: Deps): number => state.get('cluster', cluster_key)?.generation ?? 0;
 
 /** Call it before the guest writes to its replicas on `node` alone. */
 export async function noteSwitch(deps: Deps, { uuid, owner }: Instance, node: string): Promise<void> {
@@ -28,6 +28,7 @@ export async function noteSwitch(deps: Deps, { uuid, owner }: Instance, node: st
  */
 export async function recallSwitch(deps: Deps, uuid: string): Promise<string | null> {
   const { env, state, drivers, node_uuid } = deps;
+  if ((state.get('cluster', cluster_key)?.feature_level ?? 1) < switch_level) return null;
   const note = await drivers.mirror.switches.get(uuid);
   const instance = state.get('instances', uuid);
   // After a restart, the state may be older than the note.

@@ -12,7 +12,7 @@ import type { Generation, Generations, OpenFate } from '../../../../drivers/stor
 import { because, withInfo } from '../../../../errors/error-info.ts';
 import { storageOf } from '../../../base/host/drivers.ts';
 import { type MirroredDisk, mirroredDisks } from '../disks.ts';
-import { recallSwitch } from '../failed-primary/lost-switch.ts';
+import { recallSwitch, recoveriesOf } from '../failed-primary/lost-switch.ts';
 import { guestsOf, hasGuest } from '../guest-here.ts';
 import type { MirrorLoopDeps } from '../loop-deps.ts';
 
@@ -93,7 +93,7 @@ export async function checkReplica(
 ): Promise<string | null> {
   const { env, state, node_uuid: node } = deps;
   const disk = one.disk.uuid;
-  const has_failed = await recallSwitch(deps, one.instance.uuid);
+  const has_failed = recoveriesOf(deps) > 0 ? await recallSwitch(deps, one.instance.uuid) : null;
   if (has_failed !== null) return has_failed;
   // Read the recorded generation before the stored one, because a concurrent update reaches the storage
   // before it reaches the Raft log.

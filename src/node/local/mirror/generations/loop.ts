@@ -226,7 +226,7 @@ export class GenerationLoop {
       return null;
     }
     this.#hidden.delete(uuid);
-    if (!this.#seen.has(uuid)) await recallSwitch(this.#deps, instance_uuid);
+    await recallSwitch(this.#deps, instance_uuid);
     if (mirror.outdated?.length === 2 && instance.owner.node === node_uuid) await this.#rescueOpenFile(one);
     if (faultOn(mirror, node_uuid)) return (await checkReplica(this.#deps, one)) ? this.#rest(uuid) : null;
     if (mirror.outdated && instance.owner.node === node_uuid) await this.#rebuildSecondary(one);
