@@ -134,7 +134,9 @@ function successorsOf(state: Reader, node: Node, disks: readonly Disk[], instanc
 }
 
 function* formerReplicas(state: Reader, node: Node): Iterable<Held> {
-  for (const uuid of new Set(state.find('disks', `stale ${node.uuid}`).map((disk) => disk.instance))) {
+  const aside = state.list('aside_replicas').filter((record) => record.node === node.uuid);
+  const stale = state.find('disks', `stale ${node.uuid}`);
+  for (const uuid of new Set([...stale, ...aside].map(({ instance }) => instance))) {
     const instance = state.get('instances', uuid);
     if (instance !== undefined)
       yield {
