@@ -20,7 +20,7 @@ export const partial_failure_mutants: readonly Mutant[] = [
     'failed-start-drops-secondary',
     'A start that has written nothing leaves the secondary replica out of sync, so the guest cannot start there.',
     'src/node/local/guests/instance.ts',
-    'if (!boot.may_write && signal',
+    'if (isUntouched && signal',
     'if (false && signal',
   ),
   {
