@@ -36,15 +36,18 @@ export const presentAndFormerDisks = (state: Pick<TableReader, 'list'>): readonl
 
 /** Whether the node still has all of these former disks. */
 export const isCompleteOn = ({ disks, volumes }: FormerDisks, node: string): boolean =>
-  disks.every(({ uuid }) => volumes.some((volume) => isOn(volume, uuid, node)));
+  disks.every(({ uuid }) => volumes.some((volume) => isOn(volume, uuid, node) && !volume.behind));
 
 /** Returns the instance's former disks, the latest first. */
 export const formerDisksOf = (records: Iterable<FormerDisks>, instance: string): readonly FormerDisks[] =>
   [...records].filter((record) => record.instance === instance).sort((a, b) => b.log_index - a.log_index);
 
-function currentVolumes(disk: Disk, owner: string | null): readonly Volume[] {
-  const nodes = disk.mirror ? currentNodes(disk.mirror) : [isShared(disk.dev_type) ? null : owner];
-  return nodes.map((node) => ({ disk: disk.uuid, node }));
+function volumesOf({ uuid: disk, dev_type, mirror }: Disk, owner: string | null): readonly Volume[] {
+  if (mirror === undefined) return [{ disk, node: isShared(dev_type) ? null : owner }];
+  const current = currentNodes(mirror);
+  return [...mirror.nodes, ...(mirror.stale ?? [])].map((node) =>
+    current.includes(node) ? { disk, node } : { disk, node, behind: true },
+  );
 }
 
 /**
@@ -69,7 +72,7 @@ export function noteFormerDisks(
     time,
     order: before?.disks ?? [],
     disks,
-    volumes: disks.flatMap((disk) => currentVolumes(disk, before?.owner.node ?? disk.detached?.node ?? null)),
+    volumes: disks.flatMap((disk) => volumesOf(disk, before?.owner.node ?? disk.detached?.node ?? null)),
     successors,
   });
 }

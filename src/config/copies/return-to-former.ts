@@ -61,8 +61,10 @@ export function returnToFormer(
   for (const uuid of before.disks) if (!disks.includes(uuid)) deleteDisk(draft, uuid);
   for (const disk of record.disks) {
     if (!disks.includes(disk.uuid)) continue;
-    const nodes = record.volumes.flatMap((volume) => (volume.disk === disk.uuid ? (volume.node ?? []) : []));
-    const mirror = disk.mirror && { mirror: { ...disk.mirror, nodes, in_sync: nodes } };
+    const volumes = record.volumes.filter((volume) => volume.disk === disk.uuid);
+    const nodes = volumes.flatMap((volume) => volume.node ?? []);
+    const in_sync = volumes.flatMap((volume) => (volume.behind ? [] : (volume.node ?? [])));
+    const mirror = disk.mirror && { mirror: { ...disk.mirror, nodes, in_sync, stale: [], kept: [] } };
     draft.put('disks', disk.uuid, touched({ ...disk, ...mirror }, time));
   }
   const { overwritten_by: _of_the_successors, ...rest } = before;

@@ -99,7 +99,9 @@ function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {
   if (replica?.role === 'standby' && replica.seed === undefined && replica.points.length > 0) return;
   const disks = instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
   const [former] = formerDisksOf(draft.values('former_disks'), instance.uuid).flatMap(({ volumes }) =>
-    volumes.flatMap(({ node }) => draft.get('nodes', node ?? '') ?? []).filter(({ offline }) => !offline),
+    volumes
+      .flatMap(({ node, behind }) => (behind ? [] : (draft.get('nodes', node ?? '') ?? [])))
+      .filter(({ offline }) => !offline),
   );
   if (former !== undefined)
     refuse(

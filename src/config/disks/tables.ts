@@ -49,8 +49,15 @@ export interface FormerDisks {
   /** The UUIDs of all disks that the instance had. */
   readonly order: readonly string[];
   readonly disks: readonly Disk[];
-  /** The volumes that had every write, and are not deleted yet. `node` is null on shared storage. */
-  readonly volumes: readonly { readonly disk: string; readonly node: string | null }[];
+  /**
+   * The volumes that are not deleted yet. `node` is null on shared storage. A replica that lacked writes is
+   * `behind`: its deletion needs the same proof, but it is no way back.
+   */
+  readonly volumes: readonly {
+    readonly disk: string;
+    readonly node: string | null;
+    readonly behind?: true;
+  }[];
   /** The UUIDs of the disks that got the data. After a move between nodes, they are those of `disks`. */
   readonly successors: readonly string[];
 }
