@@ -13,9 +13,9 @@ import { snapshotsOf } from '../snapshots/snapshots.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import type { TableReader } from '../store/table-reader.ts';
-import { formerDisksOf, isCompleteOn } from './former-disks.ts';
+import { formerDisksOf, isCompleteOn, noteFormerDisks } from './former-disks.ts';
 import type { Loss } from './rule.ts';
-import { copyOf, nodeName, type Reader, survivorOn } from './survivors.ts';
+import { copyOf, disksOf, nodeName, type Reader, survivorOn } from './survivors.ts';
 
 /** Says which nodes still have former disks of the instance, and how to return to them. */
 export function waysBack(state: TableReader, { uuid, name, owner }: Instance): readonly string[] {
@@ -58,6 +58,9 @@ export function returnToFormer(
   draft.delete('former_disks', id);
   const is_back = new Set(record.disks.map(({ uuid }) => uuid));
   const disks = record.order.filter((uuid) => is_back.has(uuid) || before.disks.includes(uuid));
+  // The disks that are given up now are deleted like any former disks, so only beside a proven successor.
+  const given_up = disksOf(draft, before).filter(({ uuid }) => is_back.has(uuid) || !disks.includes(uuid));
+  noteFormerDisks(draft, before, given_up, [...is_back], time);
   for (const uuid of before.disks) if (!disks.includes(uuid)) deleteDisk(draft, uuid);
   for (const disk of record.disks) {
     if (!disks.includes(disk.uuid)) continue;

@@ -121,7 +121,8 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
         await adoptionOf(drivers, disk.template).giveBack(disk.spec, volume);
     } else if (verb === 'disk.discard') {
       for (const { template, spec } of several.parse(args).disks)
-        if (!isKnownDisk(state, spec)) await remove(template, spec);
+        if (!isKnownDisk(state, spec) || formerRecordOf(state, spec.uuid, deps.node_uuid))
+          await remove(template, spec);
     }
   }
 

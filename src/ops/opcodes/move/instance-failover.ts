@@ -60,7 +60,7 @@ import { cleanUp } from './migration-cleanup.ts';
 import { needStillDown, type RepairCause, repair_cause, unfitNodes } from './repair-cause.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 import { firstAble, type Needs, needsOn, type PassedOver, problemsOn } from './target-check.ts';
-import { permitReturn, planReturn } from './to-former-disks.ts';
+import { announceReturn, permitReturn, planReturn } from './to-former-disks.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -178,6 +178,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
     ctx.foretell({ target: target.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    if (plan.former !== undefined) await announceReturn(ctx, facts);
     const owner = await changeOwner(ctx, plan, given);
     // The new owner is recorded now. Going back would need another failover, so there is no rollback.
     ctx.pointOfNoReturn();

@@ -10,6 +10,7 @@ import { utcTime } from '../../../text/utc-time.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needInstance } from '../common/lookup.ts';
+import { announceRemoval } from '../disk/former-disks.ts';
 import type { Target } from './target-check.ts';
 
 /** Returns null unless the node has former disks of the instance. */
@@ -28,6 +29,16 @@ export function planReturn(
     ignored: null,
     former: record.id,
   };
+}
+
+/** Tells the hosts of the present disks that they must delete them, if the instance returns to former ones. */
+export function announceReturn(ctx: RunContext, { disks, owner }: InstanceFacts): Promise<void> {
+  const nodes = new Set([owner.node, ...disks.flatMap(({ others = [] }) => others)]);
+  return announceRemoval(
+    ctx,
+    disks.map(({ template, spec }) => ({ template, spec })),
+    [...nodes],
+  );
 }
 
 /** @throws OpError unless the node proves that it still has the former disks. */
