@@ -272,6 +272,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'sim/cluster/host/storage.test.ts': { covers: ['simulator'] },
   'sim/cluster/host/stores.test.ts': { covers: ['simulator'] },
   'sim/cluster/runs/large-failures.test.ts': { covers: ['consensus', 'jobs', 'simulator'] },
+  'sim/cluster/runs/disk-jobs.test.ts': { covers: ['disks', 'simulator'] },
   'sim/cluster/runs/disk-moves.test.ts': { covers: ['disks', 'simulator'] },
   'sim/cluster/runs/left-behind.test.ts': { covers: ['disks', 'simulator'] },
   'sim/cluster/oracles/late.test.ts': { covers: ['simulator'] },

@@ -108,6 +108,10 @@ export type Act =
    */
   | { readonly do: 'replicas'; readonly host: string; readonly change: ReplicaChange; readonly disk?: string }
   | ({ readonly do: 'copy-errors'; readonly host: string; readonly on: boolean } & Partial<CopyFault>)
+  /** Silently changes a block in the host's replica of the instance's first disk. */
+  | { readonly do: 'damage-replica'; readonly host: string; readonly instance: string }
+  /** While `on` is true, the host's unreplicated local volumes, or that of `disk`, cannot be found. */
+  | { readonly do: 'volumes-vanish'; readonly host: string; readonly on: boolean; readonly disk?: string }
   /** The storage of the host's mirrored replicas hangs or is full. Null ends the fault. */
   | { readonly do: 'stall-storage'; readonly host: string; readonly fault: StorageFault | null }
   /** While `on` is true, guest starts on the host report an error but leave the guest running. */
@@ -116,12 +120,12 @@ export type Act =
   | { readonly do: 'partial-fault'; readonly host: string; readonly fault: PartialFault | null }
   /**
    * The host's next lookup or removal of a missing volume, such as the one after a job, takes effect only
-   * after `ms`.
+   * after `ms`. With `forget`, its next deletion of a replica waits that long for the disk gate.
    */
   | {
       readonly do: 'slow-volume';
       readonly host: string;
-      readonly call: 'info' | 'remove';
+      readonly call: 'info' | 'remove' | 'forget';
       readonly ms: number;
     }
   /** While `stuck` is true, the host's BMC accepts a power-off command but does not carry it out. */
@@ -303,6 +307,7 @@ export class Acts {
     links.healAll();
     this.#cluster.failing_copies.clear();
     this.#cluster.stalled_storage.healAll();
+    this.#cluster.data.bringAllBack();
     this.#cluster.failing_starts.clear();
     this.#cluster.partial.faults.clear();
     this.#cluster.slow_volume_calls.clear();
@@ -516,6 +521,15 @@ export class Acts {
         cluster.note(host.name, `replicas: ${act.change}`);
         for (const disk of act.disk ? [act.disk] : host.mirrors.ages.generations.keys())
           changeReplica(host.mirrors, disk, act.change);
+        return true;
+      case 'damage-replica': {
+        cluster.note(host.name, `the replica of ${act.instance} is damaged`);
+        const [instance] = host.member?.state.find('instances', `name ${act.instance}`) ?? [];
+        return cluster.data.damage(host.name, instance?.disks[0] ?? '');
+      }
+      case 'volumes-vanish':
+        cluster.note(host.name, act.on ? 'volumes vanish' : 'volumes are back');
+        cluster.data.setVanished(host.name, act.on, act.disk);
         return true;
       case 'slow-volume':
         cluster.note(host.name, `the next ${act.call} of a missing volume takes ${act.ms} ms`);

@@ -21,6 +21,7 @@ import { MirrorNet } from './host/mirror.ts';
 import { PartialFaults } from './host/partial-faults.ts';
 import { SimHost } from './host/sim-host.ts';
 import { SlowSteps } from './host/slow-steps.ts';
+import { VolumeData } from './host/volume-data.ts';
 import { type Delays, Links } from './links.ts';
 import { mark_names } from './mark-names.ts';
 import { ClockOracle } from './oracles/clocks.ts';
@@ -126,12 +127,25 @@ export class SimCluster {
     found: () => this.marks.hit('clock found to be off'),
     fail: (what) => this.fail(what),
   });
-  readonly #deletions = new DeletionOracle({
+  readonly data: VolumeData = new VolumeData({
+    now_ms: () => this.time.now_ms,
+    drbdHolds: (host, disk) => this.drbd.holds(host, disk),
+    destroyed: (destruction) => this.#deletions.destroyed(destruction),
+  });
+  readonly #deletions: DeletionOracle = new DeletionOracle({
+    data: this.data,
+    now_ms: () => this.time.now_ms,
+    isDead: ({ host, store }) =>
+      host !== null &&
+      (!this.hosts.some(({ name, power }) => name === host && power) ||
+        (store !== undefined && this.stalled_storage.faultOn(host) === 'hangs')),
     writesGivenUp: (disk) => {
       this.mirrors.givenUp(disk);
+      this.moved_data.returnedTo(disk);
       for (const { mirrors } of this.hosts) mirrors.ages.spoiled.delete(disk);
       this.drbd.filled(disk);
     },
+    hostOf: (id) => this.hosts.find(({ member }) => member?.file.member === id)?.name,
     generationOf: (name) => this.hosts.find((host) => host.name === name)?.member?.file.generation,
     fail: (what) => this.fail(what),
   });
@@ -190,7 +204,8 @@ export class SimCluster {
       failing_starts: new Set(),
       partial: new PartialFaults(() => this.time.now_ms),
       slow_volume_calls: new Map(),
-      volumeDeleted: (host, disk) => this.#deletions.deleted(host, disk),
+      data: this.data,
+      deletions: this.#deletions,
       reaches: (from, to) => this.#reaches(from, to, 'secondary'),
       takeRelease: async (from, release) => {
         const others = this.hosts.filter(({ name }) => name !== from && this.#reaches(from, name));

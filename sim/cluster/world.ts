@@ -21,8 +21,10 @@ import type { MirrorNet } from './host/mirror.ts';
 import type { PartialFaults } from './host/partial-faults.ts';
 import type { DriversDeps } from './host/sim-drivers.ts';
 import type { SlowSteps } from './host/slow-steps.ts';
+import type { VolumeData } from './host/volume-data.ts';
 import type { Links } from './links.ts';
 import type { Mark } from './mark-names.ts';
+import type { DeletionOracle } from './oracles/deletion.ts';
 import type { Harm } from './oracles/harm.ts';
 import type { LeaseOracles } from './oracles/leases.ts';
 import type { VirtualTime } from './virtual-time.ts';
@@ -153,6 +155,7 @@ export interface World {
   readonly partial: PartialFaults;
   /**
    * By `HOST info` or `HOST remove`: how long the next such call for a missing volume waits before it acts.
+   * `HOST forget` delays the next call with which the disk gate gives up a replica before its deletion.
    */
   readonly slow_volume_calls: Map<string, number>;
   readonly slow_steps: SlowSteps;
@@ -160,8 +163,8 @@ export interface World {
   readonly backups: Set<SimBackup>;
   /** The hooks that every host has scripts for. */
   hooks(): readonly string[];
-  /** Called when a host has deleted an existing volume. */
-  volumeDeleted(host: string, disk: string): void;
+  readonly data: VolumeData;
+  readonly deletions: Pick<DeletionOracle, 'answered' | 'restores'>;
   /** The models of mirrored disks, DRBD and Ceph, which span all hosts. */
   readonly mirrors: MirrorNet;
   readonly drbd: DrbdNet;

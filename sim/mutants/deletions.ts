@@ -5,15 +5,118 @@
 import type { Mutant } from './mutant.ts';
 
 const guard = 'src/node/base/host/volume-guard.ts';
+const rule = 'src/config/copies/rule.ts';
+const secondary = 'src/config/copies/secondary.ts';
+const volumes = 'src/config/copies/volumes.ts';
 
-export const deletion_mutants: readonly Mutant[] = [
+/** Each clause of the rule for giving up a copy has a mutant here. */
+const rule_mutants: readonly Mutant[] = [
   {
-    name: 'leftover-decided-once',
-    danger: 'The clean-up after a migration deletes a disk that has migrated back during its lookup.',
+    name: 'loss-needs-no-answer',
+    danger: 'The source of a move deletes its disks although the target is dead.',
     simulator: 'scenarios',
-    scenario: 'returned-disk-slow-lookup',
+    scenario: 'move-target-dies-after-start',
+    edits: [
+      {
+        file: rule,
+        find: "return 'cannot be checked while its node does not answer';",
+        replace: 'return null;',
+      },
+    ],
+  },
+  {
+    name: 'loss-accepts-a-problem',
+    danger: 'The source of a move deletes its disks although the target has answered that they are missing.',
+    simulator: 'scenarios',
+    scenario: 'move-target-volume-vanishes',
+    edits: [{ file: rule, find: '  if (answer.problem !== null) return answer.problem;\n', replace: '' }],
+  },
+  {
+    name: 'loss-accepts-an-earlier-generation',
+    danger: 'A replica is deleted although the only other one has been replaced with an earlier copy.',
+    simulator: 'scenarios',
+    scenario: 'stale-replica-beside-old-primary',
+    edits: [{ file: rule, find: 'answer.generation < survivor.generation', replace: 'false' }],
+  },
+  {
+    name: 'loss-ignores-a-failure',
+    danger: 'A replica is deleted although the only other one is recorded as failed.',
+    simulator: 'scenarios',
+    scenario: 'stale-replica-beside-failed-primary',
+    edits: [
+      {
+        file: 'src/config/copies/survivors.ts',
+        find: 'node === owner && mirror.own_failed ? failure : null',
+        replace: 'null',
+      },
+    ],
+  },
+  {
+    name: 'resync-ignores-a-difference',
+    danger: 'After a crash of the guest, a resync overwrites the good replica with the damaged one.',
+    simulator: 'scenarios',
+    scenario: 'difference-then-guest-crashes',
+    edits: [
+      { file: secondary, find: 'contested, differs],', replace: 'contested],' },
+      { file: 'src/node/local/mirror/decide.ts', find: 'view.is_protected && ', replace: 'false && ' },
+      {
+        file: 'src/node/local/mirror/loop.ts',
+        find: '!recordedDifference(state, disks[0].instance)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'drop-ignores-a-difference',
+    danger: 'A conversion copies the damaged replica, and deletes the good one.',
+    simulator: 'scenarios',
+    scenario: 'difference-then-conversion',
+    edits: [{ file: secondary, find: 'failed, differsOnline],', replace: 'failed],' }],
+  },
+  {
+    name: 'permit-not-checked-again',
+    danger: 'A deletion that had to wait acts on a permit whose proof is long out of date.',
+    simulator: 'scenarios',
+    scenario: 'stale-replica-deletion-is-late',
     edits: [{ file: guard, find: '        if (!permit.holds()) return false;\n', replace: '' }],
   },
+  {
+    name: 'loss-accepts-a-later-owner',
+    danger: 'A host that has missed later moves takes the empty target of one of them for the current disk.',
+    simulator: 'scenarios',
+    scenario: 'move-source-misses-later-moves',
+    edits: [{ file: rule, find: 'answer.owner_epoch > loss.owner_epoch', replace: 'false' }],
+  },
+  {
+    name: 'move-taken-as-a-removal',
+    danger: 'The deletion at the end of a move is taken for a loss that the user has asked for.',
+    simulator: 'scenarios',
+    scenario: 'move-target-dies-after-start',
+    edits: [
+      {
+        file: volumes,
+        find: '  return survivorsAmong(state, all, node);\n',
+        replace: "  return purpose === 'removal' ? here : survivorsAmong(state, all, node);\n",
+      },
+    ],
+  },
+  {
+    name: 'conversion-taken-as-a-removal',
+    danger: 'The former disks of a conversion are deleted as if the user had removed their successors.',
+    simulator: 'scenarios',
+    scenario: 'conversion-primary-dies-after-switch',
+    edits: [
+      {
+        file: volumes,
+        find: "if (former === undefined) return { kind: 'empty' };",
+        replace: "if (disk === undefined) return { kind: 'asked' };",
+      },
+    ],
+  },
+];
+
+export const deletion_mutants: readonly Mutant[] = [
+  ...rule_mutants,
   {
     name: 'disk-received-during-its-deletion',
     danger: 'A disk migrates back while it is being deleted, and the deletion takes the new volume.',

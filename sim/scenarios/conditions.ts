@@ -23,6 +23,10 @@
  *         The node has a replica of its mirrored disks, whether or not that is in sync.
  *     web has a replica kept on n3
  *         The node has a replaced replica that is not deleted yet.
+ *     web has a volume on n3 | web has a recorded difference
+ *         The host really has a volume of a present or former disk, or a comparison has found a difference.
+ *     step copy-0 has begun
+ *         A job that has not ended has recorded a step with this name.
  *     web writes | web has frozen writes | web has two primaries
  *         The real state of its first DRBD disk on the hosts.
  *     node n2 is member | lost | fenced | returning | drained | ailing | gone | vouched | disarmed
@@ -60,9 +64,11 @@
  */
 
 import type { StateView } from '../../src/config/api.ts';
+import { recordedDifference } from '../../src/config/disks/comparisons.ts';
 import { keptReplicas } from '../../src/config/disks/kept-replicas.ts';
 import { switchedTo } from '../../src/config/disks/switched.ts';
 import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
+import { jobKey } from '../../src/config/keys.ts';
 import type { Job } from '../../src/config/model.ts';
 import { createFactCollector } from '../../src/node/services/health/collect-facts.ts';
 import { copyProblems } from '../../src/node/services/health/copy-problems.ts';
@@ -158,6 +164,34 @@ function meaning(cluster: SimCluster, words: string): Look | null {
           keptReplicas(state, instanceOf(state, name) ?? { disks: [] }).some(
             ({ node }) => state.get('nodes', node)?.name === where,
           ),
+        ),
+    ],
+    [
+      /^(\S+) has a volume on (\S+)$/,
+      (name, where) =>
+        inState(cluster, (state) =>
+          cluster.data
+            .relativesOf(instanceOf(state, name)?.disks[0] ?? '')
+            .some(({ host }) => host === where),
+        ),
+    ],
+    [
+      /^(\S+) has a recorded difference$/,
+      (name) =>
+        inState(cluster, (state) => {
+          const instance = instanceOf(state, name);
+          return instance !== undefined && recordedDifference(state, instance) !== null;
+        }),
+    ],
+    [
+      /^step (\S+) has begun$/,
+      (name) =>
+        inState(cluster, (state) =>
+          state
+            .list('steps')
+            .some(
+              (step) => step.name === name && state.get('jobs', jobKey(step.job))?.end_timestamp === null,
+            ),
         ),
     ],
     [

@@ -140,7 +140,7 @@ class Player {
 
   /** Returns a promise for the step's condition or due time, or null if it is already due. */
   #waitFor(step: Step): Promise<unknown> | null {
-    if ('until' in step) return this.#until(step.until, step.within_s);
+    if ('until' in step) return this.#until(step.until, step.within_s, step.at_once ? 0 : poll_ms);
     // Round to whole milliseconds, because an earlier wait for a condition may have ended at any time.
     const now_ms = this.cluster.time.now_ms;
     const due_ms =
@@ -211,13 +211,13 @@ class Player {
     }
   }
 
-  async #until(words: readonly string[], within_s: number): Promise<void> {
+  async #until(words: readonly string[], within_s: number, every_ms = poll_ms): Promise<void> {
     const wanted = words.map((text) => ({ text, held: condition(this.cluster, text) }));
     const missing = () => wanted.filter(({ held }) => !held()).map(({ text }) => text);
     let next_look_ms = this.cluster.time.now_ms;
     const held = await this.cluster.run(within_s * 1000, () => {
       if (this.cluster.time.now_ms < next_look_ms) return false;
-      next_look_ms = this.cluster.time.now_ms + poll_ms;
+      next_look_ms = this.cluster.time.now_ms + every_ms;
       return missing().length === 0;
     });
     const left = held ? [] : missing();

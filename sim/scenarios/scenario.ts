@@ -14,6 +14,7 @@ import { timed_kinds } from '../cluster/oracles/lifetimes.ts';
 const ways = z.string().regex(/^(all|(\w+>\w+)( \w+>\w+)*)$/);
 const host = z.string().min(1);
 const request = z.string().regex(/^[\w.:-]{8,}$/);
+const disk = z.exactOptional(z.string());
 const ms = z.number().positive();
 const op = z.looseObject({ OP_ID: z.string() });
 
@@ -71,13 +72,15 @@ const act = z.discriminatedUnion('do', [
     pauses: z.exactOptional(z.boolean()),
     sync_ms: z.exactOptional(z.number()),
   }),
-  z.strictObject({ do: z.literal('replicas'), host, change: z.enum(replica_changes) }),
+  z.strictObject({ do: z.literal('replicas'), host, change: z.enum(replica_changes), disk }),
+  z.strictObject({ do: z.literal('damage-replica'), host, instance: z.string() }),
+  z.strictObject({ do: z.literal('volumes-vanish'), host, on: z.boolean(), disk }),
   z.strictObject({ do: z.literal('stall-storage'), host, fault: z.enum(storage_faults).nullable() }),
   z.strictObject({ do: z.literal('disk-room'), host, bytes: z.number().min(0).nullable() }),
   z.strictObject({ do: z.literal('disk-rot'), host, at: z.number().min(0).max(1) }),
   z.strictObject({ do: z.literal('start-errors'), host, on: z.boolean() }),
   z.strictObject({ do: z.literal('partial-fault'), host, fault: z.nullable(z.enum(partial_faults)) }),
-  z.strictObject({ do: z.literal('slow-volume'), host, call: z.enum(['info', 'remove']), ms }),
+  z.strictObject({ do: z.literal('slow-volume'), host, call: z.enum(['info', 'remove', 'forget']), ms }),
   z.strictObject({ do: z.literal('board'), host, stuck: z.boolean() }),
   z.strictObject({ do: z.literal('ail'), host, text: z.string() }),
   z.strictObject({ do: z.literal('step-clock'), host, ms: z.number() }),
@@ -127,8 +130,12 @@ const step = z.union([
    * step. With neither, it is performed at once.
    */
   z.strictObject({ at_s: z.number().min(0).optional(), after_s: z.number().min(0).optional(), act }),
-  /** Waits until all these conditions hold. */
-  z.strictObject({ until: words, within_s: z.number().min(0).default(60) }),
+  /** Waits until all these conditions hold. With `at_once`, they are checked after every event. */
+  z.strictObject({
+    until: words,
+    within_s: z.number().min(0).default(60),
+    at_once: z.exactOptional(z.boolean()),
+  }),
   /** Calls a method of a host's API: its answer, as JSON, must contain each text of `says`. */
   z.strictObject({
     at_s: z.number().min(0).optional(),

@@ -54,6 +54,10 @@ export class Faults {
     this.#ambushes = new Ambushes(this.#scene);
   }
 
+  get scene(): FaultScene {
+    return this.#scene;
+  }
+
   set onLost(tell: (host: SimHost) => void) {
     this.#scene.onLost = tell;
   }

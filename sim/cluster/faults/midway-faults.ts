@@ -98,7 +98,7 @@ export function strikeStartMidway(
  * Runs `strike` after `delay_ms`, counted from the next whole millisecond. Callbacks from a host can come at
  * any time, but actions must happen on whole milliseconds.
  */
-function soon(scene: FaultScene, delay_ms: number, strike: () => void): void {
+export function soon(scene: FaultScene, delay_ms: number, strike: () => void): void {
   const { now_ms } = scene.acts;
   scene.cluster.time.after(Math.ceil(now_ms) - now_ms + delay_ms, () => {
     if (scene.on) strike();

@@ -28,11 +28,18 @@ export interface SimBackup {
 }
 
 type Work = (verb: SlowVerb, ctx: ActionContext) => Promise<null>;
+/** Overwrites the instance's disks while `use` runs. */
+type Overwrite = (
+  node: ActionWorld,
+  instance: string,
+  ctx: ActionContext,
+  use: () => Promise<null>,
+) => Promise<null>;
 type AnyAction = (node: ActionWorld, args: never, ctx: ActionContext) => Promise<unknown>;
 
 const work_ms = 400;
 
-function backupVerbs(backups: Set<SimBackup>, work: Work): Partial<Actions> {
+function backupVerbs(backups: Set<SimBackup>, work: Work, overwrite: Overwrite): Partial<Actions> {
   const seriesOf = ({ target, name }: SeriesRef): readonly SimBackup[] =>
     [...backups].filter((backup) => backup.target === target && backup.entry.instance === name);
   return {
@@ -46,7 +53,7 @@ function backupVerbs(backups: Set<SimBackup>, work: Work): Partial<Actions> {
     'backup.await-boot': (_node, _args, ctx) =>
       work('backup.await-boot', ctx).then(() => ({ not_recorded: null })),
     'backup.load': (node, { instance }, ctx) =>
-      withOverwrittenDisks(node, instance, ctx, () => work('backup.load', ctx)),
+      overwrite(node, instance, ctx, () => work('backup.load', ctx)),
     async 'backup.find'(_node, args, ctx) {
       await work('backup.find', ctx);
       const found = seriesOf(args).findLast(({ entry }) => args.id === null || entry.id === args.id);
@@ -83,7 +90,7 @@ function backupVerbs(backups: Set<SimBackup>, work: Work): Partial<Actions> {
   };
 }
 
-function snapshotVerbs(work: Work): Partial<Actions> {
+function snapshotVerbs(work: Work, overwrite: Overwrite): Partial<Actions> {
   function write(verb: SlowVerb, node: ActionWorld, uuid: string, ctx: ActionContext): Promise<null> {
     const snapshot = snapshotOf(node, uuid);
     return writeOrRemove(node, snapshot, ctx.signal, async () => {
@@ -100,11 +107,9 @@ function snapshotVerbs(work: Work): Partial<Actions> {
     },
     'snapshot.copy': (node, { snapshot }, ctx) => write('snapshot.copy', node, snapshot, ctx),
     'snapshot.restore': (node, { instance }, ctx) =>
-      withOverwrittenDisks(node, instance, ctx, () => work('snapshot.restore', ctx)),
+      overwrite(node, instance, ctx, () => work('snapshot.restore', ctx)),
     'instance.clone': (node, { source, instance }, ctx) =>
-      withOverwrittenDisks(node, instance, ctx, () =>
-        node.captures.run(source, () => work('instance.clone', ctx)),
-      ),
+      overwrite(node, instance, ctx, () => node.captures.run(source, () => work('instance.clone', ctx))),
   };
 }
 
@@ -150,7 +155,7 @@ function disconnect(node: ActionWorld, duration_ms: number, { links, time }: Wor
 }
 
 /** The verbs of one agent: the real ones, some of which can be slow, and the stand-ins. */
-export function simulatedActions(real: Actions, world: World, proc: SimProcess): Actions {
+export function simulatedActions(real: Actions, world: World, proc: SimProcess, host: string): Actions {
   const { slow_steps, backups } = world;
   const work: Work = async (verb, { signal }) => {
     await slow_steps.wait(verb, proc, signal);
@@ -158,6 +163,14 @@ export function simulatedActions(real: Actions, world: World, proc: SimProcess):
     if (signal.aborted) throw new Error(`${verb} was aborted`);
     return null;
   };
+  const overwrite: Overwrite = (node, instance, ctx, use) =>
+    withOverwrittenDisks(node, instance, ctx, (_storage, disks) => {
+      for (const { uuid } of disks) {
+        world.deletions.restores(host, uuid);
+        world.data.restore(host, uuid);
+      }
+      return use();
+    });
   const slowed =
     (verb: SlowVerb): AnyAction =>
     (node, args, ctx) => {
@@ -167,8 +180,8 @@ export function simulatedActions(real: Actions, world: World, proc: SimProcess):
   return {
     ...real,
     ...Object.fromEntries(slow_verbs.map((verb) => [verb, slowed(verb)])),
-    ...backupVerbs(backups, work),
-    ...snapshotVerbs(work),
+    ...backupVerbs(backups, work, overwrite),
+    ...snapshotVerbs(work, overwrite),
     ...otherVerbs(work),
     'burnin.disconnect': (node, args, ctx) =>
       real['burnin.disconnect']({ ...node, disconnect: (ms) => disconnect(node, ms, world) }, args, ctx),

@@ -72,7 +72,10 @@ export function createSimDiskMoves({
       const guest = there(name);
       await whilePaused(guest, () => {
         if (!isReady(guest)) throw new DriverError('failed', 'the copy is not complete');
-        for (const [old, { uuid }] of guest.move!.volumes) world.mirrors.moved.copied(old, uuid);
+        for (const [old, { uuid }] of guest.move!.volumes) {
+          world.mirrors.moved.copied(old, uuid);
+          world.data.copy(kernel.host, old, uuid);
+        }
         guest.move!.is_joined = true;
       });
     },

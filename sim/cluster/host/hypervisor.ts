@@ -131,6 +131,8 @@ function createStart({ world, kernel, knobs, proc, keeper, kept, there, monitor 
     if (guest.protected) kernel.onGuardedStart();
     await proc.sleep(knobs.range(5, 100));
     world.partial.needLaunch(kernel.host, guest.nics.length);
+    if (guest.disks.some(({ uuid }) => world.data.hasVanished(kernel.host, uuid)))
+      throw new DriverError('failed', `cannot open a disk of ${guest.name}`);
     if (knobs.chance(world.habits.start_fails)) throw new DriverError('failed', `cannot start ${guest.name}`);
     try {
       await keeper.spawn({

@@ -274,12 +274,15 @@ export class Kernel {
     this.#frozen = false;
   }
 
-  /** Has a running guest write to each of its disks (oracles/moved-data.ts). */
+  /** Has a running guest write to each of its disks (volume-data.ts and oracles/moved-data.ts). */
   writeDisks({ guest, move, running }: SimGuest): void {
     if (!running) return;
-    for (const { uuid } of guest.disks)
-      if (!this.#world.mirrors.moved.write(uuid, move?.is_joined ? move.volumes.get(uuid)?.uuid : undefined))
+    for (const { uuid } of guest.disks) {
+      const copy = move?.is_joined ? move.volumes.get(uuid)?.uuid : undefined;
+      this.#world.data.guestWrites(this.host, copy === undefined ? [uuid] : [uuid, copy]);
+      if (!this.#world.mirrors.moved.write(uuid, copy))
         this.#world.fail(`O2: ${guest.name} runs on ${this.host} with the outdated volume ${uuid}`);
+    }
   }
 
   settle(guest: SimGuest): void {

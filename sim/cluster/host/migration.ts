@@ -101,6 +101,7 @@ export function beginSending(
         world.marks.hit('guest sent');
         copy.guest.memory = { of: guest, begun: guest.begun, host: kernel.host };
         copy.guest.lacks = postcopy;
+        sendLocalDisks(world, kernel.host, copy);
         arrived(copy);
         if (!postcopy) return;
       }
@@ -115,6 +116,14 @@ function goOn(kernel: Kernel, guest: SimGuest, { held }: Sending): void {
   kernel.command(guest, () => {
     guest.monitor = 'running';
   });
+}
+
+function sendLocalDisks({ data }: World, from: string, { kernel, guest }: Copy): void {
+  for (const { uuid } of guest.guest.disks) {
+    const volume = data.find(from, uuid);
+    if (volume?.host === from && !volume.store && !volume.is_drbd)
+      data.overwrite(kernel.host, uuid, data.openContentOf(volume));
+  }
 }
 
 function arrived({ kernel, guest }: Copy): void {

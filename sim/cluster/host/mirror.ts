@@ -152,8 +152,7 @@ export interface CopyFault {
 }
 
 /**
- * The state of mirrored disks across all hosts: each host's kernel and store, and the last number written to
- * each disk.
+ * The state of mirrored disks across all hosts: each host's kernel and store.
  */
 export class MirrorNet {
   readonly #world: World;
@@ -164,7 +163,6 @@ export class MirrorNet {
   #own: Knobs | null = null;
   readonly #kernels = new Map<string, Kernel>();
   readonly #stores = new Map<string, MirrorStore>();
-  readonly #written = new Map<string, number>();
   readonly #jobs = new WeakMap<SimGuest, readonly Job[]>();
   /**
    * The hosts whose replicas fail every write. The value says, among other things, whether a local replica
@@ -315,7 +313,7 @@ export class MirrorNet {
     for (const job of this.#jobs.get(guest) ?? []) {
       const volume = volumes.get(job.disk.uuid);
       if (volume === undefined) continue;
-      this.#stores.get(kernel.host)!.copies.set(volume.uuid, this.copyOf(kernel.host, job.disk.uuid) ?? 0);
+      this.#world.data.copy(kernel.host, job.disk.uuid, volume.uuid);
       const fresh = { pending: null, flying: null, file: null, copies_until_ms: 0, copies_most_ms: all_ms };
       job.twin = { ...fresh, disk: { ...job.disk, ...volume }, state: 'copying', since: 1, twin: job };
     }
@@ -410,8 +408,7 @@ export class MirrorNet {
       this.#world.marks.hit('own copy failed');
       if (!fault.keeps) store.copies.set(uuid, 0);
     } else if (writes) {
-      const next = (this.#written.get(uuid) ?? store.copies.get(uuid) ?? 0) + 1;
-      this.#written.set(uuid, next);
+      const next = this.#world.data.nextWrite(uuid);
       if (job.switched_to === undefined) store.copies.set(uuid, next);
       job.pending = next;
       if (job.twin) {
@@ -476,6 +473,9 @@ export class MirrorNet {
       if (entry.link === link) entry.link = null;
     };
     const content = job.switched_to ? job.pending! : this.copyOf(kernel.host, uuid);
+    const { data } = this.#world;
+    // Any resync may copy the damaged block, but a single write never does.
+    const resynced = job.state === 'copying' ? data.openContentOf(data.find(kernel.host, uuid)) : null;
     if (!this.#world.reaches(kernel.host, peer)) return void this.#world.time.after(300, lost);
     this.#world.time.after(late_ms, () => {
       const there = this.#kernels.get(peer);
@@ -496,7 +496,8 @@ export class MirrorNet {
       // complete.
       const file = store.files.get(uuid) ?? null;
       job.file ??= file;
-      if (job.file === file) store.copies.set(uuid, content ?? 0);
+      const { damage } = resynced ?? data.openContentOf(data.find(peer, uuid));
+      if (job.file === file) data.overwrite(peer, uuid, { write: content ?? 0, damage });
       if (store.ages.spoiled.delete(uuid) && (job.file !== file || job.copies_most_ms !== all_ms))
         this.#world.fail(`O2: the outdated replica of ${uuid} on ${peer} gets only the blocks of a bitmap`);
       this.#world.time.after(this.draws.range(0.2, 4), () => {
@@ -550,6 +551,7 @@ export class MirrorNet {
     if (pending === null) return;
     job.pending = null;
     if (isWriting(job)) return;
+    this.#world.data.acknowledge(job.disk.uuid, pending);
     if (job.twin) this.#world.watcher.wrote(kernel.host, job.twin.disk.uuid, pending);
     const holder = (job.switched_to && kernel.gate.primaries.get(job.disk.uuid)?.peer) || kernel.host;
     this.#world.watcher.wrote(holder, job.disk.uuid, pending);
@@ -691,6 +693,8 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
     close: (disk, epoch) => turns.take(disk, () => close(disk, epoch)),
     forget: (disk, epochOf) =>
       turns.take(disk, async () => {
+        const delay_ms = world.slow_volume_calls.get(`${kernel.host} forget`);
+        if (world.slow_volume_calls.delete(`${kernel.host} forget`)) await proc.sleep(delay_ms!);
         await close(disk, (epochOf?.(disk) ?? 1) - 1);
         await tell(() => {
           kernel.gate.primaries.delete(disk);

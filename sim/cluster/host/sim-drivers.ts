@@ -114,7 +114,9 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
         {
           mirrors: deps.mirrors,
           isFull: () => world.mirrors.stalled.faultOn(kernel.host) === 'full',
-          deleted: (disk) => world.volumeDeleted(kernel.host, disk),
+          host: kernel.host,
+          data: world.data,
+          now_ms: () => world.time.now_ms,
           copied: (from, to) => world.mirrors.moved.copied(from, to),
           takeDelayMs(call) {
             const key = `${kernel.host} ${call}`;
@@ -128,7 +130,7 @@ function createHostDrivers(deps: DriversDeps): HostDrivers {
       ),
       () => state && { state, node_uuid },
     ),
-    adaptActions: (real) => simulatedActions(real, world, proc),
+    adaptActions: (real) => simulatedActions(real, world, proc, kernel.host),
     backup: no_backups,
     transfer: no_transfers,
     ...networkDrivers(deps),

@@ -668,7 +668,7 @@ export class SimHost {
         });
         this.#on_network = true;
         this.#mesh = mesh;
-        watchMesh(mesh, this.name, () => cluster?.own().generation ?? 0, this.#world.watcher);
+        watchMesh(mesh, this.name, () => cluster?.own().generation ?? 0, this.#world);
         return typedMesh(mesh);
       },
     };

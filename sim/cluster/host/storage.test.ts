@@ -12,6 +12,7 @@ import type { Kernel } from './kernel.ts';
 import { newMirrorStore } from './mirror.ts';
 import type { SimProcess } from './sim-process.ts';
 import { createSimStorage } from './storage.ts';
+import { VolumeData } from './volume-data.ts';
 
 // The storage contract does not test timing, so this fake process answers without delay.
 const proc = {
@@ -57,13 +58,14 @@ for (const template of templatesWhere((name) => hasDisks(name) && templateOf(nam
     template,
     async () => {
       const drbd = drbdHost();
+      const data = new VolumeData({ now_ms: () => 0, drbdHolds: () => 'all', destroyed: () => undefined });
       const drivers = createSimStorage(
         { cluster: () => cluster, nodeUuid: () => 'n1', diskParams: () => ({}) },
         proc,
         knobs,
         new Map(),
         new Map(),
-        { mirrors: newMirrorStore(), deleted: () => undefined, takeDelayMs: () => 0 },
+        { mirrors: newMirrorStore(), host: 'n1', data, now_ms: () => 0, takeDelayMs: () => 0 },
         drbd,
         { ceph: new SimCeph({} as World), host_name: 'n1' },
       );

@@ -1,6 +1,7 @@
 /**
- * The storage drivers of a simulated host. A disk image is only a size under a path, on the host's own file
- * system or on the shared one. As with the real drivers, operations are idempotent, an existing image with
+ * The storage drivers of a simulated host. A disk image is a size under a path, on the host's own file
+ * system or on the shared one, and volume-data.ts has its content.
+ * As with the real drivers, operations are idempotent, an existing image with
  * another size is an error, and an operation may take effect without its answer arriving.
  */
 import {
@@ -24,6 +25,7 @@ import type { DrbdDeps } from './drbd/replication.ts';
 import { type MirrorStore, removeCopy, renameCopy } from './mirror.ts';
 import { simGenerations } from './replica-ages.ts';
 import type { SimProcess } from './sim-process.ts';
+import type { Content, VolumeData } from './volume-data.ts';
 
 export const total_disk_mib = 1_000_000;
 
@@ -34,8 +36,9 @@ export const usedMib = (files: ReadonlyMap<string, number>): number =>
 export interface VolumeWorld {
   readonly mirrors: MirrorStore;
   isFull?(): boolean;
-  /** Called when an existing volume has been deleted. */
-  deleted(disk: string): void;
+  readonly host: string;
+  readonly data: VolumeData;
+  now_ms(): number;
   /** Called when a disk has been copied for a move. */
   copied?(from: string, to: string): void;
   /** How long this call for a missing volume waits before it acts. */
@@ -43,6 +46,13 @@ export interface VolumeWorld {
 }
 
 const mib = 1 << 20;
+/** The last write of a volume is taken to be in its first MiB, and its damage in this byte. */
+const damage_offset = 4096;
+
+function hashOf({ write, damage }: Content, offset: number, length: number): string {
+  const has_damage = damage > 0 && offset <= damage_offset && damage_offset < offset + length;
+  return `${offset === 0 && length === mib ? write : ''}${has_damage ? ` damage ${damage}` : ''}`;
+}
 
 /** The markers of each file system's pools, by location. Like its files, they outlive an agent. */
 const markers = new WeakMap<object, Map<string, Set<string>>>();
@@ -73,6 +83,18 @@ export function createSimStorage(
     return result;
   }
 
+  const { data } = volumes;
+
+  /** Returns the disk whose volume this host reaches under the path. */
+  function diskAt(path: string): string | undefined {
+    const minor = path.startsWith(device_prefix) ? Number(path.slice(device_prefix.length)) : null;
+    if (minor !== null)
+      return [...drbd.here.devices.values()].find((each) => drbd.net.addresses.get(each)?.minor === minor)
+        ?.disk;
+    return data.all.findLast((each) => each.path === path && (each.host ?? volumes.host) === volumes.host)
+      ?.disk;
+  }
+
   function images(template: string): StorageDriver {
     const files = isShared(template) ? shared_files : own_files;
     const pathOf = ({ logical_id }: DiskSpec) =>
@@ -86,20 +108,24 @@ export function createSimStorage(
       return cluster === undefined ? '' : poolLocation(cluster, template);
     };
     const { ages } = volumes.mirrors;
-    const exists = (disk: DiskSpec): boolean => files.has(pathOf(disk)) && !ages.missing.has(disk.uuid);
+    const exists = (disk: DiskSpec): boolean =>
+      files.has(pathOf(disk)) && !ages.missing.has(disk.uuid) && !data.hasVanished(volumes.host, disk.uuid);
     const make = (disk: DiskSpec): void => {
       const present = files.get(pathOf(disk));
       if (present !== undefined && present !== disk.size)
         throw new DriverError('exists', `"${pathOf(disk)}" exists with ${present} MiB, not ${disk.size}`);
       files.set(pathOf(disk), disk.size);
+      data.create({
+        host: isShared(template) ? null : volumes.host,
+        disk: disk.uuid,
+        path: pathOf(disk),
+        ...(usesDiskGate(template) && { store: volumes.mirrors }),
+      });
     };
-    /** The content of a mirrored replica is a number, which is taken to be in its first MiB. */
-    const numberAt = (disk: DiskSpec, offset: number, length: number): number | null =>
-      usesDiskGate(template) && offset === 0 && length === mib
-        ? ages.spoiled.has(disk.uuid)
-          ? 0
-          : (volumes.mirrors.copies.get(disk.uuid) ?? 0)
-        : null;
+    const contentOf = ({ uuid }: DiskSpec): Content => {
+      if (data.hasVanished(volumes.host, uuid)) throw new DriverError('not-found', `no volume of ${uuid}`);
+      return data.contentOf(data.find(volumes.host, uuid));
+    };
     function delayed<T>(call: 'info' | 'remove', disk: DiskSpec, run: () => Promise<T>): Promise<T> {
       const delay_ms = files.has(pathOf(disk)) ? 0 : volumes.takeDelayMs(call);
       return delay_ms === 0 ? run() : proc.sleep(delay_ms).then(run);
@@ -135,13 +161,14 @@ export function createSimStorage(
         await act(() => {
           if (!own_files.has(source) && !shared_files.has(source) && !source.startsWith(device_prefix))
             throw new DriverError('not-found', `no "${source}"`);
+          const from = diskAt(source);
+          if (from !== undefined && data.hasVanished(volumes.host, from))
+            throw new DriverError('not-found', `no "${source}"`);
           make(disk);
-          // A disk that moves keeps the beginning of its UUID.
-          const [from] = new RegExp(`${diskSerial(disk.uuid)}[\\da-f]{12}`).exec(source) ?? [];
           if (from === undefined) return;
-          volumes.copied?.(from, disk.uuid);
-          if (usesDiskGate(template))
-            volumes.mirrors.copies.set(disk.uuid, volumes.mirrors.copies.get(from) ?? 0);
+          data.copy(volumes.host, from, disk.uuid);
+          // A disk that moves keeps the beginning of its UUID.
+          if (diskSerial(from) === diskSerial(disk.uuid)) volumes.copied?.(from, disk.uuid);
         });
       },
       grow: (disk) =>
@@ -151,37 +178,47 @@ export function createSimStorage(
           files.set(pathOf(disk), Math.max(present, disk.size));
         }),
       hash: (disk, offset, length, block_bytes) =>
-        proc.answer(5, () =>
-          Array.from({ length: Math.ceil(length / block_bytes) }, (_, at) =>
-            String(numberAt(disk, offset + at * block_bytes, block_bytes) ?? ''),
-          ),
-        ),
+        proc.answer(5, () => {
+          const content = contentOf(disk);
+          return Array.from({ length: Math.ceil(length / block_bytes) }, (_, at) =>
+            hashOf(content, offset + at * block_bytes, block_bytes),
+          );
+        }),
       read: (disk, offset, length) =>
         proc.answer(5, () => {
-          const [bytes, number] = [Buffer.alloc(length), numberAt(disk, offset, length)];
-          if (number !== null) bytes.writeUInt32BE(number);
+          const [bytes, { write, damage }] = [Buffer.alloc(length), contentOf(disk)];
+          if (offset !== 0 || length !== mib) return bytes;
+          bytes.writeUInt32BE(write);
+          bytes.writeUInt32BE(damage, 4);
           return bytes;
         }),
       write: (disk, offset, bytes) =>
         proc.answer(5, () => {
-          if (numberAt(disk, offset, bytes.byteLength) === null) return;
+          if (offset !== 0 || bytes.byteLength !== mib) return;
+          const head = Buffer.from(bytes.subarray(0, 8));
+          data.overwrite(volumes.host, disk.uuid, {
+            write: head.readUInt32BE(),
+            damage: head.readUInt32BE(4),
+          });
           ages.spoiled.delete(disk.uuid);
-          volumes.mirrors.copies.set(disk.uuid, Buffer.from(bytes.subarray(0, 4)).readUInt32BE());
         }),
       sync: () => proc.answer(5, () => undefined),
-      remove: (disk) =>
-        delayed('remove', disk, () =>
+      remove(disk) {
+        const decided_ms = volumes.now_ms();
+        return delayed('remove', disk, () =>
           act(() => {
-            if (files.delete(pathOf(disk))) volumes.deleted(disk.uuid);
+            if (files.delete(pathOf(disk))) data.delete(volumes.host, disk.uuid, decided_ms);
             if (usesDiskGate(template)) removeCopy(volumes.mirrors, disk.uuid);
           }),
-        ),
+        );
+      },
       rename: (from, to) =>
         act(() => {
           if (files.has(pathOf(to))) throw new DriverError('exists', `"${pathOf(to)}" exists`);
           files.set(pathOf(to), files.get(pathOf(from))!);
           files.delete(pathOf(from));
           renameCopy(volumes.mirrors, from.uuid, to.uuid);
+          data.rename(volumes.host, from.uuid, to.uuid, pathOf(to));
         }),
       info: (disk) =>
         delayed('info', disk, () =>
@@ -195,7 +232,8 @@ export function createSimStorage(
   }
 
   function driverOf(template: string): StorageDriver {
-    if (isDrbd(template)) return createSimDrbd({ ...drbd, host, proc }, images(template), volumes.deleted);
+    if (isDrbd(template))
+      return createSimDrbd({ ...drbd, host, proc }, images(template), { ...volumes, diskAt });
     if (template === 'rbd') return createSimRbd({ ...rbd, host, proc, knobs }, images(template));
     return hasDisks(template) ? images(template) : createDisklessDriver();
   }

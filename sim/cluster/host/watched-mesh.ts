@@ -4,18 +4,25 @@
  * - The leases that leaders grant, to check the deadlines that hosts derive from them and that the granting
  *   leader was not deposed.
  * - The job steps that leaders ask nodes to run.
+ * - The questions whether this host has a copy of a disk.
  * - The size of Raft frames and the number of pending calls, to check their bounds.
  */
+import type { CopyQuestion } from '../../../src/config/copies/questions.ts';
 import type { RawMesh } from '../../../src/mesh/mesh-types.ts';
 import type { StepKey } from '../../../src/ops/types.ts';
 import type { Grant } from '../oracles/leases.ts';
-import type { Watcher } from '../world.ts';
+import type { World } from '../world.ts';
 
 /**
  * @param generation Returns the generation of this host's cluster, which each disaster recovery raises, or 0
  * if the host has not joined a cluster yet.
  */
-export function watchMesh(mesh: RawMesh, host: string, generation: () => number, watcher: Watcher): void {
+export function watchMesh(
+  mesh: RawMesh,
+  host: string,
+  generation: () => number,
+  { watcher, deletions }: World,
+): void {
   const call = mesh.call.bind(mesh);
   const { leases } = watcher;
   const handle = mesh.handle.bind(mesh);
@@ -24,6 +31,8 @@ export function watchMesh(mesh: RawMesh, host: string, generation: () => number,
   mesh.handle = (method, handler) =>
     handle(method, (from, params, context) => {
       if (method === 'relay.renew') foreign.add(params as object);
+      if (method === 'copies.observe')
+        for (const { id } of (params as CopyQuestion).copies) deletions.answered(host, id, from);
       return handler(from, params, context);
     });
   let waiting = 0;

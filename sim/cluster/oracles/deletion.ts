@@ -1,25 +1,26 @@
 /**
- * Oracle O15: nothing deletes the last good copy of a disk. Each deletion of a volume is judged when it
- * happens, by the latest state that any host has applied. A replica that was replaced must be kept until its
- * successor is in sync. The oracle works out for itself which replicas those are, and does not read the
- * state's list of them.
+ * Oracle O15: nothing destroys the last good copy of a disk. last-copy.ts judges that by the data. This file
+ * adds two rules that hold even if another copy exists, judged by the latest state that any host has applied:
+ * no host deletes a volume that is in use there, and a replica that was replaced is kept until its successor
+ * is in sync. The oracle works out for itself which replicas those are, and does not read the state's list.
  */
 
 import type { StateView } from '../../../src/config/api.ts';
 import { isShared } from '../../../src/config/disk-templates.ts';
-import { cluster_key, jobKey } from '../../../src/config/keys.ts';
-import type { Disk, OpInput } from '../../../src/config/model.ts';
+import { cluster_key } from '../../../src/config/keys.ts';
+import type { Disk } from '../../../src/config/model.ts';
 import type { Member } from '../../../src/node/base/member-types.ts';
-import { findInstance } from '../../../src/ops/opcodes/common/lookup.ts';
-import { createdName } from './jobs.ts';
+import type { Destruction } from '../host/volume-data.ts';
+import { type LastCopyDeps, LastCopyOracle } from './last-copy.ts';
+import { opsOn, RequestedLosses } from './requested-losses.ts';
 
-export interface DeletionOracleDeps {
+export interface DeletionOracleDeps extends Omit<LastCopyDeps, 'requests'> {
   /**
-   * Called when the administrator has returned to a kept replica, and has thereby discarded the later writes.
+   * Called when the administrator has returned to an earlier copy, and has thereby discarded the later writes.
    */
   writesGivenUp(disk: string): void;
   generationOf(host: string): number | undefined;
-  fail(what: string): void;
+  hostOf(member: number): string | undefined;
 }
 
 /** Below this feature level, a replaced replica is deleted at once. */
@@ -36,24 +37,24 @@ export class DeletionOracle {
     string,
     { readonly nodes: readonly string[]; readonly replaced: Set<string> }
   >();
-  /**
-   * Instances whose removal has begun. A host that was frozen in it may finish it after the job has failed.
-   */
-  readonly #condemned = new Set<string>();
+  readonly #requests: RequestedLosses;
+  readonly #last_copies: LastCopyOracle;
 
   constructor(deps: DeletionOracleDeps) {
     this.#deps = deps;
+    this.#requests = new RequestedLosses(deps.data, deps.writesGivenUp);
+    this.#last_copies = new LastCopyOracle({ ...deps, requests: this.#requests });
   }
 
   applied({ state, file: { generation } }: Member): void {
     const before = this.#latest;
     if (before && (generation - before.generation || state.index - before.index) <= 0) return;
-    if (generation !== before?.generation) this.#replicas.clear();
-    this.#latest = { state, generation, index: state.index };
-    for (const { OP_ID, instance_name } of runningOps(state)) {
-      const removed = OP_ID === 'OP_INSTANCE_REMOVE' && findInstance(state, String(instance_name));
-      if (removed) this.#condemned.add(removed.uuid);
+    if (generation !== before?.generation) {
+      this.#replicas.clear();
+      this.#requests.recovered();
     }
+    this.#latest = { state, generation, index: state.index };
+    this.#requests.follow(state);
     for (const disk of state.list('disks')) if (disk.mirror) this.#follow(state, disk);
   }
 
@@ -67,28 +68,40 @@ export class DeletionOracle {
     const is_rebuild =
       nodes.length === 1 &&
       ops.some(({ mode }) => mode === 'replace_on_secondary' || mode === 'replace_auto');
-    if (ops.some((op) => op['skein_from_kept'])) this.#deps.writesGivenUp(uuid);
     for (const node of is_rebuild ? [] : before) replaced.add(node);
     for (const node of nodes) replaced.delete(node);
     const level = state.get('cluster', cluster_key)!.feature_level;
     if (level < keeping_level || ops.some((op) => op['early_release'])) replaced.clear();
   }
 
-  /** Checks the deletion of an existing volume by a host. */
-  deleted(host: string, uuid: string): void {
-    if (this.#latest === null || this.#deps.generationOf(host) !== this.#latest.generation) return;
-    const { state } = this.#latest;
+  /** Called when a host is asked whether it has a copy of the disk. */
+  answered(host: string, disk: string, asking_member: number): void {
+    this.#last_copies.answered(host, disk, this.#deps.hostOf(asking_member) ?? '');
+  }
+
+  /** Called before a host overwrites a disk with a backup, a snapshot or another disk. */
+  restores(host: string, disk: string): void {
+    if (this.#isFollowed(host) && !this.#requests.restores(disk))
+      this.#deps.fail(`O15: ${host} overwrites ${disk} with other data, which no user has asked for`);
+  }
+
+  destroyed(destruction: Destruction): void {
+    if (!this.#isFollowed(destruction.by)) return;
+    this.#last_copies.destroyed(destruction);
+    if (destruction.how === 'deletes') this.#checkUse(destruction.by, destruction.volume.disk);
+  }
+
+  /** The requests to a host are unknown while the cluster has been recovered without it. */
+  #isFollowed(host: string): boolean {
+    const generation = this.#deps.generationOf(host) ?? this.#latest?.generation;
+    return this.#latest !== null && generation === this.#latest.generation;
+  }
+
+  #checkUse(host: string, uuid: string): void {
+    const { state } = this.#latest!;
     const disk = state.get('disks', uuid);
     const instance = state.get('instances', disk?.instance ?? '');
-    if (!disk || !instance || this.#condemned.has(instance.uuid)) return;
-    // These opcodes delete what they have created when they are rolled back.
-    const creators = ['OP_INSTANCE_CREATE', 'OP_INSTANCE_RECREATE_DISKS'];
-    if (opsOn(state, instance.uuid).some(({ OP_ID }) => creators.includes(OP_ID))) return;
-    if (
-      runningOps(state).some((op) => op.OP_ID !== 'OP_INSTANCE_RENAME' && createdName(op) === instance.name)
-    )
-      return;
-    if (isNewStandby(state, instance.uuid)) return;
+    if (!disk || !instance || this.#requests.isGivenUp(this.#deps.data.historyOf(uuid))) return;
     const node = state.list('nodes').find(({ name }) => name === host)?.uuid ?? '';
     const what = `O15: ${host} deletes ${disk.iv_name} of ${instance.name}`;
     if (isShared(disk.dev_type) || (disk.mirror?.nodes ?? [instance.owner.node]).includes(node))
@@ -96,29 +109,4 @@ export class DeletionOracle {
     else if (this.#replicas.get(uuid)?.replaced.has(node))
       this.#deps.fail(`${what} before its successor is in sync`);
   }
-}
-
-/** An op that is being canceled still runs its rollback. */
-const runningOps = (state: StateView): readonly OpInput[] =>
-  state
-    .find('jobs', 'open')
-    .flatMap(({ ops }) => ops.filter(({ status }) => status === 'running' || status === 'canceling'))
-    .map(({ input }) => input);
-
-function opsOn(state: StateView, instance: string): readonly OpInput[] {
-  const name = state.get('instances', instance)?.name;
-  return runningOps(state).filter((op) => op['instance_name'] === name || op['instance_uuid'] === instance);
-}
-
-/**
- * Returns whether a running job has created the instance from a recovery point, which is a backup received
- * from another cluster. A rollback of that job removes the instance.
- */
-function isNewStandby(state: StateView, instance: string): boolean {
-  return state
-    .list('steps')
-    .some(
-      ({ name, job, op }) =>
-        name === 'creation' && state.get('jobs', jobKey(job))!.ops[op]!.input['instance_uuid'] === instance,
-    );
 }

@@ -37,6 +37,13 @@ export class DrbdOracle implements DrbdObserver {
     return this.#acknowledged.get(disk)?.find((record, block) => record > (volume?.blocks[block] ?? 0));
   }
 
+  /** Returns how many of the acknowledged records the host's replica has. */
+  holds(host: string, disk: string): 'all' | 'some' | 'none' {
+    const volume = this.#hostOf(host)?.volumes.get(disk);
+    if (!volume?.consistent) return 'none';
+    return this.#missing(disk, volume) === undefined ? 'all' : 'some';
+  }
+
   filled(disk: string): void {
     this.#acknowledged.delete(disk);
   }

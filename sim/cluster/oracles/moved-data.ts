@@ -29,6 +29,14 @@ export class MovedData {
     return this.hasAllOf(volume, volume);
   }
 
+  /** Records that the administrator has returned to `volume`, and has given up the writes that it lacks. */
+  returnedTo(volume: string): void {
+    const content = this.#volumes.get(volume);
+    if (content === undefined) return;
+    content.disk.writes += 1;
+    content.writes = content.disk.writes;
+  }
+
   /** Whether `volume` has every write to `original` and to its copies. */
   hasAllOf(volume: string, original: string): boolean {
     const content = this.#volumes.get(volume);

@@ -152,6 +152,9 @@ export class Oracles {
   /** Called when the leader has applied an entry. Faults that wait for a certain moment set it. */
   leaderApplied: (host: SimHost, member: Member) => void = () => undefined;
 
+  /** Called when a leader has applied an entry, for faults that wait for a step of a job (step-faults.ts). */
+  stepWatcher: (member: Member) => void = () => undefined;
+
   hostsRunning(instance: string): ReadonlySet<string> {
     return this.#running.get(instance) ?? new Set();
   }
@@ -287,6 +290,7 @@ export class Oracles {
     const { role, term } = member.replica.status();
     if (role !== 'leader') return;
     this.leaderApplied(host, member);
+    this.stepWatcher(member);
     this.placement.look(member, member.state);
     const leader = this.#leaders.get(term);
     if (leader === undefined) this.#leaders.set(term, host.name);

@@ -22,6 +22,7 @@ import { leftOver, lostJob, notConverged } from '../oracles/convergence.ts';
 import { notExplained } from '../oracles/explained.ts';
 import { repeatRemovals } from '../oracles/unfinished-removals.ts';
 import type { Turn } from '../virtual-time.ts';
+import { DiskJobs } from '../workload/disk-jobs.ts';
 import { Drills } from '../workload/drills.ts';
 import { RecipeJobs } from '../workload/recipe-jobs.ts';
 import type { Registers } from '../workload/registers.ts';
@@ -200,6 +201,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
       work.start();
       if (drawn.absences) absences.start();
       faults.start(duration_ms - acts.now_ms);
+      if (!options.shape) new DiskJobs(faults.scene, calm.work).start();
     }
     for (let left_ms = duration_ms - acts.now_ms; left_ms > 0; left_ms -= bounds_every_ms) {
       await cluster.run(Math.min(left_ms, bounds_every_ms));

@@ -3,8 +3,9 @@
  * to DRBD.
  */
 import { isReplicated, usesDiskGate } from '../../../../src/config/disk-templates.ts';
-import type { DiskSpec, StorageDriver } from '../../../../src/drivers/storage/types.ts';
+import { accessPath, type DiskSpec, type StorageDriver } from '../../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../../src/drivers/types.ts';
+import type { VolumeWorld } from '../storage.ts';
 import { device_prefix } from './net.ts';
 import { addressesOf, command, createSimReplication, type DrbdDeps, volumeOf } from './replication.ts';
 import { newVolume, type Volume } from './volume.ts';
@@ -15,7 +16,7 @@ export const isDrbd = (template: string): boolean => isReplicated(template) && !
 export function createSimDrbd(
   deps: DrbdDeps,
   base: StorageDriver,
-  deleted: (disk: string) => void,
+  volumes: Pick<VolumeWorld, 'host' | 'data' | 'now_ms'> & { diskAt(path: string): string | undefined },
 ): StorageDriver {
   const { net, here, host, proc } = deps;
   const pathOf = (uuid: string): string => `/dev/${host.cluster()?.volume_group_name}/${uuid}_data`;
@@ -27,6 +28,7 @@ export function createSimDrbd(
     if (volume.size !== size)
       throw new DriverError('exists', `disk ${uuid} exists with ${volume.size} MiB, not ${size}`);
     here.volumes.set(uuid, volume);
+    volumes.data.create({ host: volumes.host, disk: uuid, path: pathOf(uuid), is_drbd: true });
     return volume;
   };
   return {
@@ -39,13 +41,15 @@ export function createSimDrbd(
         return { exists: size > 0, size, path: pathOf(uuid) };
       }),
     create: (disk) => command(deps, () => void create(disk)),
-    async copy(disk, _source, { signal }) {
+    async copy(disk, source, { signal }) {
       await proc.sleep(net.draws.range(1, 3_000));
       signal.throwIfAborted();
       await command(deps, () => {
         if (here.volumes.has(disk.uuid)) return;
         Object.assign(create(disk), { current: net.newId(), consistent: true });
         net.observer.filled(disk.uuid);
+        const from = volumes.diskAt(accessPath(source).replace(/^rbd:/, ''));
+        if (from !== undefined) volumes.data.copy(volumes.host, from, disk.uuid);
       });
     },
     grow: (disk) =>
@@ -57,11 +61,13 @@ export function createSimDrbd(
           throw new DriverError('failed', `disk ${disk.uuid} cannot grow unless it is connected`);
       }),
     async remove(disk) {
+      const decided_ms = volumes.now_ms();
       await replication.down(disk);
       await command(deps, () => {
         if (here.devices.has(disk.uuid))
           throw new DriverError('failed', `the volume of ${disk.uuid} is in use`);
-        if (here.volumes.delete(disk.uuid)) deleted(disk.uuid);
+        volumes.data.delete(volumes.host, disk.uuid, decided_ms);
+        here.volumes.delete(disk.uuid);
       });
     },
     async activate(disk) {
