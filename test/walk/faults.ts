@@ -13,8 +13,8 @@ export interface Fault {
    * over.
    */
   readonly kind: 'kill' | 'power cut' | 'outage';
-  /** `primary` is the node of the instance that the job is about. */
-  readonly victim: 'leader' | 'primary' | { readonly node: string };
+  /** `primary` is the node of the instance that the job is about, and `target` is the node that the job names. */
+  readonly victim: 'leader' | 'primary' | 'target' | { readonly node: string };
   /** When the fault occurs, as a fraction of the job's usual duration. */
   readonly moment: number;
   /**
@@ -35,18 +35,24 @@ export function chooseFault(dice: Dice, { nodes }: Site): Fault {
   };
 }
 
+/** @param watch Is called when the host is off in an outage. Its result is called before the host returns. */
 export async function inflict(
   site: Site,
   cluster: Cluster,
   { kind, whileOff }: Fault,
   node: string,
+  watch: () => Promise<() => Promise<void>>,
 ): Promise<void> {
   if (kind === 'kill') {
     await site.kill(node, (await cluster.callOn(node, 'status', {})).pid);
   } else {
     const died_at = Date.now();
     await site.powerOff(node);
-    if (kind === 'outage') await (whileOff?.(died_at) ?? awaitFailover(cluster, node));
+    if (kind === 'outage') {
+      const check = await watch();
+      await (whileOff?.(died_at) ?? awaitFailover(cluster, node));
+      await check();
+    }
     await site.powerOn(node);
   }
   await eventually(async () => {

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { sleep } from '../cluster/support.ts';
+import { checkLastCopies, watchedDuring, watchLivingCopies } from './checks/last-copy.ts';
 import { settle } from './checks/settle.ts';
 import { Cluster, type InstanceRow, type View } from './cluster.ts';
 import { Dice } from './dice.ts';
@@ -119,14 +120,16 @@ export class Walk {
     this.view = await settle(this.cluster, { all_healthy: true });
   }
 
-  async strike(fault: Fault, instance?: unknown): Promise<void> {
+  /** @param watched The instances whose last copies are checked during the fault. */
+  async strike(fault: Fault, instance?: unknown, watched: readonly Instance[] = []): Promise<void> {
     const primary = this.view.instance.find(({ name }) => name === instance)?.pnode;
     const leader = this.view.node.find(({ master }) => master)?.name ?? this.site.nodes[0]!;
     const { victim, kind } = fault;
     const node = typeof victim === 'object' ? victim.node : (victim === 'primary' && primary) || leader;
     this.note(`${kind}: ${node}${node === leader ? ', the leader' : ''}`);
     this.#count(kind);
-    await inflict(this.site, this.cluster, fault, node);
+    await inflict(this.site, this.cluster, fault, node, () => watchLivingCopies(this, watched, node));
+    await checkLastCopies(this, watched);
     this.#recovered_at = Date.now() + recovery_ms;
   }
 
@@ -145,13 +148,18 @@ export class Walk {
   }
 
   async #run(op: OpInput, fault: Fault | null): Promise<Job> {
+    const watched = fault === null ? [] : watchedDuring(this, op);
     const started = Date.now();
     const id = await this.cluster.submit(op);
     if (fault !== null) {
       await sleep(fault.moment * (this.#durations_ms.get(op.OP_ID) ?? 500));
-      await this.strike(fault, op['instance_name']);
+      const target = op['target_node'] ?? op['remote_node'];
+      const victim =
+        fault.victim === 'target' && typeof target === 'string' ? { node: target } : fault.victim;
+      await this.strike({ ...fault, victim }, op['instance_name'], watched);
     }
     const job = await this.cluster.call('job.watch', { job: id });
+    await checkLastCopies(this, watched);
     if (fault === null && job.status === 'success') this.#durations_ms.set(op.OP_ID, Date.now() - started);
     return job;
   }

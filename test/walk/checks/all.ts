@@ -6,6 +6,7 @@ import type { Walk } from '../walk.ts';
 import { checkBackups } from './backups.ts';
 import { checkStoredCopies } from './copies.ts';
 import { checkDetached, checkInstance } from './disks.ts';
+import { checkLastCopies } from './last-copy.ts';
 import { checkInventory, checkLeftovers } from './leftovers.ts';
 import { settle } from './settle.ts';
 
@@ -35,6 +36,7 @@ async function checkVerify({ cluster, model }: Walk): Promise<void> {
 }
 
 export async function checkAll(walk: Walk): Promise<void> {
+  await checkLastCopies(walk, walk.model.instances);
   if (walk.view.instance.some(({ snodes, mirror }) => snodes.length > 0 && mirror !== 'in sync'))
     walk.view = await settle(walk.cluster, { all_in_sync: true });
   checkInventory(walk);

@@ -7,6 +7,7 @@ import { disks } from './disks.ts';
 import { exports } from './exports.ts';
 import { firewall } from './firewall.ts';
 import { instances } from './instances.ts';
+import { last_copies } from './last-copies.ts';
 import { moves } from './moves.ts';
 import { nodes } from './nodes.ts';
 import { pools } from './pools.ts';
@@ -35,4 +36,5 @@ export const operations: readonly Operation[] = [
   busy_outage,
   ...replicas,
   ...pools,
+  ...last_copies,
 ];

@@ -36,11 +36,11 @@ interface Victim {
 
 const isMirror = (template: string): boolean => template === 'mirror';
 
-async function rowNow({ cluster }: Walk, { name }: Instance): Promise<InstanceRow> {
+export async function rowNow({ cluster }: Walk, { name }: Instance): Promise<InstanceRow> {
   return (await cluster.rows('instance')).find((row) => row.name === name)!;
 }
 
-async function awaitWrites({ site }: Walk, volume: Volume): Promise<void> {
+export async function awaitWrites({ site }: Walk, volume: Volume): Promise<void> {
   const last = async (): Promise<number> => headOf((await site.read([volume], 2 * sector_bytes))[0]!).n;
   const earlier = await last();
   await eventually(async () => assert.ok((await last()) > earlier + 1, `no guest writes to ${volume.path}`));

@@ -93,6 +93,7 @@ export function siteOf(lab: Lab, dir: string): Site {
     media_dir: dir,
     fault_rate: 0.05,
     can_reboot: true,
+    has_local_files: true,
     socket: (node) => lab.node(node).socket,
     volumes: async () => [
       ...listed(null, join(lab.dir, 'shared')),
