@@ -19,7 +19,7 @@ const rule_mutants: readonly Mutant[] = [
     edits: [
       {
         file: rule,
-        find: "return 'cannot be checked while its node does not answer';",
+        find: "return 'cannot be checked: its node was lost or does not answer';",
         replace: 'return null;',
       },
     ],

@@ -95,6 +95,12 @@ export const generation_mutants: readonly Mutant[] = [
         find: 'await checkPrimaryReplicas(ctx, facts.uuid);',
         replace: '',
       },
+      // The permit of the replacement compares the generation too.
+      {
+        file: 'src/config/copies/rule.ts',
+        find: 'answer.generation < survivor.generation',
+        replace: 'answer.generation < 0',
+      },
     ],
   },
   {

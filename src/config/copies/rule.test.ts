@@ -42,7 +42,7 @@ test('a fresh answer with the recorded generation permits the loss, and the perm
 });
 
 for (const [title, answers, message] of [
-  ['no answer', [], /cannot be checked while its node does not answer/],
+  ['no answer', [], /cannot be checked: its node was lost or does not answer/],
   ['the answer of another node', [answer('b')], /does not answer/],
   ['an answer about another disk', [answer('a', { id: 'other' })], /does not answer/],
   ['a missing copy', [answer('a', { problem: 'is missing' })], /is missing/],

@@ -128,7 +128,7 @@ export function refuseLoss(loss: Loss): void {
 /** Returns why the answers do not prove that the survivor is current, or null if they do. */
 function doubtAbout(survivor: Survivor, loss: Loss, answers: readonly Answer[]): string | null {
   const answer = answers.find((each) => isSame(each, survivor));
-  if (answer === undefined) return 'cannot be checked while its node does not answer';
+  if (answer === undefined) return 'cannot be checked: its node was lost or does not answer';
   if (answer.problem !== null) return answer.problem;
   if (answer.generation < survivor.generation) return 'is an earlier copy';
   // Two hosts that disagree about the owner could otherwise each rely on the other's copy.

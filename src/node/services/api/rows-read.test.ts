@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
+import { isKnownDisk } from '../../../config/copies/volumes.ts';
 import { default_ha } from '../../../config/defaults.ts';
 import { jobKey } from '../../../config/keys.ts';
 import { limits } from '../../../config/limits.ts';
@@ -16,7 +17,6 @@ import { ended, lead, runOp, settle } from '../../../ops/testing/harness.ts';
 import { createTestEnv, settled } from '../../../runtime/testing/env.ts';
 import type { Bearer } from '../../base/api/bearer.ts';
 import { createHaLoop } from '../../cluster/ha/ha-loop.ts';
-import { isKnownDisk } from '../../local/disks/leftovers.ts';
 import { permitOp } from '../access/token-ops.ts';
 import type { QueryKind } from '../query/fields/index.ts';
 import { resources } from '../query/fields/index.ts';

@@ -99,7 +99,7 @@ const cases: readonly (readonly [string, OpInput, string])[] = [
     'another cluster',
     add({ mode: 'remote-import', ...sender, osparams }),
     `plan check:node.check listen:transfer.listen add:commit create-disk-0:disk.create
-    receive:transfer.receive grow-0:commit grow-0:disk.grow tell-os:os.rename`,
+    receive-disks:transfer.receive confirm:transfer.confirm grow-0:commit grow-0:disk.grow tell-os:os.rename`,
   ],
   [
     'another instance',
