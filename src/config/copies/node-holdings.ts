@@ -186,7 +186,7 @@ export function holdingsOf(
       id: name,
       what: `the export of ${name}`,
       parts: no_other,
-      remedy: `make a new one with skein backup export -n NODE ${name}, or delete all of them with skein backup remove ${name}`,
+      remedy: `an export cannot be moved, so make another one with skein backup export -n NODE ${name}, and then give this one up`,
     }),
   );
   const recorded = [targets, images, snapshots, detachedDisks, formerReplicas, formerDisks];

@@ -2,7 +2,9 @@
  * Reports the mirrored disks whose two replicas were found to differ, or could not be compared. This file
  * does no I/O.
  */
+import { disksOf } from '../../../config/copies/survivors.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
+import { nodesInSync } from '../../../config/ha/protected.ts';
 import { type Facts, type Finding, sentence } from './facts.ts';
 import { aboutInstance } from './instance-problems.ts';
 
@@ -24,7 +26,8 @@ export function comparisonProblems({ state }: Facts): readonly Finding[] {
         text: `The replicas of ${instance.name} ${problem.differs ? 'differ, so one of them is damaged' : 'could not be compared'}.`,
         detail: sentence('Result', problem.text),
         next: problem.remedy,
-        command: `skein instance verify-disks ${instance.name}`,
+        // Replicas that are kept apart cannot be compared again.
+        command: `skein instance ${nodesInSync(disksOf(state, instance))?.size === 1 ? 'why' : 'verify-disks'} ${instance.name}`,
         since: null,
         alert_after_s: 0,
       },

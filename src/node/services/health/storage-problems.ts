@@ -1,5 +1,6 @@
 /** Pools that are nearly full or failing, and replicas that are out of sync. Pure. */
 
+import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
 import type { Disk, Node } from '../../../config/model.ts';
 import { because, fieldsOf, reasonsOf } from '../../../errors/error-info.ts';
@@ -146,7 +147,10 @@ function outOfSync(facts: Facts, disk: Disk): Finding | null {
     severity: 'warning',
     text: `The secondary replica of ${instance.name} is out of sync, so the instance cannot fail over.`,
     detail,
-    next: next ?? 'Wait for the resync, or replace the replica if its node will not return.',
+    next:
+      recordedDifference(facts.state, instance)?.remedy ??
+      next ??
+      'Wait for the resync, or replace the replica if its node will not return.',
     causes: replicaCauses(facts, behind, instance),
     since: disk.mtime,
     // Wait at least two minutes, because the first attempt to resync often fails while a node is still

@@ -16,6 +16,7 @@
  * way back from that entry on.
  */
 
+import { waysBack } from '../../../config/copies/return-to-former.ts';
 import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
 import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { outdatedReplicas } from '../../../config/disks/generations.ts';
@@ -30,6 +31,7 @@ import { heldNics } from '../../../config/networks/pool.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import type { GuestSpec, MigrationLimits } from '../../../drivers/hypervisor/types.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
+import { hasReason } from '../../../errors/error-info.ts';
 import { seconds } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
@@ -610,6 +612,8 @@ async function resumeOnTarget(
       if (error instanceof OpError) return error;
       throw error;
     });
+  if (hasReason(arrived, 'node-lost'))
+    for (const text of waysBack(ctx.state, needInstance(ctx.state, uuid))) await ctx.log(text, 'warning');
   if (!(arrived instanceof OpError)) {
     for (const text of arrived.warnings ?? []) await ctx.log(text, 'warning');
     return arrived.disks_ms;

@@ -15,7 +15,7 @@ import type { Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { isUsable } from '../backup/target-lookup.ts';
-import { clusterOf } from '../common/lookup.ts';
+import { clusterOf, isLost } from '../common/lookup.ts';
 
 /** An image that another node must get first. */
 export interface Handover {
@@ -76,7 +76,8 @@ export function planCopies(
   node: Node,
   give_up: readonly HoldingKind[],
 ): readonly Handover[] {
-  const handovers = planHandovers(ctx, node);
+  // A dead node cannot hand anything over, and the refusal should name its images at once.
+  const handovers = isLost(node) ? [] : planHandovers(ctx, node);
   const obstacles = holdings(ctx, node, give_up).flatMap(({ kind, loss }) => {
     const found = handovers.some(({ uuid }) => uuid === loss.copy.id) ? null : judgeRecord(loss);
     return found === null ? [] : { kind, loss, message: found.message };
