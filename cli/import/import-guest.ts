@@ -1,4 +1,7 @@
-/** Imports one guest that has passed the survey. A failure removes its unused instances, unless they may be the last copy. */
+/**
+ * Imports one guest that has passed the survey. A failure removes its unused instances, unless they may be
+ * the last copy.
+ */
 
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Permit } from '../../src/config/copies/rule.ts';

@@ -134,7 +134,9 @@ export class SourceGuard {
       throw new SourceChanged('its disks or its configuration changed on the source during the import');
   }
 
-  /** Asks the source whether it still has the guest's disks. Otherwise the imported ones are the last copy. */
+  /**
+   * Asks the source whether it still has the guest's disks. Otherwise the imported ones are the last copy.
+   */
   async permitRollback({ content }: SourceGuest): Promise<Permit | Refusal> {
     const problem = await this.#source.describe(this.#id).then(
       (now) =>

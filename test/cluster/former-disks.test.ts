@@ -1,4 +1,6 @@
-/** A host keeps the former disks of an instance while their successors are lost, and they can be used again. */
+/**
+ * A host keeps the former disks of an instance while their successors are lost, and they can be used again.
+ */
 import assert from 'node:assert/strict';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';

@@ -13,7 +13,9 @@ export interface Fault {
    * over.
    */
   readonly kind: 'kill' | 'power cut' | 'outage';
-  /** `primary` is the node of the instance that the job is about, and `target` is the node that the job names. */
+  /**
+   * `primary` is the node of the instance that the job is about, and `target` is the node that the job names.
+   */
   readonly victim: 'leader' | 'primary' | 'target' | { readonly node: string };
   /** When the fault occurs, as a fraction of the job's usual duration. */
   readonly moment: number;

@@ -60,7 +60,9 @@ export interface Site {
   readonly fault_rate: number;
   /** Whether the agents have a program that reboots their host. */
   readonly can_reboot: boolean;
-  /** Whether the volumes of hosts are files that this machine can read and change, also while a host is off. */
+  /**
+   * Whether the volumes of hosts are files that this machine can read and change, also while a host is off.
+   */
   readonly has_local_files?: boolean;
   /** Holds copy operations open for as long as the walk wants. Undefined if the site cannot do that. */
   readonly stall?: Stall;

@@ -1,6 +1,6 @@
 /**
- * What each volume of the simulated hosts holds. The content follows the calls of the drivers and the writes of
- * the guests, and never the replicated state, so that oracles/last-copy.ts can judge a loss for itself.
+ * What each volume of the simulated hosts holds. The content follows the calls of the drivers and the writes
+ * of the guests, and never the replicated state, so that oracles/last-copy.ts can judge a loss for itself.
  */
 import type { MirrorStore } from './mirror.ts';
 
@@ -97,7 +97,9 @@ export class VolumeData {
     return { ...content, write: store.copies.get(disk) ?? 0 };
   }
 
-  /** Returns what a guest finds that has the volume open, which it still reads after the volume has vanished. */
+  /**
+   * Returns what a guest finds that has the volume open, which it still reads after the volume has vanished.
+   */
   openContentOf(volume: Volume | undefined): Content {
     return (volume && this.#contents.get(volume)) ?? empty;
   }
@@ -205,8 +207,8 @@ export class VolumeData {
   }
 
   /**
-   * Hides the host's local volumes, or only that of one disk, as if their file system were unmounted. Replicas
-   * vanish through replica-ages.ts instead.
+   * Hides the host's local volumes, or only that of one disk, as if their file system were unmounted.
+   * Replicas vanish through replica-ages.ts instead.
    */
   setVanished(host: string, is_on: boolean, disk?: string): void {
     for (const volume of this.all) {

@@ -16,7 +16,8 @@ import { opsOn, RequestedLosses } from './requested-losses.ts';
 
 export interface DeletionOracleDeps extends Omit<LastCopyDeps, 'requests'> {
   /**
-   * Called when the administrator has returned to an earlier copy, and has thereby discarded the later writes.
+   * Called when the administrator has returned to an earlier copy, and has thereby discarded the later
+   * writes.
    */
   writesGivenUp(disk: string): void;
   generationOf(host: string): number | undefined;

@@ -1,8 +1,8 @@
 /**
- * The part of oracle O15 that follows the data. Whenever Skein deletes or overwrites a volume, a living volume
- * must be left that is at least as good: it has the same acknowledged writes, and no damage that a comparison
- * has found. The only excuses are a request for that loss (requested-losses.ts), and a copy that died after
- * its host had answered for it.
+ * The part of oracle O15 that follows the data. Whenever Skein deletes or overwrites a volume, a living
+ * volume must be left that is at least as good: it has the same acknowledged writes, and no damage that a
+ * comparison has found. The only excuses are a request for that loss (requested-losses.ts), and a copy that
+ * died after its host had answered for it.
  */
 import type { Content, Destruction, Volume, VolumeData } from '../host/volume-data.ts';
 import type { RequestedLosses } from './requested-losses.ts';

@@ -64,7 +64,9 @@ export class RequestedLosses {
   readonly #disks = new Set<string>();
   readonly #comparisons = new Set<string>();
 
-  /** @param onReturn Called when a user has returned to an earlier copy, and so has discarded later writes. */
+  /**
+   * @param onReturn Called when a user has returned to an earlier copy, and so has discarded later writes.
+   */
   constructor(data: VolumeData, onReturn: (disk: string) => void) {
     this.#data = data;
     this.#onReturn = onReturn;
@@ -77,8 +79,8 @@ export class RequestedLosses {
   }
 
   /**
-   * Whether the cluster has ever had this disk. Until then, the target of a conversion or of a move to another
-   * pool is unfinished for all that the cluster knows, and no command could start a guest from it.
+   * Whether the cluster has ever had this disk. Until then, the target of a conversion or of a move to
+   * another pool is unfinished for all that the cluster knows, and no command could start a guest from it.
    */
   isDisk(uuid: string): boolean {
     return this.#disks.has(uuid);

@@ -1,6 +1,6 @@
 /**
- * Runs only the jobs on disks and the faults at their steps (workload/disk-jobs.ts). Without other faults, most
- * of these jobs reach their later steps, where copies are given up.
+ * Runs only the jobs on disks and the faults at their steps (workload/disk-jobs.ts). Without other faults,
+ * most of these jobs reach their later steps, where copies are given up.
  */
 import { Knobs } from '../../kit/knobs.ts';
 import type { Marks } from '../../kit/marks.ts';

@@ -1,6 +1,6 @@
 /**
- * Plays the administrator who chooses between copies where Skein leaves that to a person: between replicas that
- * differ, and between former disks and their successors on a host that stays down.
+ * Plays the administrator who chooses between copies where Skein leaves that to a person: between replicas
+ * that differ, and between former disks and their successors on a host that stays down.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { formerDisksOf, isCompleteOn } from '../../../src/config/copies/former-disks.ts';

@@ -1,6 +1,6 @@
 /**
- * The jobs that give up copies of disks: moves, conversions, restores and replacements. Every random run has a
- * few instances for them, and most of the jobs are struck by a fault at one of their steps. Now and then a
+ * The jobs that give up copies of disks: moves, conversions, restores and replacements. Every random run has
+ * a few instances for them, and most of the jobs are struck by a fault at one of their steps. Now and then a
  * replica is silently damaged and compared first, and the guest or its host then crashes.
  */
 import type { StateView } from '../../../src/config/api.ts';

@@ -28,7 +28,9 @@ export function formerRecordOf(
   return state.list('former_disks').find(({ volumes }) => volumes.some((volume) => isOn(volume, disk, node)));
 }
 
-/** Returns the disks of the state and the former ones, whose volumes must not be reported as orphans either. */
+/**
+ * Returns the disks of the state and the former ones, whose volumes must not be reported as orphans either.
+ */
 export const presentAndFormerDisks = (state: Pick<TableReader, 'list'>): readonly Disk[] => [
   ...state.list('former_disks').flatMap(({ disks }) => disks),
   ...state.list('disks'),

@@ -29,7 +29,9 @@ export type Place =
       readonly disks: readonly string[];
       readonly time?: number;
     }
-  /** No host is asked about such a copy. The caller gets its answer in another way, such as from a receipt. */
+  /**
+   * No host is asked about such a copy. The caller gets its answer in another way, such as from a receipt.
+   */
   | { readonly kind: 'reported' }
   | { readonly kind: 'snapshot' }
   | { readonly kind: 'image' }

@@ -53,8 +53,8 @@ export const permitForBackup = (id: string, kind: 'asked' | 'empty'): Permit =>
   judge(lossOf(id, `backup ${id}`, { kind }, '')) as Permit;
 
 /**
- * Judges each deletion that retention wants. The newest copy is judged first, so that it is the one that stays
- * if no other good one would.
+ * Judges each deletion that retention wants. The newest copy is judged first, so that it is the one that
+ * stays if no other good one would.
  * @param copies Oldest first.
  */
 export function judgeRetention(

@@ -75,8 +75,8 @@ const of_record = { disk: is.id, log_index: is.count };
 
 export const aside_commands = {
   /**
-   * Has the node put the replicas that it has set aside back in their places. Their unfinished successors stop
-   * being the secondary replicas, but are not deleted.
+   * Has the node put the replicas that it has set aside back in their places. Their unfinished successors
+   * stop being the secondary replicas, but are not deleted.
    */
   'aside-return': command({
     level: 7,

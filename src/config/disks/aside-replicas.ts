@@ -43,7 +43,10 @@ export function isChangingPlace(state: Reader, disk: string, node: string): bool
   return record?.node === node && (record.status === 'leaving' || record.status === 'returning');
 }
 
-/** Returns the replicas that `failover --from-kept-replica` would use, because their successors are incomplete. */
+/**
+ * Returns the replicas that `failover --from-kept-replica` would use, because their successors are
+ * incomplete.
+ */
 export function usableAside(
   state: Reader,
   instance: Pick<Instance, 'disks' | 'owner'>,

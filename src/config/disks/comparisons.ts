@@ -106,7 +106,10 @@ export function recordedDifference(state: Reader, instance: Instance): Compariso
   return problem?.differs ? problem : null;
 }
 
-/** Whether the commands of the Raft log protect replicas that differ. Below that level, only hosts and jobs do. */
+/**
+ * Whether the commands of the Raft log protect replicas that differ. Below that level, only hosts and jobs
+ * do.
+ */
 export const protectsDifferences = (draft: Draft): boolean =>
   levelHas(draft.cluster().feature_level, 'the protection of replicas that differ');
 

@@ -20,7 +20,9 @@ export const commands = {
       draft.put('images', image.name, { ...image, ctime: time });
     },
   }),
-  /** Records that a node has got the image in place of one that leaves. It does nothing if the image is gone. */
+  /**
+   * Records that a node has got the image in place of one that leaves. It does nothing if the image is gone.
+   */
   'image-handed-over': command({
     level: 7,
     fields: { name: is.name, uuid: is.id, from: is.id, to: is.id },

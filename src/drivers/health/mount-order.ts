@@ -1,7 +1,7 @@
 /**
  * Orders skeind.service after the mounts of its storage directories. systemd does not do that by itself for a
- * mount with the option `nofail`, and would unmount it at shutdown while guests still run. The unit cannot name
- * these mounts, because the cluster's configuration decides where they are.
+ * mount with the option `nofail`, and would unmount it at shutdown while guests still run. The unit cannot
+ * name these mounts, because the cluster's configuration decides where they are.
  */
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -20,8 +20,8 @@ function mountUnit(names: readonly string[]): string {
 }
 
 /**
- * Names every directory on the way, because any of them may become a mount point. `After=` ignores a unit that
- * does not exist, and a mount that fails does not keep the service from starting.
+ * Names every directory on the way, because any of them may become a mount point. `After=` ignores a unit
+ * that does not exist, and a mount that fails does not keep the service from starting.
  */
 export function mountOrderText(directories: readonly string[]): string {
   const units = directories.flatMap((directory) => {

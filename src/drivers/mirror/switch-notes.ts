@@ -1,4 +1,6 @@
-/** Stores which of this host's guests have switched to their secondary replicas, in a file for each instance. */
+/**
+ * Stores which of this host's guests have switched to their secondary replicas, in a file for each instance.
+ */
 
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';

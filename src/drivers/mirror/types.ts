@@ -169,7 +169,9 @@ export interface MirrorDriver {
   readonly skipped_syncs?: SkippedSyncs;
 }
 
-/** Says that a guest of this host has continued on its secondary replicas, because the primary ones failed. */
+/**
+ * Says that a guest of this host has continued on its secondary replicas, because the primary ones failed.
+ */
 export interface SwitchNote {
   /** The UUID of the secondary node. */
   readonly node: string;

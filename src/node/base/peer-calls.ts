@@ -145,7 +145,9 @@ export interface PeerMethods {
    * details as the job step `node.verify`.
    */
   'node.verify': { params: { index?: number }; result: NodeVerifyReport };
-  /** Looks at copies of a guest's data, before another one is given up. Releases up to 0.3.0 lack this method. */
+  /**
+   * Looks at copies of a guest's data, before another one is given up. Releases up to 0.3.0 lack this method.
+   */
   'copies.observe': { params: CopyQuestion; result: readonly Answer[] };
   'storage.providers': { params: None; result: readonly ProviderReport[] };
   /** `pool` is a named pool. Without it, the cluster's shared directory is meant. */

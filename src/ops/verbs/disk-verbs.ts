@@ -13,7 +13,9 @@ export interface PlacedDisk {
   readonly spec: DiskSpec;
 }
 
-/** Says why a node has not deleted a volume. It does so by itself once another copy is proven to be current. */
+/**
+ * Says why a node has not deleted a volume. It does so by itself once another copy is proven to be current.
+ */
 export interface Kept {
   readonly kept: string;
 }
@@ -98,8 +100,8 @@ export const disk_verbs = {
     attempt_minutes: 60,
   }),
   /**
-   * Compares this host's copy of a mirrored disk with the other one, while its guest runs. With `only_own`, it
-   * only reads this host's copy. A host with release 0.3.0 ignores that, and so reads both.
+   * Compares this host's copy of a mirrored disk with the other one, while its guest runs. With `only_own`,
+   * it only reads this host's copy. A host with release 0.3.0 ignores that, and so reads both.
    */
   'disk.compare': verb<
     { disk: string; only_own?: boolean },

@@ -218,7 +218,9 @@ export const export_verbs = {
     writes: true,
     abortable: true,
   }),
-  /** Promises the source that this cluster keeps the instance. Its step must be past the point of no return. */
+  /**
+   * Promises the source that this cluster keeps the instance. Its step must be past the point of no return.
+   */
   'transfer.confirm': verb<{ instance: string }, { is_sent: boolean }>({ lease: false }),
   'transfer.close': verb<{ instance: string }>({ lease: false }),
 };

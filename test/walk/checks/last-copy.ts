@@ -1,6 +1,6 @@
 /**
- * Checks that a copy with the model's data is left of every disk. It searches the storage by content, so it does
- * not matter where the cluster believes the disk to be, or which job is at work.
+ * Checks that a copy with the model's data is left of every disk. It searches the storage by content, so it
+ * does not matter where the cluster believes the disk to be, or which job is at work.
  */
 import assert from 'node:assert/strict';
 import type { OpInput } from '../../../src/config/model.ts';

@@ -31,7 +31,10 @@ function damage({ path }: Volume, original: Buffer): void {
   closeSync(file);
 }
 
-/** Starts the guest, cuts its host's power, and stops it when it runs again. Its replicas may stay out of sync. */
+/**
+ * Starts the guest, cuts its host's power, and stops it when it runs again. Its replicas may stay out of
+ * sync.
+ */
 async function runAndCrash(walk: Walk, instance: Instance, disk: string): Promise<void> {
   const { cluster, dice, site } = walk;
   const instance_name = instance.name;

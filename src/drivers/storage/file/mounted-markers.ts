@@ -1,6 +1,6 @@
 /**
- * Ignores a marker that lies below a missing mount. A directory that was a pool before another file system was
- * mounted over it still has its marker, and would pass for the pool whenever that mount fails. The host
+ * Ignores a marker that lies below a missing mount. A directory that was a pool before another file system
+ * was mounted over it still has its marker, and would pass for the pool whenever that mount fails. The host
  * therefore remembers the mount point on which it has seen each pool.
  */
 

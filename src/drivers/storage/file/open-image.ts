@@ -1,6 +1,7 @@
 /**
- * Finds out what has become of an image that a process still has open. A guest in its sandbox keeps writing to
- * a file system that the host has unmounted, so an image that has vanished from its path may have every write.
+ * Finds out what has become of an image that a process still has open. A guest in its sandbox keeps writing
+ * to a file system that the host has unmounted, so an image that has vanished from its path may have every
+ * write.
  */
 
 import { readdir, readlink } from 'node:fs/promises';

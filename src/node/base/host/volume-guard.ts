@@ -17,8 +17,8 @@ export interface VolumeGuard {
   /** The storage drivers that all other code uses. Their `remove` method always rejects. */
   readonly storage: Drivers['storage'];
   /**
-   * Deletes the volume of a disk or a snapshot. Resolves to false, without deleting it, if the permit no longer
-   * holds. That is checked last, with no await between it and the driver's call.
+   * Deletes the volume of a disk or a snapshot. Resolves to false, without deleting it, if the permit no
+   * longer holds. That is checked last, with no await between it and the driver's call.
    * @param remove Replaces the driver's `remove`, for a snapshot that is part of its disk's volume.
    */
   delete(volume: PlacedDisk, permit: HeldPermit, remove?: () => Promise<void>): Promise<boolean>;

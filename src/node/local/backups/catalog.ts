@@ -86,7 +86,9 @@ export function chainProblem(files: Catalog['files'], { chains }: Manifest): str
   return `the file ${wrong.name}${wrong.stored?.suffix ?? ''} ${files.has(wrong.name) ? 'has the wrong size' : 'is missing'}`;
 }
 
-/** An earlier release records no doubt, although its incremental backup keeps the blocks of a doubtful one. */
+/**
+ * An earlier release records no doubt, although its incremental backup keeps the blocks of a doubtful one.
+ */
 export function doubtOfBackup({ manifests }: Pick<Catalog, 'manifests'>, manifest: Manifest): Doubt | null {
   if (manifest.doubt !== undefined) return manifest.doubt;
   const bases = idsOf(manifest).map((id) => manifests.get(id));

@@ -49,7 +49,9 @@ export async function hasGuest(
   return (await guestsOf(deps, uuid)) !== null;
 }
 
-/** Resolves to null if there is no guest. The list is empty if there is only a process of an earlier keeper. */
+/**
+ * Resolves to null if there is no guest. The list is empty if there is only a process of an earlier keeper.
+ */
 export async function guestsOf(
   { state, drivers }: Pick<MirrorLoopDeps, 'state' | 'drivers'>,
   uuid: string,

@@ -82,8 +82,8 @@ export async function prepareMirrors(
 }
 
 /**
- * Tests the primary replicas before complete secondary ones are given up for them. A failover from a lost host
- * has no other replica to fall back on, and does not wait for the test.
+ * Tests the primary replicas before complete secondary ones are given up for them. A failover from a lost
+ * host has no other replica to fall back on, and does not wait for the test.
  */
 async function needBetterThanSecondaries(world: ActionWorld, disks: readonly MirroredDisk[]): Promise<void> {
   const isUsable = (uuid: string): boolean => {

@@ -59,10 +59,12 @@ async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'boot'>, aside: As
   if (refusal !== undefined) throw new Error(refusal);
 }
 
-/** This is a task of its own, because the wait for another host must not delay the handling of stalled writes. */
+/**
+ * This is a task of its own, because the wait for another host must not delay the handling of stalled writes.
+ */
 export function startStaleReplicaRemover(deps: Omit<MirrorLoopDeps, 'boot'>): Task {
-  // A failure is only logged, and does not count as a failure of the task. The replica may be on a failed disk,
-  // which is reported separately.
+  // A failure is only logged, and does not count as a failure of the task. The replica may be on a failed
+  // disk, which is reported separately.
   let last_error = '';
   const aside = new AsideReplicas(deps);
   const isIdle = (): boolean => staleReplicas(deps).length === 0 && aside.pending().length === 0;

@@ -79,8 +79,8 @@ export function watchStart(world: ActionWorld, { uuid, owner }: Instance, proof:
 }
 
 /**
- * Takes the next step: it kills a guest whose storage hangs, or records the secondary replicas as in sync once
- * the guest can run no more code. Repair then fails the instance over.
+ * Takes the next step: it kills a guest whose storage hangs, or records the secondary replicas as in sync
+ * once the guest can run no more code. Repair then fails the instance over.
  * @param isFree Whether this node owns the instance and no job uses it, so that no other start is under way.
  */
 async function leaveHungStorage(

@@ -41,7 +41,9 @@ interface Plan {
   readonly target: { readonly uuid: string; readonly name: string };
   /** How the export is made. Undefined below feature level 3, and in jobs that an earlier release planned. */
   readonly method?: Method;
-  /** Why the replicas were doubtful when the job began, or null. Undefined if an earlier release planned it. */
+  /**
+   * Why the replicas were doubtful when the job began, or null. Undefined if an earlier release planned it.
+   */
   readonly doubt?: Doubt | null;
 }
 

@@ -147,8 +147,8 @@ async function switchDisks(ctx: RunContext, plan: MovePlan, copies: readonly New
 async function moveStopped(ctx: RunContext, move: Move): Promise<void> {
   const { facts, made, former, second, others, limit } = move;
   const { uuid, owner, disk_template } = facts;
-  // Below feature level 7, a node that knows of the removal deletes its old replica when the job ends, even if
-  // DRBD has not filled the new one.
+  // Below feature level 7, a node that knows of the removal deletes its old replica when the job ends, even
+  // if DRBD has not filled the new one.
   if (move.hosts_keep || !usesDrbd(disk_template)) await announceRemoval(ctx, former, others);
   await makeNewDisks(ctx, facts, made, owner.node, second, former, {
     ...limit,

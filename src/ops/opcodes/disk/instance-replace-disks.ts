@@ -222,8 +222,8 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
 };
 
 /**
- * A user who rebuilds the secondary, releases it early, or replaces it when asked to choose has decided for the
- * primary replicas. Repair never makes that choice.
+ * A user who rebuilds the secondary, releases it early, or replaces it when asked to choose has decided for
+ * the primary replicas. Repair never makes that choice.
  */
 function changeOf({ state }: RunContext, given: ReplaceParams): SecondaryChange {
   const is_choice = given.early_release || openChoice(state, needInstance(state, given.instance)) !== null;

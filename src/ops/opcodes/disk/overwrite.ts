@@ -10,7 +10,9 @@ import { permitFor } from './secondary-permit.ts';
 
 /** A part of a job's plan. */
 export interface Unwritten {
-  /** The UUIDs of the disks that keep their data, and with it a recorded difference between their replicas. */
+  /**
+   * The UUIDs of the disks that keep their data, and with it a recorded difference between their replicas.
+   */
   readonly unwritten?: readonly string[];
 }
 

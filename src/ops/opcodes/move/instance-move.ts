@@ -4,9 +4,9 @@
  *
  * The move is recorded as a migration. Until the copies are complete, the source node owns the instance, and
  * any failure rolls everything back and restarts the guest there. From the Raft log entry that changes the
- * owner, the target's disks are the valid ones. The source deletes its disks only while the target proves that
- * it has them, if necessary by itself after the job (src/node/local/disks/leftovers.ts). A guest that has not
- * run on the target goes back if the target cannot start it or is lost (move-back.ts).
+ * owner, the target's disks are the valid ones. The source deletes its disks only while the target proves
+ * that it has them, if necessary by itself after the job (src/node/local/disks/leftovers.ts). A guest that
+ * has not run on the target goes back if the target cannot start it or is lost (move-back.ts).
  */
 
 import { isLocal } from '../../../config/disk-templates.ts';

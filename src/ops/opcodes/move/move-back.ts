@@ -65,7 +65,8 @@ async function giveBack(
   if_epoch: number,
 ): Promise<void> {
   const { uuid, owner } = facts;
-  // A paused process on a lost target is harmless. Only this job would have resumed it, and it has its own disks.
+  // A paused process on a lost target is harmless. Only this job would have resumed it, and it has its own
+  // disks.
   await killOn(ctx, 'back-stop', facts, target.uuid, true);
   const needs = await ctx.learn('back-needs', () =>
     needsOn(ctx.state, uuid, owner.node, Number.POSITIVE_INFINITY),

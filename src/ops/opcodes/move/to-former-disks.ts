@@ -31,7 +31,9 @@ export function planReturn(
   };
 }
 
-/** Tells the hosts of the present disks that they must delete them, if the instance returns to former ones. */
+/**
+ * Tells the hosts of the present disks that they must delete them, if the instance returns to former ones.
+ */
 export function announceReturn(ctx: RunContext, { disks, owner }: InstanceFacts): Promise<void> {
   const nodes = new Set([owner.node, ...disks.flatMap(({ others = [] }) => others)]);
   return announceRemoval(

@@ -38,7 +38,9 @@ function firstOf(texts: readonly string[]): readonly string[] {
   return more > 0 ? [...texts.slice(0, most_named), `and ${more} more`] : texts;
 }
 
-/** The rule passes on the recorded defect of a survivor as it is, which does not name the copy that is lost. */
+/**
+ * The rule passes on the recorded defect of a survivor as it is, which does not name the copy that is lost.
+ */
 function lineOf({ loss, message }: Obstacle): string {
   const parts = loss.basis.kind === 'survivors' ? loss.basis.parts : [];
   const is_defect = parts.some((part) => part.length > 0 && part.every(({ defect }) => defect !== null));

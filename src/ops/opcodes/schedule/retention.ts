@@ -89,7 +89,8 @@ function doubtfulAmong(backups: readonly DatedBackup[], now_s: number): Readonly
 /**
  * Returns the IDs of the backups to delete. A damaged backup never displaces a good one. It is kept as long
  * as it would be if it were good, because it may only seem damaged when the backup storage did not answer.
- * The same applies to a backup that was read from a doubtful replica, or whose position in the order is doubtful.
+ * The same applies to a backup that was read from a doubtful replica, or whose position in the order is
+ * doubtful.
  * @param backups The backups, oldest first, regardless of their dates.
  * @param now_s The current time. It can only cause more backups to be kept.
  */

@@ -54,8 +54,8 @@ interface Update {
   readonly disks: DiskPlan;
   readonly from: string | null;
   /**
-   * True if the standby's disks may hold a complete state. The point is then verified first, so that a damaged
-   * point cannot destroy that state.
+   * True if the standby's disks may hold a complete state. The point is then verified first, so that a
+   * damaged point cannot destroy that state.
    */
   readonly is_whole: boolean;
 }

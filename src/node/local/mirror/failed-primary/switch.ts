@@ -105,7 +105,8 @@ export async function useSecondaries(deps: MirrorLoopDeps, failed: FailedGuest, 
   if (guest.paused_by_disks === undefined) return;
   const gates = await gatesOf(deps, failed);
   if (gates.some((gate) => gate?.mode !== 'relay' || gate.compares === false)) return;
-  // The data directory may be on the failed disk too. The Raft log has the switch, so the guest continues anyway.
+  // The data directory may be on the failed disk too. The Raft log has the switch, so the guest continues
+  // anyway.
   await noteSwitch(deps, failed.disks[0]!.instance, node).catch(({ message }: Error) =>
     deps.env.log('warn', 'cannot store a note of the switch', { instance: guest.name, error: message }),
   );

@@ -149,8 +149,8 @@ async function growDisks(
 
 /**
  * @param permit Returns the permit for giving up the data that the disks have now.
- * @param first Returns commands that are committed in the same Raft log entry as the new list of disks, so that
- * nothing changes if either is refused.
+ * @param first Returns commands that are committed in the same Raft log entry as the new list of disks, so
+ * that nothing changes if either is refused.
  */
 export async function changeDisks(
   ctx: RunContext,
