@@ -258,3 +258,15 @@ test('a project can fill neither the queue nor the job slots', async () => {
   assert.match(await outcomeOf(world, jobs.at(-1)!), /^success/);
   assert.equal(most, 5 + 1);
 });
+
+test('a conditional removal answers the same for every job that has not created the instance', async () => {
+  const world = await newWorld();
+  const answerFor = async (job) =>
+    (await asMember(world, onOwn('INSTANCE_REMOVE', { skein_if_created_by: job }))).replace(
+      `job ${job} `,
+      'job N ',
+    );
+  const of_neighbor = world.state.list('jobs').at(-1).id;
+  assert.match(await answerFor(of_neighbor), /job N is not known to have created it/);
+  assert.equal(await answerFor(of_neighbor), await answerFor(1_000_000));
+});

@@ -109,7 +109,7 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   [running],
   [onOwn('INSTANCE_SHUTDOWN', { timeout: 5 }), running],
   [onOwn('INSTANCE_REBOOT', { reboot_type: 'hard', shutdown_timeout: 5 }), running],
-  [onOwn('INSTANCE_REMOVE', { shutdown_timeout: 5 })],
+  [onOwn('INSTANCE_REMOVE', { shutdown_timeout: 5, skein_if_created_by: null, skein_if_unused: false })],
   [onOwn('INSTANCE_EJECT'), onOwn('INSTANCE_SET_PARAMS', { hvparams: { cdrom_image_path: '/srv/cd.iso' } })],
   [onOwn('INSTANCE_GROW_DISK', { disk: 0, amount: 256, absolute: true, wait_for_sync: true }), no_snapshot],
   [onOwn('INSTANCE_MOVE_DISK', { disks: ['own-root'], pool: 'default-dir' })],

@@ -113,8 +113,11 @@ export async function worldOfOneTenant(): Promise<FakeWorld> {
   const world = createFakeWorld(1);
   const ports = world.ports();
   // Use real UUID syntax, because the access rules distinguish UUIDs from names by their format.
-  const uuid = (): string =>
-    `${ports.uuid().replace('uuid-', '').padStart(8, '0')}-0000-4000-8000-000000000000`;
+  // Both ends differ, because the copy of a disk keeps the beginning of its UUID.
+  const uuid = (): string => {
+    const number = ports.uuid().replace('uuid-', '').padStart(8, '0');
+    return `${number}-0000-4000-8000-0000${number}`;
+  };
   const engine = createJobEngine({ ...ports, uuid }, opcodes);
   world.onApplied(() => engine.wake());
   engine.start(1);
