@@ -136,11 +136,14 @@ async function playEpisode(
   const guests = state.list('instances').map(({ uuid }) => uuid);
   const needsResync = (mirror: DiskMirror | undefined): boolean =>
     mirror !== undefined && (cluster.options.drbd ? mirror.in_sync.length === 1 : mirror.even !== true);
+  const states = cluster.members().map(({ member }) => member.state);
   const watch = new GuestWatch(cluster, way === 'cluster');
   const off = await shutDown(cluster, acts, knobs, way);
   if (off.length < cluster.hosts.length) await cluster.run(outage_ms);
   watch.stop();
-  if (way === 'cluster' && state.list('disks').some(({ mirror }) => needsResync(mirror)))
+  // The leader may have been the first host to switch off, so its state can lack the last entries.
+  const latest = states.reduce((a, b) => (b.index > a.index ? b : a));
+  if (way === 'cluster' && latest.list('disks').some(({ mirror }) => needsResync(mirror)))
     cluster.fail('O27: a replica needs a resync, although its guest was shut down first');
   for (const { name } of off.toSorted(() => knobs.random() - 0.5)) {
     await wholeMillisecond(cluster);
@@ -162,6 +165,8 @@ async function playEpisode(
   await wholeMillisecond(cluster);
   acts.perform({ do: 'drill-host', host: knobs.pick(cluster.hosts).name });
   await cluster.until('the end of the drill', 120_000, () => cluster.repairs.idle);
+  // The drill of a host without guests ends at once. Its peers must notice the loss before the next episode.
+  await cluster.run(5_000);
   await wholeMillisecond(cluster);
   acts.perform({ do: 'mend' });
   await settle(cluster, acts);

@@ -431,6 +431,8 @@ export interface ShutdownStatus {
    * secondary node.
    */
   readonly replicating: Readonly<Record<string, readonly string[]>>;
+  /** The UUIDs of the instances that it is starting or stopping. Releases up to 0.3.0 do not send them. */
+  readonly changing?: readonly string[];
 }
 
 export interface DryStart {

@@ -93,6 +93,7 @@ export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'up
   readonly probeNow: ProbeLoop['refresh'];
   isArmed(): boolean;
   replicatingDisks: ShutdownServerDeps['replicatingDisks'];
+  changingGuests: ShutdownServerDeps['changingGuests'];
   readonly storageProblems: NodeReporter['storageProblems'];
   readonly enforcedNics: NetworkLoop['enforced'];
   warmUp(): void;
@@ -320,6 +321,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     isArmed: disarm.isArmed,
     replicatingDisks: async () =>
       new Set([...(await relayedDisks(mirror_deps)), ...(await drbd.replicating())]),
+    changingGuests: () => power_offs.changing,
     storageProblems: report.storageProblems,
     wake() {
       for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])

@@ -158,11 +158,27 @@ export function createDegradedHandler(
   };
 }
 
+/**
+ * Ends the planned shutdown of the nodes that were confirmed to be off for a recovery. They are not expected
+ * back, so their guests must not wait for them.
+ */
+async function endAbandonedShutdowns(ports: HaPorts): Promise<void> {
+  const { env, state } = ports;
+  for (const [uuid, is_off] of unseenNodes(state.get('meta', meta_key)?.recovery)) {
+    const node = state.get('nodes', uuid);
+    if (!is_off || node?.returns === undefined || ports.stopped()) continue;
+    const changes = { returns: null, ...(node.returns === 'undrained' && { drained: false }) };
+    const command = { type: 'node-set', time: env.wall_s(), uuid, changes } as const;
+    await attemptCommand(ports, `shutdown of ${node.name}`, command);
+  }
+}
+
 /** Undrains nodes that are back after a clean shutdown, and moves their guests back to them. */
 export function createReturnHandler(ports: HaPorts): (seen: HaWorld) => Promise<void> {
   const { env, state } = ports;
   let back_since_ms: ReadonlyMap<string, number> = new Map();
   return async (seen) => {
+    await endAbandonedShutdowns(ports);
     back_since_ms = backSince(back_since_ms, seen, () => state.find('jobs', 'open'));
     for (const { node, request_id } of backHome(seen, back_since_ms)) {
       if (ports.stopped()) return;

@@ -117,6 +117,24 @@ async function awaitNone(
   }
 }
 
+/**
+ * Returns the names of the replicated guests whose hosts are still stopping them. A guest that has halted is
+ * no longer listed as running, but its host has yet to record that both replicas are identical.
+ * @param of_all Whether guests without a replica on this host count too, because that record needs its vote.
+ */
+async function unrecordedStops(deps: ShutdownDeps, of_all: boolean): Promise<readonly string[]> {
+  const { state, node_uuid } = deps.world;
+  const instances = (of_all ? state.list('disks') : state.find('disks', `copy ${node_uuid}`))
+    .filter(({ mirror }) => mirror !== undefined && mirror.in_sync.length > 1 && !mirror.even)
+    .flatMap(({ instance }) => state.get('instances', instance) ?? []);
+  const owners = [...new Set(instances.map(({ owner }) => owner.node))]
+    .flatMap((uuid) => (uuid !== node_uuid && state.get('nodes', uuid)) || [])
+    .filter((node) => node.returns !== undefined && node.shutdown !== 'leaving' && !isLost(node));
+  const statuses = await Promise.all(owners.map((node) => statusOf(deps, node)));
+  const changing = new Set(statuses.flatMap((status) => status?.changing ?? []));
+  return instances.filter(({ uuid }) => changing.has(uuid)).map(({ name }) => name);
+}
+
 export interface GuestWait {
   readonly since_ms: number;
   readonly deadline_ms: number;
@@ -140,10 +158,12 @@ export function awaitGuestsElsewhere(deps: ShutdownDeps, wait: GuestWait, tell: 
       (one) => ((one?.shutting_down || is_early) && one?.replicating[node_uuid]) || [],
     );
     const needs_all = wait.has_leader && (wait.for_all || isVoteNeeded(deps));
-    return [
+    const running = [
       ...mirrored,
       ...(needs_all ? await stillRunning(deps, wait.since_ms) : []).map(({ name }) => name),
     ];
+    if (running.length > 0 || !wait.has_leader) return running;
+    return await unrecordedStops(deps, needs_all && isVoter(deps));
   });
 }
 

@@ -14,6 +14,7 @@ export interface ShutdownServerDeps extends Pick<ShutdownDeps, 'world' | 'activi
    * and to the disk gate (the process that replicates mirrored disks).
    */
   replicatingDisks(): Promise<ReadonlySet<string>>;
+  changingGuests(): readonly string[];
 }
 
 async function statusOf(deps: ShutdownServerDeps): Promise<ShutdownStatus> {
@@ -30,7 +31,12 @@ async function statusOf(deps: ShutdownServerDeps): Promise<ShutdownStatus> {
     for (const node of new Set(nodes))
       if (node !== node_uuid) replicating[node] = [...(replicating[node] ?? []), name];
   }
-  return { shutting_down: deps.activity.running > 0, armed: deps.isArmed(), replicating };
+  return {
+    shutting_down: deps.activity.running > 0,
+    armed: deps.isArmed(),
+    replicating,
+    changing: deps.changingGuests(),
+  };
 }
 
 export function serveShutdown(deps: ShutdownServerDeps, shutdown: HostShutdown): void {

@@ -31,6 +31,11 @@ export class PowerOffs {
     this.#onPowerOff = onPowerOff;
   }
 
+  /** The UUIDs of the instances that are being started or stopped. A stop outlasts the guest's process. */
+  get changing(): readonly string[] {
+    return [...this.#steps, ...this.#ending.keys()];
+  }
+
   /** Call it whenever the guest is listed as powered off. */
   noticed(world: ActionWorld, driver: HypervisorDriver, uuid: string): void {
     if (this.#ending.has(uuid) || this.#steps.includes(uuid)) return;
