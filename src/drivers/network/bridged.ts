@@ -19,6 +19,7 @@ interface Link {
   readonly mtu: number;
   readonly flags: readonly string[];
   readonly master?: string;
+  readonly stats64?: { readonly tx: { readonly carrier_changes?: number } };
   readonly linkinfo?: {
     readonly info_kind?: string;
     readonly info_data?: { readonly vlan_filtering?: number };
@@ -58,16 +59,20 @@ async function check(nic: NicLink, known: Bridges = {}): Promise<void> {
 
 async function bridges({ script }: TapOptions): Promise<Bridges> {
   const has_script = script !== undefined && (await findProgram(script)) !== null;
-  const all = await listed<Link>('ip', '-d', 'link', 'show');
+  const all = await listed<Link>('ip', '-d', '-s', '-s', 'link', 'show');
   const stateOf = (bridge: Link): BridgeState => {
     const uplinks = all.filter((port) => port.master === bridge.ifname && !isGuestInterface(port));
+    const connected = uplinks.filter(({ flags }) => flags.includes('LOWER_UP'));
     return {
       mac: bridge.address,
       is_up: bridge.flags.includes('UP'),
       filters_vlans: bridge.linkinfo?.info_data?.vlan_filtering === 1,
       has_script,
       uplinks: uplinks.map(({ ifname }) => ifname),
-      has_carrier: uplinks.some(({ flags }) => flags.includes('LOWER_UP')),
+      has_carrier: connected.length > 0,
+      carrier_changes: Object.fromEntries(
+        connected.map(({ ifname, stats64 }) => [ifname, stats64?.tx.carrier_changes ?? 0]),
+      ),
       mtu: Math.min(bridge.mtu, ...uplinks.map(({ mtu }) => mtu)),
     };
   };

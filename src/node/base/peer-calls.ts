@@ -239,7 +239,7 @@ export interface PeerMethods {
    */
   'probe.send-frames': {
     params: { bridges: readonly string[]; members: readonly number[] };
-    result: Readonly<Record<string, { mac: string; mtu: number }>>;
+    result: Readonly<Record<string, { mac: string; mtu: number; is_unsteady?: boolean }>>;
   };
   /**
    * Returns the addresses from which each bridge has received frames, and the members that are reachable over

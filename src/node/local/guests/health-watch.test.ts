@@ -41,3 +41,25 @@ test('an ailment is told when it was found twice, in the same words, and until i
   watch.stop();
   assert.equal(env.timers, 0);
 });
+
+for (const [every, expected] of [
+  [2, 'hot'],
+  [20, ''],
+] as const)
+  test(`a fault that one check in ${every} finds is ${expected ? '' : 'not '}reported`, async () => {
+    const env = createTestEnv();
+    let looks = 0;
+    const watch = createHealthWatch({
+      env,
+      driver: { look: async () => (looks++ % every === 0 ? [{ source: 'program', text: 'hot' }] : []) },
+      name: () => 'n1',
+      directories: () => [],
+      leaseMs: () => 10_000,
+    });
+    while (looks <= 2 * every) {
+      assert.equal(watch.ailing(), '');
+      await env.advance(10_000);
+    }
+    assert.equal(watch.ailing(), expected);
+    watch.stop();
+  });

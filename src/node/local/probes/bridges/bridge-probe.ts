@@ -12,6 +12,7 @@ import { groupRing, ringAfter } from '../paths/peers.ts';
 import type { Probe, ProbeFactory } from '../probe.ts';
 import { type Wanted, wantedInGroup, wantedOn } from '../starts/wanted.ts';
 import { type Exchange, type ExchangeWorld, FrameExchange } from './exchange.ts';
+import { FlapWatch } from './flaps.ts';
 import { bridgeProblem, judgeBridge, shrunkenBridge, type Verdict } from './verdicts.ts';
 
 /**
@@ -40,8 +41,10 @@ export class BridgeProbe implements Probe {
    */
   #worked: ReadonlyMap<string, number> | null = null;
   #tested: readonly string[] = [];
-  /** The bridges that were lost, and have not been seen to work since. */
-  readonly #unrepaired = new Set<string>();
+  #flaps: ReadonlyMap<string, FlapWatch> = new Map();
+  /** A peer has suspected a fault since the last exchange. Its guests may be about to move here. */
+  #is_wanted_soon = false;
+  #tested_ms = 0;
   #due_ms = 0;
   #was_on_secondary = false;
   /**
@@ -56,7 +59,13 @@ export class BridgeProbe implements Probe {
   constructor(world: ExchangeWorld, frames: BridgeFrames, listBridges: () => Promise<Bridges>) {
     this.#world = world;
     this.#frames = frames;
-    this.#exchange = new FrameExchange(world, frames, listBridges);
+    this.#exchange = new FrameExchange(world, frames, {
+      listBridges,
+      isUnsteady: (name) => this.#flaps.get(name)?.is_unsteady === true,
+      onSuspicion: () => {
+        this.#is_wanted_soon = true;
+      },
+    });
   }
 
   guestNetworks(): GuestNetworkFaults | undefined {
@@ -77,7 +86,10 @@ export class BridgeProbe implements Probe {
     const is_on_secondary =
       self.vm_capable && others.some(({ member }) => mesh.networksTo(member).in_use === 'secondary');
     const is_news = is_requested || is_on_secondary !== this.#was_on_secondary || this.isOutdated();
-    if (!is_news && env.now_ms() < this.#due_ms) return this.#problems;
+    const scale = timeScale({ ha: haParams(state) });
+    const is_early = this.#is_wanted_soon && env.now_ms() - this.#tested_ms >= while_failing_ms * scale;
+    if (!is_news && !is_early && env.now_ms() < this.#due_ms) return this.#problems;
+    this.#is_wanted_soon = false;
     this.#was_on_secondary = is_on_secondary;
     const names = this.#wantedBridges();
     // While this host reaches other nodes only over the secondary network, nodes outside its group take part
@@ -86,9 +98,10 @@ export class BridgeProbe implements Probe {
     const peers = [...new Set([...ring, ...(is_on_secondary ? others : [])])].slice(0, max_peers);
     const is_settled = await this.#test(names, peers, is_on_secondary);
     this.#tested = names;
+    this.#tested_ms = env.now_ms();
     const is_failing = is_on_secondary || this.#confirmed.lost.length > 0;
     const pause_ms = is_failing ? while_failing_ms : Math.max(min_pause_ms, pause_per_node_ms * ring.length);
-    this.#due_ms = env.now_ms() + (is_settled ? pause_ms * timeScale({ ha: haParams(state) }) : 0);
+    this.#due_ms = env.now_ms() + (is_settled ? pause_ms * scale : 0);
     return this.#problems;
   }
 
@@ -100,13 +113,9 @@ export class BridgeProbe implements Probe {
           ? one.nic.link
           : [],
       );
-    const lost = [...this.#unrepaired].filter((bridge) =>
-      bridgesOf(wantedInGroup(state, node_uuid)).includes(bridge),
-    );
-    return [...new Set([...bridgesOf(wantedOn(state, node_uuid)), ...lost])]
-      .filter((name) => checksBridge(state, node_uuid, name))
-      .sort()
-      .slice(0, max_bridges);
+    // Repair may migrate any guest of the group here, but this host's own bridges come first under the limit.
+    const all = [wantedOn, wantedInGroup].flatMap((find) => bridgesOf(find(state, node_uuid)).toSorted());
+    return [...new Set(all)].filter((name) => checksBridge(state, node_uuid, name)).slice(0, max_bridges);
   }
 
   /**
@@ -129,7 +138,11 @@ export class BridgeProbe implements Probe {
       const is_enough = is_suspect || peers.length === 1 || names.every((name) => isQuiet(first, name));
       exchange = is_enough ? first : await this.#exchange.run(names, peers);
     }
-    const verdicts = exchange === null ? [] : names.map((name) => [name, judge(exchange, name)] as const);
+    this.#flaps = new Map(names.map((name) => [name, this.#flaps.get(name) ?? new FlapWatch(name)]));
+    const verdicts =
+      exchange === null
+        ? []
+        : names.map((name) => [name, this.#withFlaps(exchange, name, judge(exchange, name))] as const);
     const reaching = verdicts.flatMap(([name, { state }]) => (state === 'works' ? name : []));
     const shrunken = reaching.flatMap(
       (name) =>
@@ -147,10 +160,18 @@ export class BridgeProbe implements Probe {
       unreached: apart.flatMap(({ bridge }) => (worked.has(bridge) ? [] : bridge)),
       ...(is_on_secondary && exchange?.lacks_primary && { working_without_primary: reaching }),
     });
-    for (const { bridge } of this.#confirmed.lost) this.#unrepaired.add(bridge);
-    for (const name of working) this.#unrepaired.delete(name);
     await this.#record(working.map((name) => [name, exchange!.own.get(name)!.mtu]));
     return is_settled;
+  }
+
+  /** Replaces the verdict on a link that flaps, so that its fault is reported without interruptions. */
+  #withFlaps({ bridges, peers }: Exchange, name: string, verdict: Verdict): Verdict {
+    const { env, state } = this.#world;
+    const seen = { bridge: bridges[name], verdict, peers: peers.get(name) ?? [] };
+    const flap = this.#flaps.get(name)!.note(seen, env.now_ms(), timeScale({ ha: haParams(state) }));
+    if (flap === null) return verdict;
+    const is_certain = flap.is_certain || (verdict.state === 'apart' && verdict.is_certain);
+    return { state: 'apart', ...flap, is_certain, is_link: false };
   }
 
   #confirm(found: GuestNetworkFaults): boolean {

@@ -25,20 +25,31 @@ export interface Exchange {
   readonly lacks_primary: boolean;
 }
 
+/** What an exchange needs from this host's probe. */
+export interface ExchangePorts {
+  listBridges(): Promise<Bridges>;
+  isUnsteady(bridge: string): boolean;
+  /** Is called when a peer asks several hosts to take part, which it does if it suspects a fault. */
+  onSuspicion(): void;
+}
+
 /** The timeout for a call to a peer. Sending the frames takes one second of it. */
 const ask_timeout_ms = 3_000;
 
 export class FrameExchange {
   readonly #world: ExchangeWorld;
   readonly #frames: BridgeFrames;
-  readonly #listBridges: () => Promise<Bridges>;
+  readonly #ports: ExchangePorts;
   #bridges: Bridges = {};
 
-  constructor(world: ExchangeWorld, frames: BridgeFrames, listBridges: () => Promise<Bridges>) {
+  constructor(world: ExchangeWorld, frames: BridgeFrames, ports: ExchangePorts) {
     this.#world = world;
     this.#frames = frames;
-    this.#listBridges = listBridges;
-    world.mesh.handle('probe.send-frames', (_from, params) => this.#send(params));
+    this.#ports = ports;
+    world.mesh.handle('probe.send-frames', (_from, params) => {
+      if (params.members.length > 1) ports.onSuspicion();
+      return this.#send(params);
+    });
     world.mesh.handle('probe.frames-heard', (_from, params) => this.#heard(params));
   }
 
@@ -92,14 +103,19 @@ export class FrameExchange {
     // Test the connections actively, because an idle connection may look open long after its network has
     // failed.
     if (members.length > 1) for (const member of this.#others(members)) mesh.testNetworks(member);
-    const bridges = names.length === 0 ? {} : await this.#listBridges();
+    const bridges = names.length === 0 ? {} : await this.#ports.listBridges();
     this.#bridges = names.length === 0 ? this.#bridges : bridges;
     const usable = names.filter(
       (name) => linkFault(name, bridges[name]) === null && checksBridge(state, node_uuid, name),
     );
+    const describe = (name: string): Sent[string] => ({
+      mac: bridges[name]!.mac ?? '',
+      mtu: bridges[name]!.mtu,
+      is_unsteady: this.#ports.isUnsteady(name),
+    });
     const sent = usable.map((name) =>
       this.#frames.send(name).then(
-        () => [[name, { mac: bridges[name]!.mac ?? '', mtu: bridges[name]!.mtu }] as const],
+        () => [[name, describe(name)] as const],
         () => [],
       ),
     );

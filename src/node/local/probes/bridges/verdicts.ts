@@ -15,6 +15,8 @@ export interface Participant {
   readonly node: string;
   readonly mac: string;
   readonly mtu: number;
+  /** The host's link has had several outages recently. */
+  readonly is_unsteady?: boolean;
   /** The MAC addresses of the participants whose frames this host has received. */
   readonly heard: readonly string[];
 }

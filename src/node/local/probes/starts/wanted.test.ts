@@ -55,3 +55,10 @@ for (const [fault, reporterOf] of Object.entries(reporters))
     change('n2', 'down');
     assert.equal(await countFaults(), 0);
   });
+
+test('a lost bridge is reported before any guest on it has come to this host', async () => {
+  const { world, change } = setUp();
+  change('n2');
+  const countFaults = reporters['a lost bridge'](world);
+  assert.deepEqual([await countFaults(), await countFaults()], [0, 1]);
+});
