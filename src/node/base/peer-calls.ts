@@ -187,6 +187,8 @@ export interface PeerMethods {
    * feature level 6.
    */
   'mirror.advance': { params: { instance: string }; result: null };
+  /** Returns why the storage of this node's replica of the disk takes no writes, or null. */
+  'mirror.test-write': { params: { disk: string }; result: string | null };
   'mirror.follow': { params: FollowAsk; result: MirrorPeer };
   /** Like `mirror.follow`, for the copy of a disk that is moving to another pool (feature level 6). */
   'mirror.follow-copy': { params: Pick<FollowAsk, 'disk' | 'fingerprint'>; result: MirrorPeer };

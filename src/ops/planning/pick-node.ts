@@ -544,6 +544,7 @@ export async function pickSecond(
   instance: Instance,
   taken: readonly string[],
   disks: readonly SizedDisk[] = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []),
+  passed: PassedOver = [],
 ): Promise<Node> {
   const { state, ports } = ctx;
   const row = runningRow(ctx, instance, disks);
@@ -555,6 +556,7 @@ export async function pickSecond(
       group: needNode(state, instance.owner.node).group,
       exclude: [
         ...taken.map((uuid) => [uuid, 'is already holding a replica'] as const),
+        ...passed,
         ...unlikeSectors(ctx, { primary: taken[0]!, template: instance.disk_template, disks }),
       ],
       admission: 'off',

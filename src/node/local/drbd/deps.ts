@@ -6,6 +6,7 @@ import type { Replication } from '../../../drivers/storage/replication.ts';
 import type { StorageDriver } from '../../../drivers/storage/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
+import type { FindFault } from '../mirror/failing.ts';
 
 export interface DrbdLoopDeps {
   readonly env: Pick<Env, 'after' | 'now_ms' | 'wall_s' | 'log'>;
@@ -17,6 +18,8 @@ export interface DrbdLoopDeps {
    * names. Otherwise it returns the reason why not.
    */
   mayStart(): string | null;
+  /** Returns undefined if this host cannot run the tests. */
+  findFault?(disk: string): ReturnType<FindFault> | undefined;
   /** Resolves when the entry is applied here. Rejects if it was refused or its outcome is unknown. */
   propose(command: Command): Promise<void>;
 }

@@ -8,11 +8,8 @@
  * deleted yet.
  */
 
-import { default_ha } from '../../../config/defaults.ts';
-import { failed_volume } from '../../../config/disks/drbd.ts';
 import { isKeptOn } from '../../../config/disks/kept-replicas.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
-import { copyPatienceMs } from '../../../config/ha/ha-settings.ts';
 import { secondaryLeaves } from '../../../config/ha/planned-shutdown.ts';
 import type { ReplicationStatus } from '../../../drivers/storage/replication.ts';
 import type { DiskSpec, DiskUse } from '../../../drivers/storage/types.ts';
@@ -21,9 +18,9 @@ import { backoffDelay } from '../../../runtime/backoff.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { createQueue } from '../../../runtime/turns.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
-import { type Failing, failedAgain, keepsFailing } from '../mirror/failing.ts';
-import { decide, isConnected, type ReplicaView, type Step } from './decide.ts';
+import { decide, type ReplicaView, type Step } from './decide.ts';
 import type { ReplicaDeps } from './deps.ts';
+import { PeerWatch } from './peer-watch.ts';
 import { type LocalReplica, localSpec, recordedReplica, unrecordedReplica } from './records.ts';
 import { carryOut, type DeviceMemory, pairOf, recordAlone, settingsOf } from './steps.ts';
 
@@ -58,16 +55,14 @@ export class DrbdDevice {
   #problem = '';
   /** This node has only a kept replica, and its device has already been taken down. */
   #is_down = false;
-  /**
-   * Tracks the failures of the peer's volume. It is null if there was none since the peer was last in sync.
-   */
-  #failing: Failing | null = null;
+  readonly #peer: PeerWatch;
   /** Steps that were taken since the device was last settled, and when each may be repeated. */
   readonly #retries = new Map<string, { readonly at_ms: number; readonly repeats: number }>();
 
   constructor(deps: ReplicaDeps, uuid: string) {
     this.#deps = deps;
     this.#uuid = uuid;
+    this.#peer = new PeerWatch(deps, uuid);
   }
 
   /** True if no change or fence-peer call is in progress, and no job is preparing the disk. */
@@ -166,14 +161,7 @@ export class DrbdDevice {
     const [replica, status] = [this.#replica(), this.#status];
     if (replica?.record.part !== 'owner' || replica.record.peer !== 'out-of-sync' || status === null)
       return null;
-    const left = { disk: this.#uuid, left_bytes: status.out_of_sync_bytes };
-    if (!this.#peerHasFailed(replica, status))
-      return isConnected(status) ? left : { ...left, problem: 'DRBD is not connected' };
-    const { env, state } = this.#deps;
-    const timeout_ms = copyPatienceMs(state.get('cluster', 'cluster')?.ha ?? default_ha);
-    const { since } = replica.mirror;
-    const lasts = keepsFailing(this.#failing, since, env.now_ms(), timeout_ms);
-    return { ...left, problem: failed_volume, ...(lasts && { keeps_failing: since }) };
+    return this.#peer.progress(replica, status);
   }
 
   #replica(): LocalReplica | null {
@@ -227,7 +215,8 @@ export class DrbdDevice {
     const is_current = deps.mayStart() === null;
     const was_asked = this.#questions > 0;
     const status = await deps.replication.status(replica.spec);
-    this.#note(replica, status);
+    this.#status = status;
+    this.#peer.note(replica, status);
     const pair = pairOf(deps, replica);
     // If both replicas are in sync, a connection that was set up before this agent process started must lead
     // to the right peer, and can stay.
@@ -249,6 +238,7 @@ export class DrbdDevice {
       // permission could take effect after the next loss of the peer, which would then miss writes while it
       // is marked as in sync.
       may_record_sync:
+        !this.#peer.awaits_repair &&
         replica.instance !== null &&
         !was_asked &&
         this.#questions === 0 &&
@@ -257,22 +247,6 @@ export class DrbdDevice {
     const step = decide(view);
     const is_answering = step.kind === 'resume-alone' && this.#questions > 0;
     return is_answering ? { kind: 'wait', reason: 'its writes are frozen' } : step;
-  }
-
-  #note(replica: LocalReplica, status: ReplicationStatus | null): void {
-    const { since, in_sync } = replica.mirror;
-    this.#status = status;
-    if (status !== null && this.#peerHasFailed(replica, status))
-      this.#failing = failedAgain(this.#failing, since, this.#deps.env.now_ms());
-    else if (in_sync.length > 1) this.#failing = null;
-  }
-
-  /**
-   * Returns whether the peer's volume has failed. A peer that cannot reattach its failed volume stays down
-   * and does not connect, so without a connection the last observed failure counts.
-   */
-  #peerHasFailed({ mirror }: LocalReplica, status: ReplicationStatus): boolean {
-    return isConnected(status) ? status.peer_data === 'detached' : this.#failing?.pair === mirror.since;
   }
 
   /**

@@ -17,7 +17,6 @@ import {
   ask_again_max_ms,
   ask_again_min_ms,
   type DiskMemory,
-  noteRelapse,
   rest_max_ms,
   rest_min_ms,
 } from './disk-memory.ts';
@@ -25,6 +24,8 @@ import { isSecondaryLeaving, type MirroredDisk, mirrorSpec, otherNode, resyncRat
 import { follow_method } from './follow.ts';
 import { beginSwitch } from './growth.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
+import { noteTimeout } from './timeouts.ts';
+import { followProblem } from './write-problem.ts';
 
 /** A mirrored disk of a guest that runs on this host, with what is needed to act on it. */
 export interface MirrorTarget {
@@ -76,7 +77,6 @@ export async function carryOut(
         ...(memory.problem === '' ? {} : { problem: memory.problem }),
       });
       if (memory.problem !== '') {
-        if (mirror.in_sync.length > 1) noteRelapse(mirrored, memory, env.now_ms());
         memory.ask_at_ms = env.now_ms() + memory.rest_ms;
         memory.rest_ms = backoffDelay(memory.rest_ms, rest_max_ms, 1);
       }
@@ -153,7 +153,12 @@ async function askToFollow(deps: MirrorLoopDeps, target: MirrorTarget): Promise<
     ...failed,
     ...(generation && { generation }),
   };
-  const at = await deps.ask(otherNode(mirrored, deps.node_uuid), follow_method, params);
+  const at = await deps
+    .ask(otherNode(mirrored, deps.node_uuid), follow_method, params)
+    .catch((error: Error) => {
+      if (followProblem(error) === '') noteTimeout(deps, disk.uuid, memory.failures);
+      throw error;
+    });
   const before = memory.peer;
   const same = before !== null && JSON.stringify(before.at) === JSON.stringify(at);
   memory.peer = { epoch: mirror.epoch, at: same ? before.at : at };

@@ -8,7 +8,7 @@ import type { Disk } from '../../../config/model.ts';
 import type { MirrorJob, MirrorPeer } from '../../../drivers/mirror/types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { MirroredDisk } from './disks.ts';
-import { type Failing, failedAgain, keepsFailing } from './failing.ts';
+import { SecondaryFailures } from './failing.ts';
 import { type Setbacks, stallCause } from './setbacks.ts';
 
 export const ask_again_min_ms = 1_000;
@@ -19,8 +19,6 @@ export const ask_again_max_ms = 4_000;
  */
 export const rest_min_ms = 2_000;
 export const rest_max_ms = 300_000;
-/** This is long enough for the leader to get the report of a failing replica and to begin its replacement. */
-const relapse_rest_ms = 30_000;
 
 /** The progress of giving a running guest a disk's new size (growth.ts). */
 export interface Growth {
@@ -47,15 +45,12 @@ export interface DiskMemory {
   last_error: string;
   /**
    * The secondary replica's last storage error, or why the hypervisor cannot mirror. It is reset to '' when a
-   * resync completes, when a replica with `failing` is replaced, or when reconcile-disk.ts finds the replica
+   * resync completes, when the replica is replaced, or when reconcile-disk.ts finds the replica
    * in sync and no write waiting. It can therefore outlast its cause.
    */
   problem: string;
-  /**
-   * The secondary replica's last series of storage errors, or null. A replacement of the replica clears it. A
-   * completed resync does not, because a dying disk often works between its errors.
-   */
-  failing: Failing | null;
+  /** A completed resync does not clear these, because a dying disk often works between its errors. */
+  readonly failures: SecondaryFailures;
   /** How long to wait before a retry after the next failure to write the secondary replica. */
   rest_ms: number;
   /**
@@ -103,7 +98,7 @@ export function newDiskMemory(): DiskMemory {
     ask_wait_ms: ask_again_min_ms,
     last_error: '',
     problem: '',
-    failing: null,
+    failures: new SecondaryFailures(),
     rest_ms: rest_min_ms,
     setbacks: null,
     failed_in: 0,
@@ -125,16 +120,7 @@ export function noteProblem(
 ): void {
   if (problem === '') return;
   memory.problem = problem;
-  if (mirror.in_sync.length < 2) memory.failing = failedAgain(memory.failing, mirror.since, now_ms);
-}
-
-/**
- * Records that a storage error takes the secondary replica out of sync. If that has gone on for minutes, the
- * next attempt waits longer, because repair replaces a replica only while it is out of sync.
- */
-export function noteRelapse({ mirror }: MirroredDisk, memory: DiskMemory, now_ms: number): void {
-  memory.failing = failedAgain(memory.failing, mirror.since, now_ms);
-  if (keepsFailing(memory.failing, mirror.since, now_ms, rest_max_ms)) memory.rest_ms = relapse_rest_ms;
+  if (mirror.in_sync.length < 2) memory.failures.noteError(now_ms);
 }
 
 /**
@@ -147,16 +133,18 @@ export function progressOf(
   now_ms: number,
   min_failing_ms: number,
 ): MirrorLeft | null {
-  const { job, problem, failing } = memory;
-  const stall_cause = stallCause(memory.setbacks, now_ms);
+  const { job, problem, failures, setbacks } = memory;
   if (disk.mirror?.in_sync.length !== 1) return null;
-  if (job?.state !== 'copying' && problem === '' && stall_cause === null) return null;
-  const left = { disk: disk.uuid, left_bytes: job?.left_bytes ?? disk.size * bytes_per_mib };
-  if (problem === '') return stall_cause === null ? left : { ...left, stalled: true, stall_cause };
-  const { since } = disk.mirror;
-  return {
-    ...left,
-    problem,
-    ...(keepsFailing(failing, since, now_ms, min_failing_ms) && { keeps_failing: since }),
+  const lasts = failures.isAbout(disk.mirror.since) && failures.keepsFailing(now_ms, min_failing_ms);
+  const left = {
+    disk: disk.uuid,
+    left_bytes: job?.left_bytes ?? disk.size * bytes_per_mib,
+    ...(lasts && { keeps_failing: disk.mirror.since }),
   };
+  if (problem !== '') return { ...left, problem };
+  const symptom = lasts
+    ? (setbacks?.cause ?? 'the replica often does not respond')
+    : stallCause(setbacks, now_ms);
+  if (symptom !== null) return { ...left, stalled: true, stall_cause: failures.cause ?? symptom };
+  return job?.state === 'copying' ? left : null;
 }

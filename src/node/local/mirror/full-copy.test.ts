@@ -118,11 +118,11 @@ test('each attempt is made after twice the time; it is told why, until there is 
   loop.stop();
 });
 
-test('a host that refuses for ten minutes, since it cannot write, is said to keep failing; a silent one is not', async () => {
+test('a host that refuses for ten minutes, since it cannot write, is said to keep failing', async () => {
   const { env, world, loop } = fullSecond();
   world.refusal = 'no answer';
   await env.advance(30_000);
-  // A secondary that does not answer is reported as a stall, which never makes repair replace the replica.
+  // A secondary that does not answer is at first reported only as a stall.
   assert.deepEqual(loop.progress(), [{ disk, left_bytes: 4096, stalled: true, stall_cause: 'no answer' }]);
   world.refusal = '"/disk" cannot be written: EROFS: read-only file system';
   await env.advance(590_000);
@@ -156,5 +156,15 @@ test('a replica keeps failing although it gets back in sync between its failures
   await env.advance(20_000);
   assert.equal(loop.progress()[0]?.keeps_failing, 1, 'repair has time to act');
   assert.equal(await failAfter(480_000), undefined, 'a long time without errors ends the series');
+  loop.stop();
+});
+
+test('a host that does not answer for ten minutes is said to keep failing', async () => {
+  const { env, world, loop } = fullSecond();
+  world.refusal = 'no answer';
+  await env.advance(590_000);
+  assert.equal(loop.progress()[0]?.keeps_failing, undefined);
+  await env.advance(20_000);
+  assert.equal(loop.progress()[0]?.keeps_failing, 1);
   loop.stop();
 });

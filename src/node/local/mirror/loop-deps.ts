@@ -10,6 +10,7 @@ import type { Env } from '../../../runtime/env.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { VolumeGuard } from '../../base/host/volume-guard.ts';
 import type { AskNode } from '../../base/peer-calls.ts';
+import type { FindFault } from './failing.ts';
 
 export interface MirrorLoopDeps {
   readonly env: Env;
@@ -25,6 +26,8 @@ export interface MirrorLoopDeps {
    */
   mayStart(): string | null;
   readonly ask: AskNode;
+  /** Returns undefined if this host cannot run the tests. */
+  findFault?(disk: string): ReturnType<FindFault> | undefined;
   /** Is called in each pass that finds the process of a guest that has powered off. */
   onPowerOff?(driver: HypervisorDriver, instance: string): void;
   /**

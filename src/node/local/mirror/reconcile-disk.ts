@@ -8,13 +8,15 @@ import { faultOn } from '../../../config/disks/generations.ts';
 import { soundNodeIn } from '../../../config/ha/good-replica.ts';
 import type { MirrorJob } from '../../../drivers/mirror/types.ts';
 import { within } from '../../../runtime/within.ts';
-import { decideMirror, type MirrorView } from './decide.ts';
+import { isInService } from '../probes/paths/peers.ts';
+import { decideMirror, type MirrorView, mirror_patience_ms } from './decide.ts';
 import { carryOut, type MirrorTarget, resumeResync } from './disk-actions.ts';
 import { isNewlyFailed, noteProblem, rest_min_ms } from './disk-memory.ts';
 import { isSecondaryLeaving, otherNode, resyncRate } from './disks.ts';
 import { observeGrowth } from './growth.ts';
 import { act_timeout_ms, type MirrorLoopDeps } from './loop-deps.ts';
 import { addSetback, restAfter } from './setbacks.ts';
+import { noteStalledWrite } from './timeouts.ts';
 import { followProblem, writeProblem } from './write-problem.ts';
 
 export interface Observation {
@@ -48,8 +50,8 @@ export function reconcileDisk(
   if (memory.busy) return;
   memory.busy = true;
   // A new secondary replica does not inherit the back-off from the failures of the previous one.
-  if (memory.failing !== null && memory.failing.pair !== mirrored.mirror.since)
-    Object.assign(memory, { failing: null, problem: '', ask_at_ms: 0, rest_ms: rest_min_ms });
+  if (memory.failures.follow(mirrored.mirror.since, env.now_ms()))
+    Object.assign(memory, { setbacks: null, problem: '', ask_at_ms: 0, rest_ms: rest_min_ms });
   decideAndAct(deps, loop, target, seen)
     .catch((error: Error) => {
       const { mirror } = mirrored;
@@ -87,7 +89,7 @@ function noteSetback(
 ): void {
   const { nodes, in_sync } = mirrored.mirror;
   const node = in_sync.length < nodes.length ? state.get('nodes', otherNode(mirrored, node_uuid)) : undefined;
-  const should_work = node?.health === 'member' && !node.offline && node.returns === undefined;
+  const should_work = node !== undefined && isInService(node);
   memory.setbacks = should_work
     ? addSetback(memory.setbacks, cause, memory.job?.left_bytes ?? 0, env.now_ms())
     : null;
@@ -141,6 +143,7 @@ async function decideAndAct(
     act_timeout_ms,
     `replication action "${wanted}" on disk ${uuid}`,
   );
+  if (wanted === 'alone' && (gate?.waiting_ms ?? 0) >= mirror_patience_ms) noteStalledWrite(deps, target);
   memory.last_error = '';
   loop.wake();
 }

@@ -16,7 +16,8 @@ type Host = Pick<ActionWorld, 'env' | 'state' | 'drivers' | 'measures' | 'node_u
 /** The test of a directory has the same limit. */
 const flush_timeout_ms = 30_000;
 
-async function problemOf(
+/** Returns why this host's replica cannot be written, or null. */
+export async function writeTestProblem(
   { env, drivers, measures }: Host,
   { disk, spec }: MirroredDisk,
 ): Promise<string | null> {
@@ -45,7 +46,9 @@ export async function needWritableReplicas(
 ): Promise<void> {
   // A simulated host has no probe.
   if (disks.length === 0 || host.measures.storage === undefined) return;
-  const problem = (await Promise.all(disks.map((one) => problemOf(host, one)))).find((text) => text !== null);
+  const problem = (await Promise.all(disks.map((one) => writeTestProblem(host, one)))).find(
+    (text) => text !== null,
+  );
   if (problem === undefined) return;
   const node = host.state.get('nodes', host.node_uuid)?.name;
   const text = `node ${node} cannot write the replica of ${disks[0]!.instance.name}, because ${problem}; ${remedy}`;

@@ -85,8 +85,8 @@ export function stalledResyncs(
 }
 
 /**
- * Returns the error that keeps preventing a secondary replica of the instance from syncing, according to the
- * primary node's report. Returns null if there is no such error.
+ * Returns the fault that keeps preventing a secondary replica of the instance from syncing, according to the
+ * primary node's report. Returns null if there is no such fault.
  */
 export function lastingProblem(
   { disks }: Pick<Instance, 'disks'>,
@@ -97,5 +97,5 @@ export function lastingProblem(
     const mirror = disks.includes(disk) ? mirrorOf(disk) : undefined;
     return mirror?.in_sync.length === 1 && mirror.since === keeps_failing;
   });
-  return found?.problem ?? null;
+  return found?.problem ?? found?.stall_cause ?? null;
 }

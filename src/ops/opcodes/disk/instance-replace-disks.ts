@@ -7,7 +7,7 @@
 
 import { permitted } from '../../../config/copies/permitted.ts';
 import type { SecondaryChange } from '../../../config/copies/secondary.ts';
-import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
+import { isReplicated, listTemplates, usesDiskGate } from '../../../config/disk-templates.ts';
 import { failed_volume } from '../../../config/disks/drbd.ts';
 import { isKeptOn, isReusable } from '../../../config/disks/kept-replicas.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
@@ -36,7 +36,7 @@ import {
 import { policyOfMove } from '../move/instance-failover.ts';
 import { isReserved, moveReservation } from '../move/reservation-move.ts';
 import { checkMoveInProject } from '../project/project-limits.ts';
-import { carrySnapshots, snapshotsToCarry } from '../snapshot/snapshot-copies.ts';
+import { carrySnapshots, snapshotsToCarry, storageFault } from '../snapshot/snapshot-copies.ts';
 import { nodeName } from '../snapshot/snapshot-lookup.ts';
 import { checkPrimaryReplicas } from './check-primary.ts';
 import { lastingProblem } from './disk-problems.ts';
@@ -370,10 +370,19 @@ async function pickNode(
   holders: readonly string[],
   taken: readonly string[],
 ): Promise<Node> {
+  const paths = ctx.ports.live(instance.owner.node)?.probes?.problems ?? [];
+  const failing = ctx.state.list('nodes').flatMap(({ uuid, name }) => {
+    const is_blocked =
+      usesDiskGate(instance.disk_template) && paths.some(({ id }) => id === `mirror-port/${name}`);
+    const fault = is_blocked
+      ? 'the primary node cannot reach its port'
+      : storageFault(ctx, uuid, instance.disks);
+    return fault === null || taken.includes(uuid) ? [] : [[uuid, `cannot hold a replica: ${fault}`] as const];
+  });
   try {
-    return await pickSecond(ctx, instance, holders);
+    return await pickSecond(ctx, instance, holders, undefined, failing);
   } catch (error) {
     if (!(error instanceof OpError) || taken.length === holders.length) throw error;
-    return pickSecond(ctx, instance, taken);
+    return pickSecond(ctx, instance, taken, undefined, failing);
   }
 }

@@ -44,9 +44,14 @@ export function secondaryFault(ctx: RunContext, uuid: string, node: string): str
 }
 
 /** A node with several pools may have a problem with one that these disks do not use. */
-function storageFault({ state, ports }: RunContext, node: string, disks: readonly string[]): string | null {
+export function storageFault(
+  { state, ports }: RunContext,
+  node: string,
+  disks: readonly string[],
+): string | null {
   const live = ports.live(node);
-  if (live?.pools === undefined) return live?.storage_problems?.[0] ?? null;
+  if (live?.pools === undefined)
+    return live?.storage_problems?.find((text) => text !== live.shared_dir_problem) ?? null;
   const known = knownPoolsOn(state, node, live);
   const pools = disks.flatMap((uuid) => poolOnNode(state, state.get('disks', uuid)!, node) ?? []);
   return pools.map(({ name }) => known.get(name)?.report?.disk_problem).find(Boolean) ?? null;
