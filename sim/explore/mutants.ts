@@ -12,6 +12,7 @@ function wrapped(inner: Core, changed: Partial<Core>): Core {
   const real: Core = {
     provenLoss: (m) => inner.provenLoss(m),
     markFaulty: (reason) => inner.markFaulty(reason),
+    observe: () => inner.observe(),
     tick: () => inner.tick(),
     idleTicks: () => inner.idleTicks(),
     lateLeader: () => inner.lateLeader(),

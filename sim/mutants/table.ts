@@ -9,6 +9,7 @@ import { ceph_mutants } from './ceph.ts';
 import { clock_mutants } from './clocks.ts';
 import { clone_mutants } from './clones.ts';
 import { damage_mutants } from './damage.ts';
+import { data_directory_mutants } from './data-directory.ts';
 import { deletion_mutants } from './deletions.ts';
 import { drbd_mutants } from './drbd.ts';
 import { election_mutants } from './elections.ts';
@@ -46,6 +47,7 @@ export const mutants: readonly Mutant[] = [
   ...storage_mutants,
   ...damage_mutants,
   ...restore_mutants,
+  ...data_directory_mutants,
   ...agent_mutants,
   ...latecomer_mutants,
   ...mirror_mutants,

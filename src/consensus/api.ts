@@ -116,6 +116,12 @@ export interface ReplicaApi {
    * again.
    */
   markFaulty(reason: string): void;
+  /**
+   * Makes this member an observer until it is closed, so that its storage may stop persisting anything. An
+   * observer still fetches and applies committed entries, but sends no vote and no acknowledgement. To the
+   * others it is a member that has crashed. Returns false if it is faulty, and so cannot fetch entries.
+   */
+  becomeObserver(): boolean;
   status(): ReplicaStatus;
   /**
    * On a leader, returns how far each member's log matches, sorted by member number. Elsewhere it returns

@@ -114,6 +114,11 @@ export interface Core {
    * durably.
    */
   markFaulty(reason: string): void;
+  /**
+   * Gives up leading and campaigning for good, and asks other members for committed entries. The caller
+   * repeats this on every tick, and from now on sends no message but `seek`.
+   */
+  observe(): void;
   propose(payloads: readonly Uint8Array[]): ProposeResult;
   /**
    * Proposes a membership change, by joint consensus if necessary. It is refused while another change is not

@@ -90,6 +90,8 @@ export class CoreState {
    * removed.
    */
   readonly faulty = new Map<MemberId, string>();
+  /** This member persists nothing any more (see `Core.observe`). */
+  is_observer = false;
   /**
    * The latest term in which this member may have acknowledged entries. A leader that has an acknowledgement
    * from a later term proves that this member's storage has lost data.
@@ -187,6 +189,7 @@ export class CoreState {
    */
   get promotable(): boolean {
     if (this.listensOnly) return false;
+    if (this.is_observer) return false;
     // A forced recovery, which an operator runs after a majority of the voters is lost, raises the term by
     // `term_step`. This member has seen such a term, but its log ends before the recovery. The voters that it
     // lists are therefore obsolete, and may have discarded their old logs.

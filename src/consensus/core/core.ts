@@ -44,7 +44,7 @@ import {
   tellCommit,
   untoldCommit,
 } from './replication.ts';
-import { announceStepDown, onSeek, seek, seekAwaited, seekFrom, seekOn } from './seek.ts';
+import { announceStepDown, onSeek, seek, seekAsObserver, seekAwaited, seekFrom, seekOn } from './seek.ts';
 import { continueTransfer, stepDown, transfer } from './transfer.ts';
 import { becomeFollower } from './transitions.ts';
 
@@ -156,6 +156,13 @@ class RaftCore implements Core {
     if (s.role !== 'follower') becomeFollower(s, s.term, 0);
     s.faulty.set(s.id, reason);
     s.outbox.markFaulty(reason);
+  }
+
+  observe(): void {
+    const s = this.#s;
+    s.is_observer = true;
+    if (s.role !== 'follower') becomeFollower(s, s.term, 0);
+    seekAsObserver(s);
   }
 
   propose(payloads: readonly Uint8Array[]): ProposeResult {

@@ -11,6 +11,7 @@
 import type { MemberId, Message } from '../types.ts';
 import { isVoter, membersOf } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
+import { isActive } from './leader.ts';
 import { usesRelays } from './relay-plan.ts';
 
 /** A member seeks after this many election timeouts without a leader. Most elections end sooner. */
@@ -26,6 +27,19 @@ const neighbours = 2;
 export function seek(s: CoreState): void {
   if (s.leader !== 0 || s.role === 'leader' || s.listensOnly) return;
   if (s.silent_ticks < patience_timeouts * s.options.election_ticks) return;
+  askNext(s);
+}
+
+/**
+ * The leader stops sending entries to an observer, which acknowledges none. Other members are asked too,
+ * because the leader may be unreachable, or may have release 0.3.0 and not answer.
+ */
+export function seekAsObserver(s: CoreState): void {
+  askNext(s);
+  if (s.leader !== 0 && s.leader !== s.sought) ask(s, s.leader);
+}
+
+function askNext(s: CoreState): void {
   const others = whomToAsk(s).filter((id) => id !== s.id && !s.faulty.has(id));
   s.sought = others.find((id) => id > s.sought) ?? others[0] ?? 0;
   if (s.sought !== 0) ask(s, s.sought);
@@ -71,7 +85,8 @@ export function seekAwaited(s: CoreState): void {
 /**
  * Answers a request with one append, after which the sender must ask again. A follower answers only if it has
  * a live leader. The leader answers only the learners of its relay tree, which get their entries in delayed
- * batches. A request from this member's own leader means that the leader has stepped down.
+ * batches, and members that acknowledge nothing, such as observers.
+ * A request from this member's own leader means that the leader has stepped down.
  */
 export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): void {
   if (m.from === s.leader && m.term === s.term && s.role === 'follower') {
@@ -81,7 +96,9 @@ export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): voi
     return;
   }
   const answers = s.leadership?.relays.tree.has(m.from) ?? (s.role === 'follower' && !s.leaderIsLost);
-  if (!answers || s.listensOnly || m.commit >= s.commit) return;
+  const progress = s.leadership?.progress.get(m.from);
+  const is_mute = progress !== undefined && !isActive(s, progress);
+  if (!(answers || is_mute) || s.listensOnly || m.commit >= s.commit) return;
   const prev_term = s.log.term(m.commit);
   // The requested entries are no longer in memory. Only the leader's regular replication sends snapshots.
   if (prev_term === undefined) return;

@@ -90,6 +90,7 @@ class Replica implements ReplicaApi {
   /** It is set while the log store is being reset. The core must then be neither advanced nor queried. */
   #held: Promise<void> | null = null;
   #installing: Promise<boolean> | null = null;
+  #is_observer = false;
   #closed = false;
 
   constructor(options: ReplicaOptions, deps: ReplicaDeps) {
@@ -233,6 +234,17 @@ class Replica implements ReplicaApi {
     this.#act(() => this.#core.markFaulty(reason));
   }
 
+  becomeObserver(): boolean {
+    if (this.#held !== null || this.#core.status().faulty.some(({ id }) => id === this.#id)) return false;
+    const observe = (): void => {
+      if (this.#held === null) this.#act(() => this.#core.observe());
+      if (!this.#closed) this.#deps.env.after(this.#timing.tick_ms, observe);
+    };
+    this.#is_observer = true;
+    observe();
+    return true;
+  }
+
   status(): ReplicaStatus {
     this.#noticeStandstill();
     const status = this.#core.status();
@@ -274,7 +286,7 @@ class Replica implements ReplicaApi {
     if (frame.to !== this.#id || this.#held !== null) return;
     switch (frame.type) {
       case 'snapshot-offer':
-        this.#receive(this.#receiver.onOffer(frame));
+        if (!this.#is_observer) this.#receive(this.#receiver.onOffer(frame));
         break;
       case 'snapshot-chunk':
         this.#receive(this.#receiver.onChunk(frame));
@@ -456,6 +468,8 @@ class Replica implements ReplicaApi {
   }
 
   #send(frame: Frame): void {
+    // This also stops the votes and acknowledgements that were waiting for the write that failed.
+    if (this.#is_observer && frame.type !== 'seek') return;
     if (!this.#closed) this.#deps.transport.send(frame.to, encodeFrame(frame));
   }
 

@@ -15,6 +15,7 @@ import type { Host } from '../base/host/host.ts';
 import type { Member } from '../base/member-types.ts';
 import { openJournal } from '../base/steps/journal.ts';
 import type { ActionWorld } from '../base/steps/types.ts';
+import { DataDirectory } from '../base/store/data-directory.ts';
 import { openStores } from '../base/store/storage-fault.ts';
 import { createLeaderClient } from '../cluster/leader/leader-client.ts';
 import { createLeaderReads } from '../cluster/leader/leader-reads.ts';
@@ -76,11 +77,17 @@ export async function openMember(deps: MemberDeps) {
   const restored = await readRestoreRecord(host.membership);
   const witnessed = await readWitnessed(host.membership, file);
   const known_damage = damageOf(restored, file);
-  const opened = await openStores({ host, env, setImageAside: deps.setImageAside, known_damage });
+  const disk = await host.openLogDisk();
+  const data_directory = new DataDirectory(deps, disk);
+  const stores = {
+    openLogDisk: async () => disk,
+    openImage: async () => data_directory.wrapImage(await host.openImage()),
+  };
+  const opened = await openStores({ host: stores, env, setImageAside: deps.setImageAside, known_damage });
   const { machine } = opened;
   const { log, last } = watchLog(opened.log);
   const { state } = machine;
-  const journal = await openJournal(await host.openJournalRecords());
+  const journal = await openJournal(data_directory.wrapJournal(await host.openJournalRecords()));
   const own_machine = { id: host.machine_id, boot_id: deps.keeper.boot_id };
   const admission = createHostAdmission({
     env,
@@ -103,6 +110,7 @@ export async function openMember(deps: MemberDeps) {
       file,
       records: host.membership,
       life: `${deps.keeper.boot_id} ${mesh_since_ms}`,
+      isPersisting: () => data_directory.fault === null,
       start_index: Math.max(last().index, machine.durable.index),
       onLoss: (proof) => restore.found(proof),
     },
@@ -115,7 +123,8 @@ export async function openMember(deps: MemberDeps) {
     file,
     machine,
     state,
-    log,
+    data_directory,
+    log: data_directory.wrapLog(log),
     last,
     spool: opened.spool,
     journal,
@@ -195,6 +204,7 @@ export function startCore(opened: OpenedMember, directory: PeerDirectory, replic
   };
   const reads = createLeaderReads({ env, leader, replica });
   opened.restore.start({ replica, catchUp: reads.catchUp });
+  opened.data_directory.start(replica);
   opened.witnesses.start(replica);
   return {
     ...opened,

@@ -67,7 +67,11 @@ export function startParts(core: MemberCore) {
     masterIpProblem: () => leadership.masterIpProblem(),
     addressProblems: addresses.problems,
     disconnect: directory.disconnect,
-    flush: () => machine.flush(),
+    async flush() {
+      await machine.flush();
+      const { fault } = core.data_directory;
+      if (fault !== null) throw new Error(`this node cannot save the cluster's state: ${fault}`);
+    },
     prepareHash: () => machine.prepareHash(),
   });
   const leftovers = createLeftovers({

@@ -29,6 +29,7 @@ export async function close(parts: MemberParts, hand_over: boolean, onClosing: (
       .catch((error: Error) => env.log('info', 'cannot transfer leadership', { error: error.message }));
   }
   onClosing();
+  parts.data_directory.stop();
   leadership.resign();
   directory.stop();
   addresses.stop();

@@ -15,6 +15,7 @@ import { guardVolumes } from '../base/host/volume-guard.ts';
 import { type ClusterKey, createClusterKey } from '../base/secrets/cluster-key.ts';
 import type { Journal } from '../base/steps/journal.ts';
 import type { ActionWorld } from '../base/steps/types.ts';
+import type { DataDirectory } from '../base/store/data-directory.ts';
 import type { Machine } from '../base/store/machine.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import type { LeaderClient } from '../cluster/leader/leader-client.ts';
@@ -35,6 +36,7 @@ import { createHookRecord } from '../local/hooks/hook-record.ts';
 import { createWatcherHooks } from '../local/hooks/watcher-hooks.ts';
 import { HostMemory } from '../local/memory/host-memory.ts';
 import { ComparisonLoop } from '../local/mirror/comparison/loop.ts';
+import { createFaultFinder } from '../local/mirror/find-fault.ts';
 import { GenerationLoop } from '../local/mirror/generations/loop.ts';
 import { createMirrorLoop, type MirrorLoop, relayedDisks } from '../local/mirror/loop.ts';
 import { startPacer } from '../local/mirror/pace/host-pacer.ts';
@@ -74,6 +76,7 @@ export interface NodeServicesDeps {
   readonly mesh: Mesh;
   readonly leader: LeaderClient;
   readonly journal: Journal;
+  readonly data_directory: Pick<DataDirectory, 'fault'>;
   readonly events: EventLog;
   readonly restore: RestoreWatch;
   readonly services: Pick<Services, 'problems'>;
@@ -116,6 +119,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     drivers: deps.drivers,
     node_uuid,
     mayStart: () => leaseRefusal(),
+    findFault: (disk) => findFault?.(disk),
     propose,
   });
   const volumes = guardVolumes(
@@ -159,6 +163,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     mayStart: leaseRefusal,
     isFenced: (name) => guard.isPausing(name),
     endProcess: (driver, uuid) => power_offs.noticed(world, driver, uuid),
+    dataFault: () => deps.data_directory.fault,
     isShuttingDown: () => activity.running > 0,
     probes: () => probes?.report(),
     copies: deps.admission.copies,
@@ -231,6 +236,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   mirrors = [
     createMirrorLoop({
       ...mirror_deps,
+      findFault: (disk) => findFault?.(disk),
       onPowerOff: (driver, uuid) => power_offs.noticed(world, driver, uuid),
     }),
     createStoppedLoop(mirror_deps),
@@ -264,11 +270,10 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     },
   });
 
+  const probe_world = { ...world, options, mesh, records: host.membership, runningSteps: steps.running };
+  const findFault = createFaultFinder(probe_world);
   probes = startProbeLoop(
-    probe_factories.flatMap(
-      (create) =>
-        create({ ...world, options, mesh, records: host.membership, runningSteps: steps.running }) ?? [],
-    ),
+    probe_factories.flatMap((create) => create(probe_world) ?? []),
     {
       env,
       scale: () => timeScale({ ha: haParams(state) }),

@@ -20,6 +20,7 @@ import type { Env } from '../../../runtime/env.ts';
 import { startTask } from '../../../runtime/task.ts';
 import { createQueue } from '../../../runtime/turns.ts';
 import type { Host } from '../../base/host/host.ts';
+import type { DataDirectory } from '../../base/store/data-directory.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 
 /**
@@ -44,6 +45,7 @@ export interface OwnNumberDeps {
   readonly replica: { status(): Pick<ReplicaStatus, 'leader' | 'applied' | 'commit'> };
   readonly state: Pick<StateView, 'get'>;
   readonly file: MemberFile;
+  readonly data_directory?: Pick<DataDirectory, 'unlessFailed'>;
   peers(): readonly MeshPeer[];
   /** Is called when new peers have been written to `member.json`. */
   peersSaved?(): void;
@@ -86,8 +88,11 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   const writes = createQueue();
 
   function write(next: MemberFile, then: () => void = () => undefined): void {
+    const save = (): Promise<void> => writeMemberFile(deps.host.membership, next);
+    // The next agent saves the peers again, but a new member ID must be on disk before the restart.
+    const directory = next.begin_anew ? undefined : deps.data_directory;
     void writes.take(() =>
-      writeMemberFile(deps.host.membership, next).then(then, (error: Error) =>
+      (directory?.unlessFailed(save) ?? save()).then(then, (error: Error) =>
         env.fatal(`cannot write member.json: ${error.message}`, error),
       ),
     );

@@ -28,6 +28,8 @@ export interface WitnessDeps {
   readonly start_index: number;
   /** An ID that differs for each start of this host's agent. */
   readonly life: string;
+  /** Returns false once this member applies entries that are not on its disk. */
+  isPersisting?(): boolean;
   onLoss(proof: string): void;
 }
 
@@ -175,6 +177,7 @@ export class Witnesses {
     // The member ID is sent explicitly, because peers already know a rejoining host by its new ID before it
     // has emptied its Raft log.
     const params = { member: file.member, life, index: is_first ? 0 : this.#replica!.status().applied };
+    if (this.#deps.isPersisting?.() === false) params.index = 0;
     let known = 0;
     try {
       known = (await mesh.call(peer, 'member.witness', params, { timeout_ms: ask_timeout_ms })).index;

@@ -47,6 +47,8 @@ export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'end
   readonly node_uuid: string;
   readonly boot: number;
   mayStart(): string | null;
+  /** Returns why the data directory has failed, or null. */
+  dataFault?(): string | null;
   isShuttingDown(): boolean;
   probes(): ProbeReport | undefined;
   /** Is called when the faults in the report have changed, before `probes` is read for that report. */
@@ -127,7 +129,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     drivers.hypervisors,
     drivers.os,
     drivers.backup,
-    health.ailing,
+    () => deps.dataFault?.() ?? health.ailing(),
     ended_guests.look,
     diskSpace,
     (lingering) =>
