@@ -16,10 +16,9 @@ import {
   type Wanted,
 } from './allocate/allocate.ts';
 import { byScore, chooseGroup } from './allocate/allocate-group.ts';
+import { type RunCheck, troubledNodes, whyCannotRun } from './can-run.ts';
 import { disk_templates } from './formats/names.ts';
-import { whyNoClaim } from './model/claims.ts';
 import type { InstancePolicy, PlacementCluster, PlacementInstance } from './model/cluster.ts';
-import { troubledNodes } from './model/obstacles.ts';
 import { withOtherCpu } from './model/same-cpu.ts';
 import {
   buildTable,
@@ -45,19 +44,12 @@ import type {
   RelocateAsk,
   WantedInstance,
 } from './placement-ask.ts';
-import {
-  memoryRefusal,
-  nodeRefusals,
-  reservedRefusal,
-  type Search,
-  secondRefusal,
-} from './placement-refusals.ts';
+import { nodeRefusals, reservedRefusal, type Search, secondRefusal } from './placement-refusals.ts';
 import { one_node } from './redundancy/loss.ts';
 import { firstUnsurvivableLoss } from './redundancy/node-loss.ts';
 import { isRedundant, openRedundancy, type RedundancyOptions } from './redundancy/redundancy.ts';
 import type { Loss, Redundancy } from './redundancy/redundancy-model.ts';
 import { moveOut } from './redundancy/residents.ts';
-import { ruleFailures } from './rules/rule-failures.ts';
 import type { PlacementRules } from './rules/rules.ts';
 import { soundRules } from './rules/table-rules.ts';
 
@@ -174,7 +166,7 @@ function placeOnUsable(
         text: `cannot access the disks: template ${template} is local to one node`,
       };
     }
-    if (mayMigrate(table, source, node)) return null;
+    if (mayMigrate(table, source, node)) return whyCannotRun(table, wanted, node, ['cores']);
     return {
       code: 'tags',
       text: `cannot receive instances from ${cluster.nodes[source]!.name} because of migration tags`,
@@ -195,8 +187,7 @@ function placeOnUsable(
       may_force,
     });
   const unlike = withOtherCpu(cluster, index, source);
-  const isTaken = (node: number): boolean => whyNoClaim(table, index, node) !== null;
-  const { with_problem, with_obstacle, unable } = troubledNodes(cluster, index, isTaken);
+  const { with_problem, with_obstacle, unable } = troubledNodes(table, index);
   const preferring = (avoided: ReadonlySet<number>, may_force: boolean): PlacementAnswer | null => {
     const found = avoided.size === 0 ? null : searchWithout(avoided, may_force);
     return found?.nodes?.length ? found : null;
@@ -315,12 +306,13 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
     ask.second === undefined ? other : cluster.nodes.findIndex(({ uuid }) => uuid === ask.second);
   const waiting = cluster.instances.length;
   const wanted: Wanted = { index: waiting, instance, demand: table.demands[waiting]! };
-  const broken = table.rules === null ? [] : ruleFailures(table.rules.rules, waiting, node, second);
-  if (broken.length > 0) return refusedBy([{ ...named, code: 'rules', text: broken[0]!.text }]);
-  if (primaryFailure(table, node, wanted.demand, true) !== FITS) {
-    const refusal = memoryRefusal(table, node, wanted);
-    if (refusal !== null) return refusedBy([{ ...named, ...refusal }]);
-  }
+  const checks: RunCheck[] = ['rules'];
+  // A start on the guest's own node stops nothing, so the host's own check of its CPUs is enough.
+  if (index !== -1 && primary !== node && cluster.instances[index]!.status === 'running')
+    checks.push('cores');
+  if (primaryFailure(table, node, wanted.demand, true) !== FITS) checks.push('memory');
+  const unable = whyCannotRun(table, wanted, node, checks, second);
+  if (unable !== null) return refusedBy([{ ...named, ...unable }]);
   if (ask.second !== undefined && view.refusals[second]?.code !== 'no-live-data') {
     const refusal = secondRefusal(table, second, node, wanted);
     if (refusal !== null)

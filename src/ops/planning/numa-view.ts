@@ -1,9 +1,12 @@
-/** A node's NUMA nodes as placement sees them. */
+/** NUMA nodes and pinned CPUs as placement sees them. */
+
+import { parseCpuMask } from '../../config/hypervisors/cpu-mask.ts';
 import type { Cluster } from '../../config/model.ts';
 import { fillHvParam } from '../../config/params.ts';
-import type { PlacementNuma } from '../../placement/model/cluster.ts';
+import type { PlacementInstance, PlacementNuma } from '../../placement/model/cluster.ts';
 import type { ChosenInstance } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
+import { exclusiveByTags } from './exclusive.ts';
 
 /**
  * Returns the `mem_path` field for an instance's placement row, or an empty object if the instance uses
@@ -40,3 +43,21 @@ export function numaRows({ numa = [], guests }: Pick<LiveNode, 'numa' | 'guests'
     };
   });
 }
+
+type CpuFields = Pick<PlacementInstance, 'cpu_masks' | 'own_cpus'>;
+
+const cpuSets = (mask: string): readonly (readonly number[])[] =>
+  mask === 'all' ? [] : (parseCpuMask(mask) ?? []).filter((entry) => entry !== 'all');
+
+/** Returns the fields of an instance's placement row that say which host CPUs it needs. */
+export function cpuFields(
+  cluster: Cluster,
+  { hypervisor, os = '', hvparams = {}, tags }: ChosenInstance,
+): CpuFields {
+  if (exclusiveByTags(tags).exclusive) return { own_cpus: [] };
+  const cpu_masks = cpuSets(String(fillHvParam(cluster, { hypervisor, os, hvparams }, 'cpu_mask') || 'all'));
+  return cpu_masks.length > 0 ? { cpu_masks } : {};
+}
+
+export const heldCpus = (guest: LiveNode['guests'][number] | undefined): CpuFields =>
+  guest?.assignment ? { own_cpus: cpuSets(guest.assignment.cpus).flat() } : {};

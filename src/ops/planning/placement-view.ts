@@ -37,7 +37,7 @@ import { countedMemory } from './ballooning.ts';
 import { canMigrate } from './can-migrate.ts';
 import { claimsField } from './claims-view.ts';
 import { knownPools, workingPools } from './node-pools.ts';
-import { memoryPath, numaRows } from './numa-view.ts';
+import { cpuFields, heldCpus, memoryPath, numaRows } from './numa-view.ts';
 import { currentProblems, type ObstacleFinder, obstacleFinder, unmetRequirements } from './obstacles.ts';
 import { instancePolicy } from './placement-policy.ts';
 import { claimsOfJobs } from './pool-claims.ts';
@@ -315,6 +315,7 @@ function placed(
   const row = {
     ...wanted,
     ...claimsField(cluster, instance),
+    ...heldCpus(guest),
     ...(guest && wanted.mem_path !== undefined && { has_memory: true as const }),
     ...(stored?.guarded && status === 'running' && { is_ha_managed: true as const }),
     ...(obstacles && { obstacles }),
@@ -493,5 +494,6 @@ export function wantedInstance(
     local_disk: usesNodeSpace(disk_template),
     migratable: canMigrate(cluster, instance),
     ...memoryPath(cluster, instance),
+    ...cpuFields(cluster, instance),
   };
 }

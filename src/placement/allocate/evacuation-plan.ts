@@ -8,10 +8,10 @@
  */
 
 import { placeElsewhere, withoutPolicies } from '../answer-ask.ts';
+import { guestAt, start_run_checks, whyCannotRun } from '../can-run.ts';
 import type { MoveStep } from '../formats/iallocator-answer.ts';
 import type { EvacuationMode } from '../formats/iallocator-format.ts';
 import type { Named } from '../maintenance/maintenance-plan.ts';
-import { whyNoClaim } from '../model/claims.ts';
 import {
   failureName,
   type HowItMoves,
@@ -21,8 +21,7 @@ import {
   type PlacementCluster,
 } from '../model/cluster.ts';
 import { FAILOVER, tryMove } from '../model/moves.ts';
-import { obstacleOn, obstacleText, whyNoStart } from '../model/obstacles.ts';
-import { whyNoPool } from '../model/pool-shortage.ts';
+import { obstacleOn, obstacleText } from '../model/obstacles.ts';
 import {
   addPrimary,
   buildTable,
@@ -35,7 +34,7 @@ import {
   type Table,
 } from '../model/table.ts';
 import type { NodeRefusal, PlacementView, Refusal } from '../placement-ask.ts';
-import { memoryRefusal, secondRefusal } from '../placement-refusals.ts';
+import { secondRefusal } from '../placement-refusals.ts';
 import { reasonsOf, soundRules } from '../rules/table-rules.ts';
 import { evacuateOne, inTurn } from './evacuate.ts';
 
@@ -107,7 +106,7 @@ export function evacuationPlan(
     const { template, name, uuid } = cluster.instances[index]!;
     const wanted = targets?.get(name) ?? to;
     const whyUnable = (at: number): string | null =>
-      try_unable ? null : (whyNoStart(cluster, index, at) ?? whyNoClaim(table, index, at));
+      try_unable ? null : (whyCannotRun(table, guestAt(table, index), at, start_run_checks)?.text ?? null);
     if (mirrorKind[template] === 'internal') {
       const secondary = table.secondary[index]!;
       const unable = secondary < 0 ? null : whyUnable(secondary);
@@ -194,11 +193,9 @@ function takeOver(
   const refusal = refusals[secondary] ?? null;
   if (refusal !== null) return `its secondary replica is on node ${name}, which ${refusal.text}`;
   if (to !== null && uuid !== to) return `its secondary replica is on node ${name}`;
-  const wanted = { index, instance: cluster.instances[index]!, demand: table.demands[index]! };
-  const unusable = whyNoPool(table, secondary, wanted.demand);
-  if (unusable !== null) return `its secondary node ${name} ${unusable}`;
-  const short = memoryRefusal(table, secondary, wanted);
-  if (short !== null) return `${name}: ${short.text}`;
+  const short = whyCannotRun(table, guestAt(table, index), secondary, ['storage', 'memory']);
+  if (short !== null)
+    return short.code === 'disk' ? `its secondary node ${name} ${short.text}` : `${name}: ${short.text}`;
   const from = table.primary[index]!;
   const failure = allowed(secondary) ? tryMove(table, index, FAILOVER, -1, true) : NO_RULE;
   if (failure === FITS) return [{ kind: 'take-over', node: secondary }];

@@ -40,6 +40,9 @@ export interface FailoverPlan extends EvacuationPlan {
 /** Once this many guests have been placed, the remaining nodes get only the N+1 capacity check. */
 const max_placed = 300;
 
+const hasSpecialNeeds = (row: PlacementInstance): boolean =>
+  hasClaims(row) || row.obstacles !== undefined || row.cpu_masks !== undefined;
+
 function withoutNode({ cluster, refusals }: PlacementView, uuid: string): PlacementView {
   const source = cluster.nodes.findIndex((node) => node.uuid === uuid);
   return {
@@ -59,7 +62,7 @@ function play(
   const known = new Map(reserve.map((one) => [one.instance.uuid, one]));
   const shortfalls: Shortfall[] = plan.stuck.map(({ instance, reason }) => {
     const row = rows.get(instance.uuid)!;
-    const cause = hasClaims(row) || row.obstacles ? 'obstacles' : 'capacity';
+    const cause = hasSpecialNeeds(row) ? 'obstacles' : 'capacity';
     return (
       known.get(instance.uuid) ?? { instance, cause, text: `no node can take ${instance.name}: ${reason}` }
     );
@@ -95,7 +98,7 @@ export function failoverPlans(view: PlacementView, asks: readonly FailoverAsk[])
   );
   const rows = new Map(view.cluster.instances.map((row) => [row.uuid, row]));
   const isSpecial = (row: PlacementInstance | undefined): boolean =>
-    row !== undefined && (hasClaims(row) || row.obstacles !== undefined || !row.auto_balance);
+    row !== undefined && (hasSpecialNeeds(row) || !row.auto_balance);
   const isDoubtful = ({ node, only, is_doubtful }: FailoverAsk): boolean =>
     is_doubtful === true ||
     Boolean(reserves.get(node)?.length) ||

@@ -7,9 +7,9 @@
  */
 
 import { counted } from '../../text/quantities.ts';
+import { troubledNodes } from '../can-run.ts';
 import type { Named } from '../maintenance/maintenance-plan.ts';
 import { howItMoves, mirrorKind, type PlacementCluster } from '../model/cluster.ts';
-import { troubledNodes } from '../model/obstacles.ts';
 import { withOtherCpu } from '../model/same-cpu.ts';
 import { clusterScore } from '../model/score.ts';
 import { buildTable, cloneTable, type Table } from '../model/table.ts';
@@ -159,7 +159,7 @@ function balanceGroup(
     const move = described(trial, step, score);
     const price =
       request.min_gain + (move.mib / 1024) * request.gain_per_gib + move.down_s * request.gain_per_down_s;
-    const is_troubled = troubledNodes(cluster, step.instance).with_problem.has(step.primary);
+    const is_troubled = troubledNodes(table, step.instance).with_problem.has(step.primary);
     if (!(move.gain >= price) || is_troubled || avoided.has(step.primary) || !isSafe(trial)) {
       fixed.add(step.instance);
       not_worth += 1;

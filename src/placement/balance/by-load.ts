@@ -10,8 +10,8 @@
  * short peaks move nothing.
  */
 
+import { troubledNodes } from '../can-run.ts';
 import { FAILOVER, FAILOVER_TO_ANY, tryMove } from '../model/moves.ts';
-import { troubledNodes } from '../model/obstacles.ts';
 import { withOtherCpu } from '../model/same-cpu.ts';
 import { clusterScore, countPairs, pairsBeyondOne, rulePenalty } from '../model/score.ts';
 import { cloneTable, FITS, LOCATION_SCORE, mark, STRIDE, type Table, undoTo } from '../model/table.ts';
@@ -120,7 +120,7 @@ function candidatesOf(
   const open = targets.filter((to) => (secondary < 0 || to === secondary) && loads.canTake(to, guest, from));
   if (open.length === 0) return [];
   const unlike = withOtherCpu(table.cluster, instance, from);
-  const { with_problem } = troubledNodes(table.cluster, instance);
+  const { with_problem } = troubledNodes(table, instance);
   const after = (node: number, cores: number): number =>
     mean(loads.ofNode(node)) + cores / table.total_cpus[node]!;
   const left = after(from, -mean(guest));

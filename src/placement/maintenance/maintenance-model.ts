@@ -4,9 +4,8 @@
  * resources and instances), but changes the placement rules that it is given in place.
  */
 
+import { guestAt, start_run_checks, whyCannotRun } from '../can-run.ts';
 import { failureName } from '../model/cluster.ts';
-import { whyNoStart } from '../model/obstacles.ts';
-import { whyNoPool } from '../model/pool-shortage.ts';
 import { clusterScore, currentScore, enter, leave, openScore, type RunningScore } from '../model/score.ts';
 import {
   addPrimary,
@@ -152,9 +151,8 @@ export function moveRefusal(model: MaintenanceModel, instance: number, node: num
 }
 
 function startRefusal(table: Table, instance: number, node: number): Refusal {
-  const reason =
-    whyNoPool(table, node, table.demands[instance]!) ?? whyNoStart(table.cluster, instance, node);
-  return reason && `${nameOf(table, node)} ${reason}`;
+  const refusal = whyCannotRun(table, guestAt(table, instance), node, ['storage', ...start_run_checks]);
+  return refusal && `${nameOf(table, node)} ${refusal.text}`;
 }
 
 /**

@@ -9,8 +9,8 @@
  * the reason.
  */
 
+import { troubledNodes } from '../can-run.ts';
 import { type DiskTemplate, mirrorKind } from '../model/cluster.ts';
-import { troubledNodes } from '../model/obstacles.ts';
 import { withOtherCpu } from '../model/same-cpu.ts';
 import type { Table } from '../model/table.ts';
 import { copyRules, type PlacementRules } from '../rules/rules.ts';
@@ -259,7 +259,7 @@ function leaveNode(draft: GroupDraft, instance: number, wanted: number | null): 
     return;
   }
   const unlike = withOtherCpu(table.cluster, instance, primary).union(
-    troubledNodes(table.cluster, instance).with_obstacle,
+    troubledNodes(table, instance).with_obstacle,
   );
   const choose = (avoided: ReadonlySet<number>): ReturnType<typeof bestNode> =>
     wanted !== null &&

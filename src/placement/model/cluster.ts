@@ -238,6 +238,10 @@ export interface PlacementInstance {
   /** The instance is meant to run, and to fail over automatically. */
   readonly is_ha_managed?: true;
   readonly obstacles?: Obstacles;
+  /** The sets of host CPUs to which `cpu_mask` pins the guest or its virtual CPUs. */
+  readonly cpu_masks?: readonly (readonly number[])[];
+  /** Set if the guest needs exclusive CPUs. It lists those that it has on its primary node now. */
+  readonly own_cpus?: readonly number[];
   /** The directory whose files back the guest's memory, such as a huge page mount. Skein only. */
   readonly mem_path?: string;
   /**

@@ -145,6 +145,28 @@ test('guests that claim the same port or device need a node each', async () => {
   }
 });
 
+test('a pinned guest and a guest with exclusive CPUs go only where the other leaves them a CPU', async () => {
+  const on_n2 = { disk_template: 'mirror', disks: ['d-a'] };
+  const disks = [mirrored(['u-n1', 'u-n2'])];
+  const tags = ['skein:cpu:exclusive'];
+  const guests = [{ uuid: 'i-db', memory_mib: 1024, assignment: { cpus: '2-3', numa_nodes: [0] } }];
+  const pinned = (cpu_mask) => {
+    const instances = [
+      { ...withParams('vm', 'n1', { cpu_mask }), ...on_n2 },
+      anInstance('db', 'n2', { tags }),
+    ];
+    return predict({ instances, disks, reports: { n2: { guests } } });
+  };
+  assert.match((await pinned('3')).reasons, /needs CPU 3, which db has exclusively/);
+  assert.deepEqual((await pinned('0:2')).down, ['vm']);
+  assert.deepEqual((await pinned('1-3')).down, []);
+  const exclusive = (cpu_mask) => {
+    const instances = [{ ...vm, ...on_n2, tags }, withParams('db', 'n2', { cpu_mask })];
+    return predict({ instances, disks, reports: { n2: { cpus: 3 } } });
+  };
+  assert.deepEqual([(await exclusive('0:1:2')).down, (await exclusive('0-2')).down], [['vm'], []]);
+});
+
 test('guests share the free huge pages of their target', async () => {
   const pages = (free_mib: number) => ({ huge_pages: [{ paths: ['/dev/hugepages'], free_mib }] });
   const instances = ['a', 'b'].map((name) => ({
