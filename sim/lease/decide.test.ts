@@ -13,6 +13,8 @@ import {
 } from '../../src/node/cluster/ha/decide.ts';
 import type { HeardNode } from '../../src/node/cluster/ha/ha-types.ts';
 import { lossesToLift } from '../../src/node/cluster/ha/lift-brake.ts';
+import { anAttempt } from '../../src/node/cluster/ha/testing/plans.ts';
+import { sceneState } from '../../src/ops/testing/placement-state.ts';
 import type { LiveNode } from '../../src/ops/types.ts';
 import { type ModelState, model_ha, toCluster, toInstances, toNodes } from './state.ts';
 
@@ -91,7 +93,8 @@ function world(
       ]),
     ),
     busy: new Set(),
-    failures: new Map(),
+    attempts: new Map(),
+    state: sceneState({ nodes, disks: overrides.disks }),
     wall_s: 5000,
     cluster: toCluster(),
     groups: [],
@@ -102,13 +105,20 @@ function world(
 
 const change = (nodes: readonly Node[], uuid: string, fields: Partial<Node>) =>
   nodes.map((node) => (node.uuid === uuid ? { ...node, ...fields } : node));
+const kinds = {
+  OP_INSTANCE_STARTUP: 'start',
+  OP_INSTANCE_FAILOVER: 'failover',
+  OP_INSTANCE_REMAKE: 'remake',
+  OP_INSTANCE_SHUTDOWN: 'user-down',
+};
+const kindOf = (action) => kinds[action.op?.OP_ID] ?? action.type;
 const short = (w: HaWorld) =>
   decide(w).map((a) =>
     a.type === 'hold'
       ? 'hold'
       : a.type === 'node-health'
         ? `${a.node} ${a.health}`
-        : `${a.type} ${a.instance}${a.type === 'failover' ? ` to ${a.target ?? 'any'}` : ''}`,
+        : `${kindOf(a)} ${a.instance}${kindOf(a) === 'failover' ? ` to ${a.op.target_node ?? 'any'}` : ''}`,
   );
 
 test('all well: nothing', () => {
@@ -251,11 +261,14 @@ test('not twice on a busy instance, not one that is down, not before its back-of
   );
   const failed = (ago_ms: number, count: number) => ({
     ...w,
-    failures: new Map([['web', { at_ms: now - ago_ms, count }]]),
+    attempts: anAttempt('web', 'down', { at_ms: now - ago_ms, count }),
   });
   assert.deepEqual(short(failed(3999, 3)), ['n0 lost']);
   assert.deepEqual(short(failed(4000, 3)), ['n0 lost', 'failover web to any']);
-  assert.deepEqual([0, 1, 2, 9, 10, 99].map(retryDelayMs), [0, 1000, 2000, 256_000, 300_000, 300_000]);
+  assert.deepEqual(
+    [0, 1, 2, 9, 10, 99].map((count) => retryDelayMs(count)),
+    [0, 1000, 2000, 256_000, 300_000, 300_000],
+  );
 });
 
 test('should run and does not: started where its owner is well, by live data younger than its last job', () => {
@@ -299,7 +312,7 @@ test('highest priority first, four at a time on a node', () => {
 test('failovers without a target share what the well nodes have left', () => {
   const names = Array.from({ length: 20 }, (_, i) => `i${String(i).padStart(2, '0')}`);
   const s = state(Object.fromEntries(names.map((name) => [name, { node: 'n0' }])), 3);
-  assert.equal(decide(world(s, {}, { n0: T })).filter((a) => a.type === 'failover').length, 8);
+  assert.equal(decide(world(s, {}, { n0: T })).filter((a) => kindOf(a) === 'failover').length, 8);
 });
 
 test('lost → returning when heard → member after a calm time', () => {
@@ -419,11 +432,11 @@ test('a guest that shut itself down is recorded as down where that is allowed, e
     enabled_user_shutdown: true,
     hvparams: { [base.instances[0]!.hypervisor]: { user_shutdown: true } },
   };
-  const acts = (given: Partial<HaWorld>) => decide({ ...base, ...given }).map(({ type }) => type);
+  const acts = (given: Partial<HaWorld>) => decide({ ...base, ...given }).map(kindOf);
   assert.deepEqual(acts({ cluster, live: ended(1) }), ['user-down']);
   // Earlier failed starts do not change the decision.
-  const failures = new Map([['web', { at_ms: now, count: 9 }]]);
-  assert.deepEqual(acts({ cluster, live: ended(1), failures }), ['user-down']);
+  const attempts = anAttempt('web', 'down', { at_ms: now, count: 9 });
+  assert.deepEqual(acts({ cluster, live: ended(1), attempts }), ['user-down']);
   assert.deepEqual(acts({ cluster, live: ended(0) }), ['start'], 'that was an earlier guest');
   assert.deepEqual(acts({ live: ended(1) }), ['start'], 'it is not allowed');
   assert.deepEqual(acts({ cluster: { ...cluster, enabled_user_shutdown: false }, live: ended(1) }), [
@@ -446,7 +459,7 @@ test('what was stopped because its host goes down is started by nobody, before t
   };
   const acts = (given: Partial<HaWorld>) =>
     decide({ ...base, ...stopped, ...given }).flatMap((act) =>
-      act.type === 'node-health' ? [] : [act.type],
+      act.type === 'node-health' ? [] : [kindOf(act)],
     );
   assert.deepEqual(acts({}), []);
   const silent = new Map([...base.heard, heard('n0', 2 * T)]);

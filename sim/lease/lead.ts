@@ -2,10 +2,15 @@
  * The leaders in the simulation of the lease protocol (run-history.ts). They pass their view of the cluster
  * to the real HA decision code, and turn its decisions into Raft entries. This is test code.
  */
+
+import { createState } from '../../src/config/store/state.ts';
 import { decide, evidenceOn, type HaWorld, observe } from '../../src/node/cluster/ha/decide.ts';
 import { propose } from './raft.ts';
 import { model_ha, toCluster, toInstances, toNodes } from './state.ts';
 import type { Host, Lead, World } from './world.ts';
+
+/** The model's instances have no disks or NICs, so the planner finds nothing to look up. */
+const no_tables = createState();
 
 export function viewOf(w: World, h: Host, duty: Lead): HaWorld {
   const state = w.stateOf(h);
@@ -28,7 +33,8 @@ export function viewOf(w: World, h: Host, duty: Lead): HaWorld {
     live: duty.grants.live(w.clock(h)),
     busy: duty.busy,
     starting: duty.busy,
-    failures: new Map(),
+    attempts: new Map(),
+    state: no_tables,
     wall_s: w.now / 1000,
     cluster: toCluster(),
     groups: [],
@@ -63,7 +69,8 @@ export function lead(w: World, h: Host, duty: Lead): void {
         },
       );
     }
-    const given_up = action.type === 'start' && w.stateOf(h).released.get(action.instance);
+    if (action.type !== 'repair') continue;
+    const given_up = action.op.OP_ID === 'OP_INSTANCE_STARTUP' && w.stateOf(h).released.get(action.instance);
     if (given_up && !duty.busy.has(action.instance)) {
       const { node, epoch } = w.stateOf(h).owners.get(action.instance)!;
       if (given_up === epoch) {
@@ -71,10 +78,12 @@ export function lead(w: World, h: Host, duty: Lead): void {
         failover(w, h, duty, action.instance, node);
       }
     }
-    if (action.type === 'failover') {
+    if (action.op.OP_ID === 'OP_INSTANCE_FAILOVER') {
       duty.busy.add(action.instance);
       w.at(w.now + w.between(0, 300), () =>
-        w.onAgent(h, () => failover(w, h, duty, action.instance, action.target)),
+        w.onAgent(h, () =>
+          failover(w, h, duty, action.instance, (action.op['target_node'] as string | undefined) ?? null),
+        ),
       );
     }
   }

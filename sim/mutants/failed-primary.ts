@@ -5,7 +5,7 @@
 import type { Mutant } from './mutant.ts';
 
 const folder = 'src/node/local/mirror/failed-primary';
-const repair = 'src/node/cluster/ha/repair/switched-guests.ts';
+const repair = 'src/node/cluster/ha/planner/symptoms/failed-primary.ts';
 
 function mutant(
   name: string,
@@ -89,14 +89,14 @@ export const failed_primary_mutants: readonly Mutant[] = [
   ),
   mutant('switch-then-restart', 'Repair restarts a guest that could migrate.', 'mirror-switched', [
     repair,
-    "? 'migrate' : 'restart'",
-    "? 'restart' : 'restart'",
+    '[migrate(), restart]',
+    '[restart]',
   ]),
   mutant(
     'switch-never-restarts',
     'A guest that cannot migrate keeps only one replica.',
     'mirror-switched-cannot-migrate',
-    [repair, "? 'migrate' : 'restart'", "? 'migrate' : 'migrate'"],
+    [repair, '[migrate(), restart]', '[migrate()]'],
   ),
   {
     name: 'switch-forgotten-by-recovery',

@@ -47,8 +47,8 @@ export const partial_failure_mutants: readonly Mutant[] = [
   partial(
     'cut-off-guest-ignores-policy',
     'A guest is migrated although its repair is suspended.',
-    'src/node/cluster/ha/repair/cut-off-guests.ts',
-    'permitsMigration(policy) && ',
+    'src/node/cluster/ha/planner/hindrances.ts',
+    "policyAllows(permitsMigration, 'a migration'),",
     '',
   ),
 ];

@@ -36,7 +36,7 @@ export const repair_first_mutants: readonly Mutant[] = [
     'what-if-forgets-mirrors',
     'The prediction says that a mirrored guest stays down, but it fails over.',
     'src/node/cluster/ha/no-failover.ts',
-    '(nodesInSync(disksOf(state, instance))?.size ?? 2) < 2',
-    'nodesInSync(disksOf(state, instance)) !== null',
+    'subjectOf(world, instance)',
+    "subjectOf(world, { ...instance, guarded: instance.guarded && instance.disk_template !== 'mirror' })",
   ),
 ];

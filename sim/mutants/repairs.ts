@@ -78,9 +78,9 @@ export const repair_mutants: readonly Mutant[] = [
     scenario: 'ailing-in-a-storm',
     edits: [
       {
-        file: 'src/node/cluster/ha/degraded.ts',
-        find: 'if (world.memory?.storm.on !== false) return null;',
-        replace: '',
+        file: 'src/node/cluster/ha/planner/hindrances.ts',
+        find: 'hasOtherReplica,\n    watcherRuns,\n    noMassFailure,',
+        replace: 'hasOtherReplica,\n    watcherRuns,',
       },
     ],
   },
@@ -92,9 +92,9 @@ export const repair_mutants: readonly Mutant[] = [
     scenario: 'ailing-everywhere',
     edits: [
       {
-        file: 'src/node/cluster/ha/degraded.ts',
-        find: '>= calms_until_evacuation * calmMs(ha)',
-        replace: '>= 0',
+        file: 'src/node/cluster/ha/planner/symptoms/degraded-host.ts',
+        find: 'calms_until_evacuation = 2',
+        replace: 'calms_until_evacuation = 0',
       },
     ],
   },

@@ -206,9 +206,9 @@ export const shutdown_mutants: readonly Mutant[] = [
     scenario: 'host-dies-during-repair-delay',
     edits: [
       {
-        file: 'src/node/cluster/ha/repair/repair-jobs.ts',
-        find: 'attempts = withoutDelays(attempts);',
-        replace: 'void 0;',
+        file: 'src/node/cluster/ha/repair/attempts.ts',
+        find: '(attempt.nodes ?? nodes) === nodes',
+        replace: 'true',
       },
     ],
   },

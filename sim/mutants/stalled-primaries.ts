@@ -109,9 +109,9 @@ export const stalled_primary_mutants: readonly Mutant[] = [
     scenario: 'hung-primary',
     edits: [
       {
-        file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
-        find: " || stall === 'stalled'",
-        replace: '',
+        file: 'src/node/cluster/ha/planner/symptoms/stalled-primary.ts',
+        find: "stall === 'stalled'",
+        replace: 'false',
       },
     ],
   },
@@ -138,9 +138,9 @@ export const stalled_primary_mutants: readonly Mutant[] = [
     scenario: 'stalled-primary-suspended',
     edits: [
       {
-        file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
-        find: 'permitsFailover(policy)',
-        replace: 'true',
+        file: 'src/node/cluster/ha/planner/hindrances.ts',
+        find: '    mayFailOver,',
+        replace: '',
       },
     ],
   },
@@ -151,9 +151,9 @@ export const stalled_primary_mutants: readonly Mutant[] = [
     scenario: 'stalled-primary-suspended',
     edits: [
       {
-        file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
-        find: '!permitsMigration(policy)',
-        replace: 'false',
+        file: 'src/node/cluster/ha/planner/hindrances.ts',
+        find: "policyAllows(permitsMigration, 'a migration'),",
+        replace: '',
       },
     ],
   },
@@ -164,7 +164,7 @@ export const stalled_primary_mutants: readonly Mutant[] = [
     scenario: 'full-primary',
     edits: [
       {
-        file: 'src/node/cluster/ha/repair/stalled-primaries.ts',
+        file: 'src/node/cluster/ha/planner/symptoms/stalled-primary.ts',
         find: 'free_mib > (freeFor(world, disk, owner) ?? 0)',
         replace: 'true',
       },

@@ -96,6 +96,7 @@ const since = {
   'the former disks of an instance': 7,
   'an unsettled move between clusters': 7,
   'a proof that a copy exists': 7,
+  'reserved places for repair jobs': 7,
   'stopping a guest on an offline node': 7,
   'the protection of replicas that differ': 7,
   'matching disks by their identity': 7,

@@ -82,6 +82,7 @@ export const table_names = [
   'pool_markers',
   'former_disks',
   'aside_replicas',
+  'repair_attempts',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -13,6 +13,7 @@ import { command } from '../store/declare-command.ts';
 import { type Draft, touched } from '../store/draft.ts';
 import { refuse } from '../store/refused.ts';
 import { isDisarmInEffect } from './fencing.ts';
+import { attemptKey, max_attempts_per_entry, repairAttempt } from './repair-attempts.ts';
 
 export function forgetAbove(draft: Draft, level: number): void {
   const { cold_start, ...meta } = draft.meta();
@@ -20,6 +21,20 @@ export function forgetAbove(draft: Draft, level: number): void {
 }
 
 export const commands = {
+  /** Stores the leader's attempts to repair instances, and drops those that no longer matter. */
+  'repair-attempts': command({
+    level: 7,
+    fields: {
+      put: z.array(repairAttempt).max(max_attempts_per_entry),
+      drop: z.array(is.text).max(max_attempts_per_entry),
+    },
+    apply(draft, { put, drop }): void {
+      for (const key of drop) if (draft.get('repair_attempts', key)) draft.delete('repair_attempts', key);
+      for (const attempt of put)
+        if (draft.get('instances', attempt.instance))
+          draft.put('repair_attempts', attemptKey(attempt.instance, attempt.cause), attempt);
+    },
+  }),
   /**
    * Records what guests are waiting for after a cold start: the other clusters (sites) that may have taken
    * over instances, and the priority of the guests that start first. If there is neither, the cold start is

@@ -6,7 +6,7 @@
 import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { jobKey, meta_key, stepPrefix } from '../keys.ts';
-import { checkLevel } from '../levels.ts';
+import { checkLevel, levelHas } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Job, JobOp, OpStatus } from '../model.ts';
 import { type CommandWith, command } from '../store/declare-command.ts';
@@ -221,7 +221,7 @@ export function applyJobSubmit(
   const known = draft.get('requests', command.request_id);
   if (known !== undefined) return known.jobs;
 
-  refuseFullQueue(draft, command.jobs.length);
+  refuseFullQueue(draft, command.jobs);
   checkMemberJobs(draft, command.jobs);
   const meta = draft.meta();
   const first = meta.next_job;
@@ -256,11 +256,17 @@ export function applyJobSubmit(
   return ids;
 }
 
-function refuseFullQueue(draft: Draft, more: number): void {
+function refuseFullQueue(draft: Draft, jobs: CommandWith<typeof job_submit_fields>['jobs']): void {
+  const more = jobs.length;
   // Usually the total number of jobs is below the limit, so the unfinished ones need not be counted.
   if (draft.count('jobs') + more <= limits.pending_jobs) return;
   const pending = draft.find('jobs', 'open').length;
-  if (pending + more <= limits.pending_jobs) return;
+  const has_reserve =
+    levelHas(draft.cluster().feature_level, 'reserved places for repair jobs') &&
+    jobs.every(({ ops }) => ops[0]!['skein_repair'] === true);
+  // An instance has one repair job, and at times an earlier one that is being canceled.
+  const reserve = has_reserve ? 2 * draft.count('instances') : 0;
+  if (pending + more <= limits.pending_jobs + reserve) return;
   refuse(
     'full',
     `the job queue is full: it has ${pending} unfinished jobs, and the limit is ${limits.pending_jobs}`,

@@ -87,6 +87,8 @@ export interface Member {
    * Empty if it is not on hold, or if that is unknown.
    */
   repairHeld(): string;
+  /** Asks the leader's planner about an instance. A leader of release 0.3.0 or older says nothing. */
+  pendingRepair(instance_uuid: string): Promise<readonly string[]>;
   /**
    * Returns, by member ID, how many committed entries each member lacked at its last contact with the leader.
    */

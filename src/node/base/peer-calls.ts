@@ -62,8 +62,15 @@ export interface PeerMethods {
    * Confirms a read index with a quorum. `lags` and `held` are missing if the leader runs an older release.
    */
   'lead.read': {
-    params: { with_live: boolean };
-    result: { index: number; live: [string, LiveNode][] | null; lags?: [number, number][]; held?: string };
+    /** `repair_of` is the UUID of an instance whose pending repair is to be described in `repair`. */
+    params: { with_live: boolean; repair_of?: string };
+    result: {
+      index: number;
+      live: [string, LiveNode][] | null;
+      lags?: [number, number][];
+      held?: string;
+      repair?: readonly string[];
+    };
   };
   'lead.propose': { params: { command: Command }; result: { index: number; value: unknown } };
   /** Submits jobs and returns their IDs. The request ID makes it safe to repeat. */

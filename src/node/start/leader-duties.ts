@@ -68,6 +68,7 @@ export interface LeaderDuties {
   awaitsPeer(): boolean;
   /** See {@link HaLoop.held}. */
   held(): string;
+  explainRepair: HaLoop['explain'];
   /** See {@link HaLoop.liftBrake}. */
   liftBrake(): Promise<readonly string[] | null>;
   readonly leave: HaLoop['leave'];
@@ -295,6 +296,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     wakeVoters: voters.wake,
     awaitsPeer,
     held: ha.held,
+    explainRepair: ha.explain,
     liftBrake: ha.liftBrake,
     leave: ha.leave,
     standings: () => voters.standings(),

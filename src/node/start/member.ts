@@ -76,6 +76,7 @@ function viewOf(
     checkArrival: (instance) => checkArrival(node.world, instance),
     repairHeld: () => duties()?.held() ?? reads.repairHeld(),
     lags: () => (duties() ? lagsOf(replica.status().commit, replica.progress()) : reads.lags()),
+    pendingRepair: reads.pendingRepair,
     readBarrier: reads.readBarrier,
     appliedAt: reads.appliedAt,
     onChanges: (handler) => machine.onChanges(handler),

@@ -1,5 +1,5 @@
 /**
- * Takes running jobs out of the way of urgent repairs, which are automatic jobs that start a guest again
+ * Takes running jobs out of the way of urgent repairs, which are those of guests that are not working
  * (docs/reference/repair.md). An interruption is an ordinary cancellation, so the job is rolled back with all
  * of its fencing, or finishes if it is past its point of no return.
  */
@@ -24,6 +24,7 @@ import type { LockWish } from './locks.ts';
 import { EngineStopped } from './op-result.ts';
 import type { RunningJobs, SchedulerParts } from './running-jobs.ts';
 import { messageOf } from './session.ts';
+import { isUrgentRepair, opcodeOf } from './urgent-repairs.ts';
 
 /** The fields of a waiting job that this module needs. */
 interface Waiting {
@@ -43,8 +44,8 @@ const check_interval_ms = 500;
 const instanceName = (repair: Job): string => String(repair.ops[0]!.input['instance_name']);
 
 /**
- * Returns the locks of an urgent repair. A failover does not wait for a possible target node whose lock is
- * held by a job that cannot be interrupted.
+ * Returns the locks of a repair. It does not wait for a possible target node whose lock is held by a job that
+ * it cannot interrupt.
  */
 export function repairLocks(
   { opcodes, locks }: Pick<SchedulerParts, 'opcodes' | 'locks'>,
@@ -53,15 +54,28 @@ export function repairLocks(
 ): readonly LockWish[] {
   const wishes = jobLocks(opcodes, repair, state);
   const { OP_ID, target_node } = repair.ops[0]!.input;
-  if (OP_ID !== 'OP_INSTANCE_FAILOVER' || target_node) return wishes;
+  if ((OP_ID !== 'OP_INSTANCE_FAILOVER' && OP_ID !== 'OP_INSTANCE_MIGRATE') || target_node) return wishes;
   const name = instanceName(repair);
   const needed = new Set(diskLocks(state, name, false).map((lock) => lock.name));
   const isTaken = (wish: LockWish): boolean =>
     locks.holders(wish).some((id) => {
       const holder = state.get('jobs', jobKey(id));
-      return holder !== undefined && !leavesGuestAlone(opcodes, holder, name);
+      return holder !== undefined && !(isUrgentRepair(repair) && leavesGuestAlone(opcodes, holder, name));
     });
   return wishes.map((wish) => (!needed.has(wish.name) && isTaken(wish) ? { ...wish, if_free: true } : wish));
+}
+
+/** Returns the command that cancels a job for automatic repair, and tells its submitter why. */
+export function interruption(state: StateView, job: number, because: string, time: number): Command {
+  const op = state.get('jobs', jobKey(job))?.ops.findIndex(({ status }) => status === 'running') ?? -1;
+  const text = memberText(state, job, `this job is interrupted, because ${because}`);
+  const cancel = { type: 'job-cancel', time, job, or_ended: true } as const;
+  if (op < 0) return { ...cancel, why: text };
+  return {
+    type: 'batch',
+    time,
+    commands: [{ type: 'op-log', time, job, op, kind: 'warning', text }, cancel],
+  };
 }
 
 /** Returns a function that the scheduler must call after each scheduling pass. */
@@ -78,14 +92,9 @@ export function createInterruptions(
   const interrupting = new Set<number>();
 
   function cancel(holder: Job, repair: Job): Promise<unknown> {
-    const time = ports.wall_s();
-    const op = holder.ops.findIndex(({ status }) => status === 'running');
-    const text = `this job is interrupted, because repair job ${repair.id} must start instance ${instanceName(repair)}`;
-    const commands: readonly Command[] = [
-      { type: 'op-log', time, job: holder.id, op, kind: 'warning', text: memberText(state, holder.id, text) },
-      { type: 'job-cancel', time, job: holder.id, or_ended: true },
-    ];
-    return session.propose({ type: 'batch', time, commands });
+    const verb = opcodeOf(repair) === 'OP_INSTANCE_MIGRATE' ? 'migrate' : 'start';
+    const because = `repair job ${repair.id} must ${verb} instance ${instanceName(repair)}`;
+    return session.propose(interruption(state, holder.id, because, ports.wall_s()));
   }
 
   /**

@@ -82,8 +82,8 @@ export function createWaitingJobs(
   let ops_read = 0;
   let is_resting = false;
 
-  const locksOf = ({ urgent }: Waiting, job: Job): readonly LockWish[] =>
-    urgent ? repairLocks({ opcodes, locks }, job, ports.state) : jobLocks(opcodes, job, ports.state);
+  const locksOf = ({ repair }: Waiting, job: Job): readonly LockWish[] =>
+    repair ? repairLocks({ opcodes, locks }, job, ports.state) : jobLocks(opcodes, job, ports.state);
 
   function admit(id: number): void {
     if (jobs.has(id) || running.runners.has(id)) return;
@@ -103,7 +103,7 @@ export function createWaitingJobs(
     const found: { readonly waiting: Waiting; readonly job: Job }[] = [];
     for (const waiting of jobs.values()) {
       const job = ports.state.get('jobs', waiting.key);
-      if (waiting.urgent && whyOutdated(ports.state, waiting.job) !== null) {
+      if (waiting.repair && whyOutdated(ports.state, waiting.job) !== null) {
         locks.release(waiting.id);
         waiting.place = 'gate';
       }
@@ -190,7 +190,7 @@ export function createWaitingJobs(
   function review(waiting: Waiting, job: Job): void {
     const was_cleared = waiting.is_cleared === true;
     if (!was_cleared && !clear(waiting, job)) return;
-    const outdated = waiting.urgent ? whyOutdated(ports.state, job) : null;
+    const outdated = waiting.repair ? whyOutdated(ports.state, job) : null;
     const passage: Passage = outdated === null ? rules.pass(job) : { type: 'rejected', why: outdated };
     waiting.is_rate_limited = passage.type === 'held' && passage.is_rate_limited === true;
     if (passage.type === 'held') {

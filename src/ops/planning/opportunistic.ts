@@ -40,3 +40,7 @@ export function checkOpportunistic(opportunistic: boolean, pnode: string | null)
   if (opportunistic && pnode !== null)
     throw wrongInput(`opportunistic locking cannot be combined with an explicit node (${pnode})`);
 }
+
+/** Returns these nodes as exclusions for placement. */
+export const lockedByOthers = (nodes: readonly string[]): readonly (readonly [string, string])[] =>
+  nodes.map((node) => [node, 'is locked by another job']);

@@ -5,9 +5,10 @@
 
 import type { Command } from '../../../config/commands.ts';
 import { failover_history_level } from '../../../config/ha/failovers.ts';
+import { interruption } from '../../../ops/engine/interruptions.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
 import { proposeWithBar } from './await-outcome.ts';
-import { type HaPorts, instanceName } from './ha-ports.ts';
+import type { HaPorts } from './ha-ports.ts';
 import type { HaAction } from './ha-types.ts';
 import type { RepairJobs } from './repair/repair-jobs.ts';
 
@@ -23,7 +24,7 @@ export interface Actions {
 export function createActions(
   ports: HaPorts,
   granter: Pick<LeaseGranter, 'bar' | 'heard'>,
-  jobs: Pick<RepairJobs, 'submit' | 'repair'>,
+  jobs: Pick<RepairJobs, 'repair'>,
 ): Actions {
   const { env, state } = ports;
   let held_reason = '';
@@ -61,20 +62,11 @@ export function createActions(
         );
         return;
       }
-      case 'failover':
-      case 'remake':
-      case 'start':
+      case 'repair':
         return jobs.repair(action);
-      case 'user-down': {
-        const op = {
-          OP_ID: 'OP_INSTANCE_SHUTDOWN',
-          instance_name: instanceName(state, action.instance),
-          admin_state_source: 'user',
-          skein_if_ended: true,
-        };
-        await jobs.submit(action.instance, op, 'the guest shut itself down (user_shutdown)', 1);
+      case 'stop-job':
+        await ports.propose(interruption(state, action.job, action.reason, env.wall_s()));
         return;
-      }
       case 'hold':
         if (action.reason !== held_reason)
           env.log('warn', 'automatic failover is on hold', { reason: action.reason });

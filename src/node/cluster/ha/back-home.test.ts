@@ -34,7 +34,7 @@ function worldAt(minutes: number, scene: Scene = {}): HaWorld {
     ),
     live: new Map(),
     busy: new Set(),
-    failures: new Map(),
+    attempts: new Map(),
     wall_s: 1_700_000_000,
     cluster: aCluster(),
     groups: [aGroup()],

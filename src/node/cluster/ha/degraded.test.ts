@@ -7,13 +7,15 @@ import { test } from 'node:test';
 import { default_ha } from '../../../config/defaults.ts';
 import { ailingNodes } from '../../../config/ha/degraded.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
-import type { Instance, Job, Node } from '../../../config/model.ts';
+import type { Instance, Node } from '../../../config/model.ts';
 import { now } from '../../../config/testing/fixtures.ts';
-import { aCluster, aGroup, aNode, anInstance } from '../../../ops/testing/placement-state.ts';
+import { aCluster, aGroup, aNode, anInstance, sceneState } from '../../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../../ops/types.ts';
-import { degradedChanges, healthySince, nextToMigrate } from './degraded.ts';
+import { decide } from './decide.ts';
+import { degradedChanges, healthySince } from './degraded.ts';
 import { evidenceFor } from './evidence.ts';
 import { no_memory } from './observe.ts';
+import { aJob, anAttempt, onlyJob } from './testing/plans.ts';
 import type { HaWorld } from './world.ts';
 
 const minute = 60_000;
@@ -27,8 +29,8 @@ interface Scene {
   readonly says?: Readonly<Record<string, string>>;
   readonly silent?: readonly string[];
   readonly at_ms?: number;
+  readonly lasted_ms?: number;
   readonly storm?: boolean;
-  readonly busy?: readonly string[];
   readonly ended?: readonly string[];
   readonly tags?: readonly string[];
   /**
@@ -80,8 +82,15 @@ function worldOf(scene: Scene): HaWorld {
       }),
     ),
     live: new Map(nodes.map((node) => [node.uuid, live(node)])),
-    busy: new Set(scene.busy ?? []),
-    failures: new Map(),
+    busy: new Set(),
+    attempts: new Map(),
+    state: sceneState({ nodes, instances }),
+    sightings: new Map(
+      instances.map(({ uuid }) => [
+        `${uuid}/degraded`,
+        { since_ms: at_ms - (scene.lasted_ms ?? 2 * minute) },
+      ]),
+    ),
     wall_s: now,
     cluster: aCluster({ tags: scene.tags ?? [] }),
     groups: [aGroup()],
@@ -93,14 +102,10 @@ function worldOf(scene: Scene): HaWorld {
   };
 }
 
-function repairOf(name: string, id: number, status: Job['status'], ended_s: number): Job {
-  const input = { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: name, skein_repair: true };
-  return {
-    id,
-    status,
-    ops: [{ input }],
-    end_timestamp: status === 'running' ? null : now - ended_s,
-  } as unknown as Job;
+function nextToMigrate(world: HaWorld, changes = {}) {
+  const found = decide({ ...world, ...changes }).filter(({ cause }) => cause === 'degraded');
+  assert.ok(found.length <= 1);
+  return found[0] ? { instance: found[0].instance, reason: found[0].reason } : null;
 }
 
 test('an ailing node is recorded as soon as it says so, and in new words when it has some', () => {
@@ -183,22 +188,25 @@ test('one guest at a time leaves, the most important first', () => {
     anInstance('b', 'n1', { tags: ['skein:priority:5'] }),
     anInstance('c', 'n2', { tags: ['skein:priority:9'] }),
   ];
-  const next = nextToMigrate(worldOf({ instances }), []);
+  const next = nextToMigrate(worldOf({ instances }));
   assert.deepEqual(next, {
     instance: 'i-b',
     reason: 'node n1 is degraded: a fan stands still',
-    count: 1,
   });
-  assert.equal(nextToMigrate(worldOf({ instances }), [repairOf('b', 7, 'running', 0)]), null);
-  assert.equal(nextToMigrate(worldOf({ instances, busy: ['i-b'] }), [])?.instance, 'i-a');
+  assert.equal(
+    nextToMigrate(worldOf({ instances }), { jobs: onlyJob('i-b', aJob('MIGRATE', 'degraded')) }),
+    null,
+  );
+  assert.equal(
+    nextToMigrate(worldOf({ instances }), { jobs: onlyJob('i-b', aJob('MOVE_DISK'), 'none') })?.instance,
+    'i-a',
+  );
 });
 
 const stays: Readonly<Record<string, Scene>> = {
   'nobody is ailing': { nodes: {} },
   'there is a storm': { storm: true },
-  'the node has said so for less than two minutes': {
-    nodes: { n1: { ailing: { ...ailing, since: now - 119 } } },
-  },
+  'the node has said so for less than two minutes': { lasted_ms: 119_000 },
   'the node is silent': { silent: ['n1'] },
   'the node is marked offline': { nodes: { n1: { ailing, offline: true } } },
   'its host is being shut down': { nodes: { n1: { ailing, drained: true, returns: 'undrained' } } },
@@ -212,29 +220,27 @@ const stays: Readonly<Record<string, Scene>> = {
   'repair is suspended': { tags: ['ganeti:watcher:autorepair:suspend'] },
 };
 for (const [what, scene] of Object.entries(stays))
-  test(`a guest stays where it is while ${what}`, () =>
-    assert.equal(nextToMigrate(worldOf(scene), []), null));
+  test(`a guest stays where it is while ${what}`, () => assert.equal(nextToMigrate(worldOf(scene)), null));
 
 test('a suspension that carries a time ends with it', () => {
   const until = (time: number) => ({ tags: [`ganeti:watcher:autorepair:suspend:${time}`] });
-  assert.equal(nextToMigrate(worldOf(until(now + 1)), []), null);
-  assert.equal(nextToMigrate(worldOf(until(now)), [])?.instance, 'i-web');
+  assert.equal(nextToMigrate(worldOf(until(now + 1))), null);
+  assert.equal(nextToMigrate(worldOf(until(now)))?.instance, 'i-web');
 });
 
 test('after a failure it is left alone for a minute, then two, up to an hour; others take their turn', () => {
   const instances = [anInstance('a', 'n1'), anInstance('b', 'n1')];
-  const next = (...jobs: readonly Job[]) => {
-    const found = nextToMigrate(worldOf({ instances }), jobs);
-    return found && `${found.instance} ${found.count}`;
+  const next = (count, ago_s, changes = {}) => {
+    const attempts = anAttempt('i-a', 'degraded', { count, at_ms: now_ms - 1000 * ago_s, ...changes });
+    return nextToMigrate(worldOf({ instances }), { attempts })?.instance;
   };
-  assert.equal(next(repairOf('a', 1, 'error', 59)), 'i-b 1');
-  assert.equal(next(repairOf('a', 1, 'error', 60)), 'i-a 2');
-  assert.equal(next(repairOf('a', 1, 'error', 500), repairOf('a', 2, 'error', 119)), 'i-b 1');
-  assert.equal(next(repairOf('a', 1, 'error', 500), repairOf('a', 2, 'canceled', 120)), 'i-a 3');
-  assert.equal(next(repairOf('a', 1, 'error', 500), repairOf('a', 2, 'success', 1)), 'i-a 1');
-  const many = Array.from({ length: 20 }, (_, at) => repairOf('a', at + 1, 'error', 3_599));
-  assert.equal(next(...many), 'i-b 1');
-  assert.equal(next(...many, repairOf('a', 99, 'error', 3_600)), 'i-a 22');
+  assert.equal(next(1, 59), 'i-b');
+  assert.equal(next(1, 60), 'i-a');
+  assert.equal(next(2, 119), 'i-b');
+  assert.equal(next(2, 120), 'i-a');
+  assert.equal(next(2, 1, { state: 'done', successes: 1 }), 'i-a');
+  assert.equal(next(20, 3_599), 'i-b');
+  assert.equal(next(21, 3_600), 'i-a');
 });
 
 test('one ailing node is believed, or a tenth of them; those marked offline do not count', () => {

@@ -22,6 +22,7 @@ import { type EvidenceView, evidenceFor } from './evidence.ts';
 import { confirmationRefusal, vouchLook } from './fence-confirmation.ts';
 import { createHaLoop } from './ha-loop.ts';
 import type { HeardNode } from './ha-types.ts';
+import { whyNoFailover } from './no-failover.ts';
 
 const T = horizonMs(default_ha, default_ha);
 const now_ms = 10 * T;
@@ -251,11 +252,12 @@ test('a start that failed: why says with what, and what repair met with before s
   ]);
 });
 
-test('nowhere to go: why says what is wrong with each other node', () => {
+test('if no node can take a guest, the planner says what is wrong with each', () => {
   const state = stateWith(...three_nodes, instanceAdd('web', 'sharedfile'));
   const time = 5;
   const lost = { type: 'node-health', time, health: 'lost', reason: 'silent', if_boot: 1 } as const;
-  const why = () => whyLines(state, state.get('instances', 'instance-web')!, 6).join('\n');
+  const why = () =>
+    whyNoFailover({ state, wall_s: 6 }, [])(state.get('instances', 'instance-web')!)?.text ?? '';
   accept(state, { ...lost, uuid: 'node-1' });
   accept(state, { ...lost, uuid: 'node-2' });
   assert.doesNotMatch(why(), /there is no node/);

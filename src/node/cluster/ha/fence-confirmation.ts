@@ -4,13 +4,12 @@
  * its effect. evidence.ts decides when it allows a failover.
  */
 import type { StateView } from '../../../config/api.ts';
-import { switchedTo } from '../../../config/disks/switched.ts';
-import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
 import { givenUpWith } from '../../../config/ha/recreate.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { VouchLook } from '../../base/api/api-data.ts';
 import { durationText } from './duration-text.ts';
 import { type EvidenceView, silentMs } from './evidence.ts';
+import { whyNoFailover } from './no-failover.ts';
 
 /**
  * Returns why the confirmation is refused now, or null. A node with a heartbeat within the last lease is not
@@ -31,15 +30,12 @@ export function confirmationRefusal(view: EvidenceView, node: Node): string | nu
  */
 export function vouchLook(state: StateView, node: Node, time: number): VouchLook {
   const cluster = state.get('cluster', 'cluster');
-  const group = state.get('groups', node.group) ?? null;
   const here = state
     .find('instances', `owner ${node.uuid}`)
     .filter(({ admin_state }) => admin_state === 'up');
-  const moves = here.filter((instance) => {
-    const disks = instance.disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined);
-    if (nodesInSync(disks)?.size === 1 && switchedTo(state, instance) === null) return false;
-    return cluster !== undefined && isProtected(cluster, instance, disks, group, time, node);
-  });
+  const confirmed = { ...node, word: { boot: node.boot, by: '', time, text: '' } };
+  const askPlanner = whyNoFailover({ state, wall_s: time }, [confirmed]);
+  const moves = here.filter((instance) => askPlanner(instance) === null);
   const stays = here.filter((instance) => !moves.includes(instance));
   const names = (of: readonly Instance[]) => of.map(({ name }) => name).sort();
   const given_up = cluster === undefined ? [] : givenUpWith(cluster, state, node.uuid, time);

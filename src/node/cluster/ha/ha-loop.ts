@@ -7,6 +7,7 @@
 import { byUuid } from '../../../config/by-uuid.ts';
 import type { Command } from '../../../config/commands.ts';
 import { endsQuorum } from '../../../config/ha/planned-shutdown.ts';
+import { attemptKey } from '../../../config/ha/repair-attempts.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Cluster, Evidence, Node } from '../../../config/model.ts';
 import { matchMachines } from '../../../config/nodes/machine.ts';
@@ -43,12 +44,14 @@ import {
   createReturnHandler,
 } from './node-duties.ts';
 import { createNodeNotes } from './node-notes.ts';
+import { noteSightings, subjectOf } from './planner/diagnose.ts';
+import { explainRepair } from './planner/explain.ts';
 import { createPowerOff, nodesToPowerOff } from './power/power-off.ts';
 import { createPowerWatch } from './power/power-watch.ts';
 import { knowsAllNodes, nodesToDisarm, quorumOf } from './quorum-ending.ts';
-import { createCutOffHandler } from './repair/cut-off-guests.ts';
 import { createRepairJobs } from './repair/repair-jobs.ts';
 import { createRepairWaves } from './repair/repair-waves.ts';
+import type { Sighting } from './world.ts';
 
 export interface HaLoop {
   /**
@@ -72,6 +75,8 @@ export interface HaLoop {
    * holds repairs back, and otherwise ''.
    */
   held(): string;
+  /** Describes the instance's pending repair for `instance why`. */
+  explain(instance_uuid: string): readonly string[];
   /**
    * Ends mass-failure protection, which suspends failovers by timeout when many nodes fail together. Resolves
    * with the names of the nodes that this declares lost, or with null if the protection was not active.
@@ -140,6 +145,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   });
   const { signal } = task;
   let memory: HaMemory = no_memory;
+  let sightings: ReadonlyMap<string, Sighting> = new Map();
   const ports: HaPorts = {
     env,
     state,
@@ -162,7 +168,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     earlier_grants_ms: deps.earlier_grants_ms,
     clocksOff,
     powerProofs: () => power.proofs(),
-    underRepair: jobs.tracked,
+    attempts: jobs.attempts,
   });
   const power_off = createPowerOff({
     now_ms: env.now_ms,
@@ -174,7 +180,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     wanted() {
       const cluster = state.get('cluster', 'cluster');
       if (signal.aborted || cluster?.ha.power_off !== 'yes') return [];
-      const seen: HaWorld = { ...view.world(cluster), failures: new Map() };
+      const seen = view.world(cluster);
       return nodesToPowerOff({ ...seen, memory: observe(memory, seen) }, view.silentNodes(cluster));
     },
     ran: (node_uuid) => power.askSoon(node_uuid),
@@ -187,8 +193,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   });
   const armWhenDue = createDisarmTimer(ports);
   const handleReturned = createReturnHandler(ports);
-  const handleDegraded = createDegradedHandler(ports, jobs);
-  const handleCutOff = createCutOffHandler(ports, jobs);
+  const handleDegraded = createDegradedHandler(ports);
   const noteNodes = createNodeNotes((command) => attemptCommand(ports, 'node conditions', command));
 
   function awaited(): readonly Node[] {
@@ -235,9 +240,11 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     power.look(silent);
     if (silent.length > 0) deps.onSilence?.();
     const known = view.world(cluster);
-    const seen: HaWorld = { ...known, failures: jobs.review(known) };
-    memory = observe(memory, seen);
-    const actions = decide({ ...seen, memory, busy: new Set([...seen.busy, ...waiting]) });
+    memory = observe(memory, known);
+    sightings = noteSightings({ ...known, memory, sightings });
+    jobs.review({ ...known, sightings });
+    const seen: HaWorld = { ...known, memory, sightings, attempts: jobs.attempts(), busy: new Set(waiting) };
+    const actions = decide(seen);
     power_off.look();
     if (!actions.some((action) => action.type === 'hold')) holdEnded();
     const perform = (action: HaAction): Promise<void> => attempt(ports, action.type, () => act(action));
@@ -258,13 +265,14 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     });
     // Only a limited number of repairs may begin. Those that keep failing go last, or they would crowd out
     // the others.
-    const failures = (uuid: string): number => seen.failures.get(uuid)?.count ?? 0;
-    if (admitted < wanted.length) wanted.sort((a, b) => failures(a.instance) - failures(b.instance));
+    const failures = ({ instance, cause }: (typeof wanted)[number]): number => {
+      const last = seen.attempts.get(attemptKey(instance, cause));
+      return last?.state === 'failed' ? last.count : 0;
+    };
+    if (admitted < wanted.length) wanted.sort((a, b) => failures(a) - failures(b));
     await Promise.all(wanted.slice(0, admitted).map(perform));
-    await handleCutOff({ ...seen, memory });
     await handleReturned(seen);
-    await handleDegraded({ ...seen, memory, busy: view.occupied() });
-    await jobs.replaceSecondaries({ ...seen, memory, busy: view.occupied() });
+    await handleDegraded(seen);
     if (!signal.aborted) noteNodes(seen);
   }
 
@@ -292,6 +300,11 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       if (match === 'other-machine' && refusal !== null) deps.onUnconfirmed?.(uuid);
       return refusal;
     },
+    explain(uuid) {
+      const instance = state.get('instances', uuid);
+      const subject = instance && subjectOf({ ...view.world(clusterOf(state)), memory, sightings }, instance);
+      return subject ? explainRepair(subject) : [];
+    },
     awaitsPeer,
     leave,
     held() {
@@ -304,7 +317,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     async liftBrake() {
       const cluster = state.get('cluster', 'cluster');
       if (!cluster || !memory.storm.on) return null;
-      const losses = lossesToLift({ ...view.world(cluster), failures: new Map() });
+      const losses = lossesToLift(view.world(cluster));
       if (typeof losses === 'string') throw new CommandRefused('denied', losses);
       // These actions start together, so that no node can renew its lease between being judged lost and being
       // barred.

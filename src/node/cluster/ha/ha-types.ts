@@ -6,7 +6,7 @@
  * answers with a grant. If the lease expires, the keeper (the host's supervisor process) stops those guests,
  * unless HA is disarmed (temporarily switched off). A node's `boot` is a number that rises with each reboot.
  */
-import type { HaParams, Instance, Node } from '../../../config/model.ts';
+import type { HaParams, Instance, Node, OpInput } from '../../../config/model.ts';
 import type { Machine } from '../../../config/nodes/tables.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import type { PowerProof } from './power/power-watch.ts';
@@ -133,22 +133,8 @@ export interface HaView {
   /** The unreachable nodes whose out-of-band programs have reported that they have no power, by UUID. */
   readonly no_power?: ReadonlyMap<string, PowerProof>;
   readonly live: ReadonlyMap<string, LiveNode>;
-  /**
-   * The instances to leave alone. For `decide`, they have a pending job that restarts the guest or records
-   * its shutdown, are locked by a job that repair must wait for, or must wait for their turn after the whole
-   * cluster was down. For migrations and new secondary replicas, they are all that a job has locked or that
-   * have an unfinished repair job.
-   */
+  /** The instances to leave alone, such as those that wait for their turn after a cold start. */
   readonly busy: ReadonlySet<string>;
-  /**
-   * The instances whose last repair failed, or whose guest stopped again soon, with the number of attempts in
-   * a row. `at_ms` is when the leader noticed that, or -Infinity if the back-off was canceled. With
-   * `try_elsewhere`, the instance's node seems unable to run the guest.
-   */
-  readonly failures: ReadonlyMap<
-    string,
-    { readonly at_ms: number; readonly count: number; readonly try_elsewhere?: boolean }
-  >;
 }
 
 export type HaAction =
@@ -159,26 +145,15 @@ export type HaAction =
       readonly reason: string;
       readonly if_boot: number;
     }
-  /**
-   * Submits a failover job, for example because the node is lost or has rebooted. If `target` is null,
-   * placement chooses.
-   */
+  /** Submits a repair job. `op` lacks the instance's name. */
   | {
-      readonly type: 'failover';
+      readonly type: 'repair';
       readonly instance: string;
-      readonly target: string | null;
+      readonly cause: string;
+      readonly op: OpInput;
       readonly reason: string;
-      /** How long a guest that still runs gets to shut down. The default is that of any failover. */
-      readonly shutdown_timeout_s?: number;
-      /** The guest is migrated instead of restarted. */
-      readonly live?: true;
-      /** The instance's node is alive, but cannot start the guest. */
-      readonly does_not_start?: true;
+      /** The guest is not working, so other jobs yield to this one. */
+      readonly is_urgent: boolean;
     }
-  /** Submits a job that re-creates the instance on another node, because its data is permanently lost. */
-  | { readonly type: 'remake'; readonly instance: string; readonly reason: string }
-  /** Records that the guest has shut itself down and should stay down. */
-  | { readonly type: 'user-down'; readonly instance: string }
-  /** Starts a guest that is not running although its node is healthy and has not rebooted. */
-  | { readonly type: 'start'; readonly instance: string; readonly reason: string }
+  | { readonly type: 'stop-job'; readonly job: number; readonly reason: string }
   | { readonly type: 'hold'; readonly reason: string };

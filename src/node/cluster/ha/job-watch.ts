@@ -22,13 +22,10 @@ export interface Holder {
 export interface InstanceJobs {
   /** The running job that holds the instance's lock. */
   readonly holders: ReadonlyMap<string, Holder>;
-  /**
-   * The queued or running repair job that starts the guest, or that records that the guest has shut itself
-   * down.
-   */
+  /** The latest unfinished job of automatic repair. */
+  readonly pending: ReadonlyMap<string, Job>;
+  /** The unfinished repair job of a guest that is not working. */
   readonly repairs: ReadonlyMap<string, Job>;
-  /** The instances that a running job has locked, or that have any unfinished repair job. */
-  readonly occupied: ReadonlySet<string>;
 }
 
 export interface JobWatch {
@@ -56,16 +53,15 @@ const uuidOf = (state: StateView, ref: unknown): string =>
 export function instanceJobs(state: StateView): InstanceJobs {
   const holders = new Map<string, Holder>();
   const repairs = new Map<string, Job>();
-  const occupied = new Set<string>();
+  const pending = new Map<string, Job>();
   for (const job of state.find('jobs', 'open')) {
     for (const name of lockedInstances(job))
       holders.set(uuidOf(state, name), { job, effect: effectOf(opcodes, state, job, name) });
     const { instance_name, skein_if_ended } = job.ops[0]!.input;
     if (skein_if_ended === true || isUrgentRepair(job)) repairs.set(uuidOf(state, instance_name), job);
-    else if (isRepair(job)) occupied.add(uuidOf(state, instance_name));
+    if (skein_if_ended === true || isRepair(job)) pending.set(uuidOf(state, instance_name), job);
   }
-  for (const uuid of [...holders.keys(), ...repairs.keys()]) occupied.add(uuid);
-  return { holders, repairs, occupied };
+  return { holders, pending, repairs };
 }
 
 /**

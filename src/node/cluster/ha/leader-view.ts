@@ -4,19 +4,19 @@
  */
 import type { StateView } from '../../../config/api.ts';
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
-import { jobKey, meta_key } from '../../../config/keys.ts';
+import { meta_key } from '../../../config/keys.ts';
 import type { Cluster } from '../../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
-import { mayInterrupt } from '../../../ops/engine/guest-effects.ts';
 import { isUrgentRepair } from '../../../ops/engine/urgent-repairs.ts';
+import { type HostCheck, hostCheck } from '../../../ops/planning/host-check.ts';
+import { createPlacementViewer } from '../../../ops/planning/placement-view.ts';
 import type { Env } from '../../../runtime/env.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
-import { type EvidenceView, evidenceOn, isSuspect } from './evidence.ts';
+import { type EvidenceView, isSuspect } from './evidence.ts';
 import { createJobWatch } from './job-watch.ts';
 import type { SilentNode } from './power/power-watch.ts';
-import type { AttemptsView } from './repair/attempts.ts';
 import { createRepairCandidates } from './repair/repair-candidates.ts';
-import type { HaWorld } from './world.ts';
+import type { Attempts, HaWorld } from './world.ts';
 
 export interface LeaderViewDeps {
   readonly env: Pick<Env, 'now_ms' | 'wall_s'>;
@@ -34,10 +34,7 @@ export interface LeaderViewDeps {
   powerProofs(): NonNullable<EvidenceView['no_power']>;
   /** See {@link HaView.waiting_boots_ms}. */
   readonly waiting_boots_ms: ReadonlyMap<string, number>;
-  /**
-   * UUIDs of instances with a recent repair, which the decision functions must see even if they look healthy.
-   */
-  underRepair(): readonly string[];
+  attempts(): Attempts;
 }
 
 export interface LeaderView {
@@ -46,15 +43,12 @@ export interface LeaderView {
    */
   nodes(cluster: Cluster): EvidenceView;
   /** Returns the same facts as `nodes`, plus the instances that may need repair and their jobs. */
-  world(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'>;
+  world(cluster: Cluster): HaWorld;
   /** The nodes that miss heartbeats, each with its out-of-band script. */
   silentNodes(cluster: Cluster): readonly SilentNode[];
-  /**
-   * UUIDs of the instances that a running job has locked, or that have an unfinished repair job. Repairs that
-   * are not urgent wait for these.
-   */
-  occupied(): ReadonlySet<string>;
 }
+
+const host_check_ms_per_instance = 1;
 
 export function createLeaderView(deps: LeaderViewDeps): LeaderView {
   const { env, state, granter } = deps;
@@ -62,6 +56,19 @@ export function createLeaderView(deps: LeaderViewDeps): LeaderView {
   const candidates = createRepairCandidates(state);
   const at_election = new Set(state.list('nodes').map(({ uuid }) => uuid));
   const joined_ms = new Map<string, number>();
+
+  const viewer = createPlacementViewer(state);
+  let hosts: { readonly check: HostCheck; readonly until_ms: number } | null = null;
+
+  const whyCannotRun: HostCheck = (instance, node) => {
+    // A guest without a target asks in every pass. A large cluster therefore keeps the answers for longer.
+    if (hosts === null || env.now_ms() > hosts.until_ms) {
+      const live = granter.live();
+      const check = hostCheck(state, viewer, (uuid) => live.get(uuid));
+      hosts = { check, until_ms: env.now_ms() + host_check_ms_per_instance * state.count('instances') };
+    }
+    return hosts.check(instance, node);
+  };
 
   function nodeView(cluster: Cluster): EvidenceView {
     const nodes = state.list('nodes');
@@ -83,15 +90,10 @@ export function createLeaderView(deps: LeaderViewDeps): LeaderView {
     };
   }
 
-  function world(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'> {
+  function world(cluster: Cluster): HaWorld {
     const nodes = nodeView(cluster);
-    const { holders, repairs } = jobs.now();
-    const awaited = [...holders].filter(([uuid, { effect }]) => {
-      const instance = state.get('instances', uuid);
-      return instance !== undefined && !mayInterrupt(effect, evidenceOn(nodes, instance) !== null);
-    });
-    const busy = new Set([...repairs.keys(), ...awaited.map(([uuid]) => uuid)]);
-    const seen = { ...nodes, live: granter.live(), busy };
+    const { holders, pending, repairs } = jobs.now();
+    const seen = { ...nodes, live: granter.live(), busy: new Set<string>() };
     const starting = [...repairs].filter(
       ([uuid, job]) => isUrgentRepair(job) && (holders.get(uuid)?.job ?? job) === job,
     );
@@ -101,11 +103,13 @@ export function createLeaderView(deps: LeaderViewDeps): LeaderView {
       wall_s: env.wall_s(),
       cluster,
       groups: state.list('groups'),
-      records: state,
-      ...candidates(seen, [...jobs.now().occupied, ...deps.underRepair()]),
+      state,
+      jobs: jobs.now(),
+      attempts: deps.attempts(),
+      whyCannotRun,
+      ...candidates(seen, pending.keys()),
       clocks_off: deps.clocksOff(),
       job_ended_at_ms: jobs.look(seen.now_ms, seen.heard),
-      job: (id) => state.get('jobs', jobKey(id)),
     };
   }
 
@@ -119,5 +123,5 @@ export function createLeaderView(deps: LeaderViewDeps): LeaderView {
     });
   }
 
-  return { nodes: nodeView, world, silentNodes, occupied: () => jobs.now().occupied };
+  return { nodes: nodeView, world, silentNodes };
 }

@@ -1,90 +1,76 @@
-/**
- * Pure functions that explain why automatic repair would not even try to start a guest on another node. They
- * follow the rules of decide.ts.
- */
+/** Asks the repair planner what it would do in a copy of the cluster in which some nodes have failed. Pure. */
 import type { StateView } from '../../../config/api.ts';
-import { switchedTo } from '../../../config/disks/switched.ts';
-import { waitsForHost } from '../../../config/ha/planned-shutdown.ts';
-import { isProtected, nodesInSync, outlivesItsHost, tooFewHosts } from '../../../config/ha/protected.ts';
-import { isWatcherPaused } from '../../../config/ha/watcher-pause.ts';
+import { byUuid } from '../../../config/by-uuid.ts';
+import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Disk, Instance, Node } from '../../../config/model.ts';
-import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+import { clusterOf, isLost } from '../../../ops/opcodes/common/lookup.ts';
+import { no_memory } from './observe.ts';
+import { subjectOf, symptomsOf } from './planner/diagnose.ts';
+import { planRepair } from './planner/plan-repair.ts';
+import type { Hindrance } from './planner/symptom.ts';
+import type { HaWorld } from './world.ts';
 
 export const disksOf = (state: StateView, { disks }: Instance): readonly Disk[] =>
   disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
 
-/** Whether the instance's disks and repair policy call for an automatic failover. */
-export function shouldFailOver(state: StateView, instance: Instance, node: Node, wall_s: number): boolean {
-  const group = state.get('groups', node.group) ?? null;
-  return isProtected(clusterOf(state), instance, disksOf(state, instance), group, wall_s, node);
+export interface SupposedView {
+  readonly state: StateView;
+  readonly wall_s: number;
+  /** Why automatic failover is on hold. Empty or undefined if it is not. */
+  readonly held?: string;
 }
 
-/** Why repair would leave a guest down. Code decides by `cause`, and `text` is for people. */
-export interface Hindrance {
-  readonly cause:
-    | 'local-disks'
-    | 'policy'
-    | 'too-few-hosts'
-    | 'not-managed'
-    | 'node-shutdown'
-    | 'replica'
-    | 'disarmed'
-    | 'watcher-paused'
-    | 'quorum'
-    | 'held';
-  readonly text: string;
-}
+/** This is longer than any failover timeout that the HA parameters allow. */
+const now_ms = 30 * 86_400_000;
 
-/** Explains why a guest is not HA-managed. It can become so only if enough nodes can vote. */
-function whyUnguarded(state: StateView, instance: Instance, { name }: Node): Hindrance {
-  const protect = `run "skein ha protect ${instance.name}"`;
-  if (tooFewHosts(state.list('nodes')) === '')
-    return { cause: 'not-managed', text: `it was not HA-managed when it was started; ${protect}` };
+/** Returns what the leader would know long after the failure, when no job or delay is in the way any more. */
+function worldWithout({ state, wall_s, held = '' }: SupposedView, failed: readonly Node[]): HaWorld {
+  const cluster = clusterOf(state);
+  const { lease_ms, guard_slack_ms, kill_ms } = cluster.ha;
+  const nodes = state.list('nodes').map((node) => byUuid(failed, node.uuid) ?? node);
+  const left = nodes.filter((node) => !isLost(node) && !failed.includes(node));
   return {
-    cause: 'too-few-hosts',
-    text:
-      `fewer than three nodes can vote, so it fails over only once ${name} is known to be off, from its BMC or from ` +
-      `"skein node confirm-off ${name}"; for automatic failover, add a witness with "skein node add --vm-capable no" and then ${protect}`,
+    state,
+    cluster,
+    wall_s,
+    now_ms,
+    leader_since_ms: 0,
+    ha: cluster.ha,
+    nodes,
+    groups: state.list('groups'),
+    heard: new Map(
+      left.map(({ uuid, boot }) => [
+        uuid,
+        { uuid, boot, heard_at_ms: now_ms, lease_ms, guard_slack_ms, kill_ms },
+      ]),
+    ),
+    unseen: unseenNodes(state.get('meta', meta_key)?.recovery),
+    instances: [],
+    disks: [],
+    live: new Map(),
+    busy: new Set(),
+    attempts: new Map(),
+    memory: { ...no_memory, storm: { on: held !== '', below_since_ms: null } },
   };
 }
 
 /**
- * Returns what blocks the failover of an instance that passes {@link shouldFailOver}, or null if nothing
- * does.
- */
-function whyHeldBack(state: StateView, instance: Instance, node: Node, wall_s: number): Hindrance | null {
-  if (!instance.guarded) return whyUnguarded(state, instance, node);
-  if (waitsForHost(instance, node))
-    return {
-      cause: 'node-shutdown',
-      text: `${node.name} is shutting down, and the instance waits for its return`,
-    };
-  if ((nodesInSync(disksOf(state, instance))?.size ?? 2) < 2 && switchedTo(state, instance) === null)
-    return { cause: 'replica', text: 'it has no secondary replica that is in sync' };
-  if (state.get('meta', meta_key)?.disarmed || node.disarmed !== undefined)
-    return { cause: 'disarmed', text: 'HA is disarmed' };
-  return isWatcherPaused(clusterOf(state).tags, wall_s)
-    ? { cause: 'watcher-paused', text: 'the watcher is paused' }
-    : null;
-}
-
-/**
- * Returns why the instance would stay down in a cluster that keeps its quorum, or null if repair would try to
- * move it.
+ * Returns a function that tells why repair would leave a guest of the failed nodes down in a cluster that
+ * keeps its quorum. That returns null if repair would try to start it.
+ * @param failed The records of these nodes replace those of the state.
  */
 export function whyNoFailover(
-  state: StateView,
-  instance: Instance,
-  node: Node,
-  wall_s: number,
-): Hindrance | null {
-  if (!outlivesItsHost(instance, disksOf(state, instance)))
-    return { cause: 'local-disks', text: `its disks (${instance.disk_template}) exist only on ${node.name}` };
-  if (!shouldFailOver(state, instance, node, wall_s))
-    return {
-      cause: 'policy',
-      text: 'its repair policy, DRBD protocol or hypervisor does not allow automatic failover',
-    };
-  return whyHeldBack(state, instance, node, wall_s);
+  view: SupposedView,
+  failed: readonly Node[],
+): (instance: Instance) => Hindrance | null {
+  let world: HaWorld | undefined;
+  return (instance) => {
+    world ??= worldWithout(view, failed);
+    const subject = subjectOf(world, instance);
+    const plan = subject && planRepair(subject, symptomsOf(subject));
+    if (plan?.type === 'act' && plan.remedy.step === 'reinstall')
+      return { cause: 'local-disks', text: plan.symptom.text };
+    return plan?.type === 'none' ? plan.hindrance : null;
+  };
 }

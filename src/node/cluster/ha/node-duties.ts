@@ -10,10 +10,9 @@ import { levelHas } from '../../../config/levels.ts';
 import { isOver, lifetimeKey } from '../../../config/lifetimes/lifetime.ts';
 import type { Node } from '../../../config/model.ts';
 import { backHome, backSince } from './back-home.ts';
-import { degradedChanges, healthySince, nextToMigrate } from './degraded.ts';
-import { attempt, attemptCommand, type HaPorts, instanceName, nodeName } from './ha-ports.ts';
+import { degradedChanges, healthySince } from './degraded.ts';
+import { attempt, attemptCommand, type HaPorts, nodeName } from './ha-ports.ts';
 import type { HeardNode } from './ha-types.ts';
-import type { RepairJobs } from './repair/repair-jobs.ts';
 import type { HaWorld } from './world.ts';
 
 export interface HeartbeatSource {
@@ -122,14 +121,8 @@ export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
   };
 }
 
-/**
- * Records what hosts report of their health and clocks, then migrates one guest at a time off the degraded
- * ones.
- */
-export function createDegradedHandler(
-  ports: HaPorts,
-  jobs: Pick<RepairJobs, 'submit'>,
-): (seen: HaWorld) => Promise<void> {
+/** Records what hosts report of their health and clocks. */
+export function createDegradedHandler(ports: HaPorts): (seen: HaWorld) => Promise<void> {
   const { env, state } = ports;
   /** Since when each node that is still recorded as degraded has reported no fault. */
   let healthy_since_ms: ReadonlyMap<string, number> = new Map();
@@ -144,17 +137,6 @@ export function createDegradedHandler(
         ...found,
       });
     }
-    const leaves = nextToMigrate(seen, state.list('jobs'));
-    if (leaves === null || ports.stopped()) return;
-    const { instance, reason, count } = leaves;
-    await attempt(ports, 'migrate', async () => {
-      const op = {
-        OP_ID: 'OP_INSTANCE_MIGRATE',
-        instance_name: instanceName(state, instance),
-        skein_repair: true,
-      };
-      await jobs.submit(instance, op, reason, count);
-    });
   };
 }
 

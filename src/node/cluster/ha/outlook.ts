@@ -1,22 +1,19 @@
 /**
  * Pure functions that predict the effects of a node failure as far as that is possible without placement:
- * whether the quorum survives, and which guests repair would try to move. They follow the rules of decide.ts,
- * and are the first step of every failure prediction.
+ * whether the quorum survives, and which guests repair would try to move. They are
+ * the first step of every failure prediction.
  */
 import { lastResort } from '../../../config/ha/last-resort.ts';
-import { nodesInSync, outlivesItsHost } from '../../../config/ha/protected.ts';
+import { outlivesItsHost } from '../../../config/ha/protected.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { whyUnusable } from '../../../ops/planning/pick-node.ts';
 import type { FailoverAsk } from '../../../placement/allocate/failover-plans.ts';
 import { inRepairOrder } from './decide.ts';
-import { disksOf, type Hindrance, whyNoFailover } from './no-failover.ts';
+import { disksOf, type SupposedView, whyNoFailover } from './no-failover.ts';
+import type { Hindrance } from './planner/symptom.ts';
 import { type QuorumOutlook, type QuorumView, quorumOutlooks } from './quorum-outlook.ts';
 
-export interface PredictionView extends QuorumView {
-  readonly wall_s: number;
-  /** Why automatic failover is on hold. Empty or undefined if it is not. */
-  readonly held?: string;
-}
+export interface PredictionView extends QuorumView, SupposedView {}
 
 export interface Outlook {
   readonly quorum: QuorumOutlook;
@@ -26,25 +23,25 @@ export interface Outlook {
   readonly left_down: ReadonlyMap<string, string>;
 }
 
-/** Returns why repair would not try to move an instance of one of the failed nodes, or null if it would. */
+/** Returns a function that tells why repair would not try to move an instance of the failed nodes. */
 export function whyLeftDown(
-  { state, wall_s, held = '' }: PredictionView,
-  instance: Instance,
+  view: PredictionView,
   failed: readonly Node[],
   has_quorum: boolean,
-): Hindrance | null {
-  const node = failed.find(({ uuid }) => uuid === instance.owner.node)!;
-  const disks = disksOf(state, instance);
-  if (outlivesItsHost(instance, disks)) {
-    if (state.count('nodes') === 1) return { cause: 'too-few-hosts', text: 'the cluster has no other node' };
-    if (!has_quorum) return { cause: 'quorum', text: 'the cluster would have no quorum' };
-  }
-  const reason = whyNoFailover(state, instance, node, wall_s);
-  if (reason !== null) return reason;
-  const copies = nodesInSync(disks);
-  if (failed.length > 1 && copies?.isSubsetOf(new Set(failed.map(({ uuid }) => uuid))))
-    return { cause: 'replica', text: 'it would lose both of its replicas' };
-  return held === '' ? null : { cause: 'held', text: 'automatic failover is on hold; see "skein ha status"' };
+): (instance: Instance) => Hindrance | null {
+  const { state } = view;
+  const askPlanner = whyNoFailover(view, failed);
+  return (instance) => {
+    // Without a leader, the planner would not run.
+    if (outlivesItsHost(instance, disksOf(state, instance))) {
+      if (state.count('nodes') === 1)
+        return { cause: 'too-few-hosts', text: 'the cluster has no other node' };
+      if (!has_quorum) return { cause: 'quorum', text: 'the cluster would have no quorum' };
+    }
+    const hindrance = askPlanner(instance);
+    // Placement finds that too, and reports it as a lack of redundancy.
+    return hindrance?.cause === 'no-target' ? null : hindrance;
+  };
 }
 
 export function outlooks(view: PredictionView): (failed: readonly Node[]) => Outlook {
@@ -57,8 +54,9 @@ export function outlooks(view: PredictionView): (failed: readonly Node[]) => Out
       .filter(({ admin_state, forthcoming }) => admin_state === 'up' && !forthcoming)
       .sort(inRepairOrder);
     const left_down = new Map<string, string>();
+    const whyDown = whyLeftDown(view, failed, quorum.survives);
     for (const instance of running) {
-      const reason = whyLeftDown(view, instance, failed, quorum.survives);
+      const reason = whyDown(instance);
       if (reason !== null) left_down.set(instance.uuid, reason.text);
     }
     return { quorum, running, left_down };

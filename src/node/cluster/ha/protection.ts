@@ -14,8 +14,9 @@ import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { clusterOf, isLost } from '../../../ops/opcodes/common/lookup.ts';
 import type { FailoverAsk, FailoverPlan } from '../../../placement/allocate/failover-plans.ts';
-import { disksOf, type Hindrance } from './no-failover.ts';
+import { disksOf } from './no-failover.ts';
 import { type PredictionView, whyLeftDown } from './outlook.ts';
+import type { Hindrance } from './planner/symptom.ts';
 import { quorumOutlooks } from './quorum-outlook.ts';
 import { forecastFailures } from './what-if.ts';
 
@@ -32,9 +33,7 @@ export type ProtectionCause =
   | 'standby'
   | 'node-down'
   | 'suspended'
-  | 'unsupported'
-  | 'no-replica'
-  | 'unknown';
+  | 'no-replica';
 
 /** Predicts the failure of every node. This is the costly part of the verdict. */
 export async function predictTakeovers(
@@ -91,6 +90,7 @@ export function protectionJudge(
   const { state } = view;
   const quorumWithout = quorumOutlooks(view);
   const keeps_quorum = new Map<string, boolean>();
+  const planners = new Map<string, (instance: Instance) => Hindrance | null>();
   const is_too_small = tooFewHosts(state.list('nodes')) !== '';
   return (instance) => {
     if ((state.get('site_replicas', instance.uuid)?.role ?? 'primary') !== 'primary') return 'standby';
@@ -99,7 +99,8 @@ export function protectionJudge(
     if (node === undefined || node.offline || isLost(node)) return 'node-down';
     const has_quorum = keeps_quorum.get(node.uuid) ?? quorumWithout([node]).survives;
     keeps_quorum.set(node.uuid, has_quorum);
-    const hindrance = whyLeftDown(view, instance, [node], has_quorum);
+    if (!planners.has(node.uuid)) planners.set(node.uuid, whyLeftDown(view, [node], has_quorum));
+    const hindrance = planners.get(node.uuid)!(instance);
     if (hindrance === null) return takeoverOf?.(instance) ?? 'unknown';
     const setting = excludingSetting(view, instance, node);
     if (setting !== null) return setting;

@@ -1,5 +1,5 @@
 /**
- * Predicts what automatic repair would do if a node failed now. The rules are those of decide.ts, and the
+ * Predicts what automatic repair would do if a node failed now. The repair planner decides, and the
  * targets come from the placement that a failover uses, in the order in which repair submits its jobs.
  * `ha what-if` shows the prediction for one node, and `cluster capacity`, `cluster verify` and the health
  * report sum it up for all.

@@ -20,7 +20,7 @@ export interface LeaderReadsDeps {
 }
 
 export interface LeaderReads
-  extends Pick<Member, 'readBarrier' | 'appliedAt' | 'liveNodes' | 'lags' | 'repairHeld'> {
+  extends Pick<Member, 'readBarrier' | 'appliedAt' | 'liveNodes' | 'lags' | 'repairHeld' | 'pendingRepair'> {
   /** A read barrier with a short timeout and without the nodes' reports. */
   catchUp(): Promise<void>;
   /** Call it when Raft entries were applied. */
@@ -47,6 +47,10 @@ export function createLeaderReads({ env, leader, replica }: LeaderReadsDeps): Le
     catchUp: () => readBarrier(catch_up_timeout_ms, false),
     applied() {
       applied_at_ms = env.now_ms();
+    },
+    async pendingRepair(repair_of) {
+      const options = { timeout_ms: catch_up_timeout_ms, repeat: true };
+      return (await leader.call('lead.read', { with_live: false, repair_of }, options)).repair ?? [];
     },
     appliedAt: () => applied_at_ms,
     liveNodes: () => live,

@@ -52,7 +52,7 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
    */
   const afterTakeover = <T>(act: () => Promise<T>): Promise<T> => deps.takingOver()?.then(act) ?? act();
 
-  mesh.handle('lead.read', async (_from, { with_live }) => {
+  mesh.handle('lead.read', async (_from, { with_live, repair_of }) => {
     const { index } = await afterTakeover(() => {
       led();
       return replica.readIndex();
@@ -61,6 +61,7 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
       index,
       live: with_live ? [...(duties()?.live() ?? [])] : null,
       held: duties()?.held() ?? '',
+      ...(repair_of !== undefined && { repair: duties()?.explainRepair(repair_of) ?? [] }),
       lags: with_live ? [...lagsOf(replica.status().commit, replica.progress())] : [],
     };
   });

@@ -47,8 +47,6 @@ import { fenceConfirmationText, powerOffText } from './events.ts';
 const not_guarded =
   'not HA-managed: there is no automatic failover if its node becomes unreachable. This is decided when the instance starts; after a change of settings, run skein ha protect';
 
-const max_named = 8;
-
 /**
  * Returns the lines of the explanation, some with a machine-readable reason.
  * @param time The current time in Unix seconds, to check whether suspensions of automatic repair have
@@ -183,24 +181,7 @@ function staying(
         ? 'automatic failover is not allowed while repair is suspended, and neither is a migration; see skein repair status'
         : 'automatic failover is not allowed by the autorepair policy (set by a tag or for the cluster)',
     );
-  if (node !== undefined && node.health !== 'member' && instance.admin_state === 'up')
-    lines.push(...nowhereToGo(state, node));
   return [...lines, ...lastRepair(state, instance)];
-}
-
-/** Returns a line if no other node is usable. Automatic repair does not even try a failover then. */
-function nowhereToGo(state: StateView, node: Node): readonly string[] {
-  const others = state.list('nodes').filter(({ uuid }) => uuid !== node.uuid);
-  const problems = others.flatMap(({ name, offline, vm_capable, health }) => {
-    if (offline) return [`${name} is marked offline`];
-    if (!vm_capable) return [`${name} is not vm_capable`];
-    return health === 'member' || health === 'returning' ? [] : [`${name} is ${health}`];
-  });
-  if (problems.length < others.length) return [];
-  const more = problems.length > max_named ? `; and ${problems.length - max_named} more` : '';
-  return [
-    `there is no node to start it on: ${problems.slice(0, max_named).join('; ') || 'the cluster has no other nodes'}${more}`,
-  ];
 }
 
 /**

@@ -18,19 +18,21 @@ import { maintenance_s } from './node-problems.ts';
 export function guestsWithoutFailover(
   facts: Facts,
 ): readonly { readonly node: Node; readonly name: string }[] {
-  const { state, wall_s } = facts;
+  const { state } = facts;
   const waived = new Set(facts.stranded?.waived);
-  const staysDown = (instance: Instance, node: Node): boolean =>
-    facts.held !== '' || waived.has(instance.name) || whyNoFailover(state, instance, node, wall_s) !== null;
   return state
     .list('nodes')
     .filter((node) => isReachable(facts, node))
-    .flatMap((node) =>
-      state
+    .flatMap((node) => {
+      const askPlanner = whyNoFailover(facts, [node]);
+      // The lack of a target is a problem of its own.
+      const staysDown = (instance: Instance): boolean =>
+        waived.has(instance.name) || (askPlanner(instance)?.cause ?? 'no-target') !== 'no-target';
+      return state
         .find('instances', `owner ${node.uuid}`)
-        .filter((one) => shouldRun(one) && staysDown(one, node))
-        .map(({ name }) => ({ node, name })),
-    );
+        .filter((one) => shouldRun(one) && staysDown(one))
+        .map(({ name }) => ({ node, name }));
+    });
 }
 
 function unprotected(instance: Instance): Finding {

@@ -14,7 +14,7 @@ import type { Owner } from '../../../config/model.ts';
 import { infoOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { replanStep } from '../../planning/choices.ts';
-import { nodesTaken } from '../../planning/opportunistic.ts';
+import { lockedByOthers, nodesTaken } from '../../planning/opportunistic.ts';
 import { pickTarget } from '../../planning/pick-node.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
@@ -153,7 +153,7 @@ async function pickNext(
     const left_out: PassedOver = [
       ...passed,
       ...(was_stopped ? [[source, 'is the source node'] as const] : []),
-      ...nodesTaken(state).map((uuid) => [uuid, 'is locked by another job'] as const),
+      ...lockedByOthers(nodesTaken(state)),
     ];
     const picked = await pickTarget(ctx, needInstance(state, facts.uuid), null, false, left_out).catch(
       asOpError,

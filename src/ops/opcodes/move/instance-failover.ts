@@ -29,7 +29,7 @@ import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser, wrongInput } from '../../params.ts';
-import { nodesNotHeld, nodesTaken } from '../../planning/opportunistic.ts';
+import { lockedByOthers, nodesNotHeld, nodesTaken } from '../../planning/opportunistic.ts';
 import {
   admitOnReplica,
   built_in_allocator,
@@ -294,10 +294,7 @@ function leftOut(
 ): PassedOver {
   if (!skein_repair) return [];
   const locked = target === null ? nodesNotHeld(ctx.state, ctx.job) : nodesTaken(ctx.state);
-  return [
-    ...locked.map((node) => [node, 'is locked by another job'] as const),
-    ...unfitNodes(ctx, uuid, skein_cause, true),
-  ];
+  return [...lockedByOthers(locked), ...unfitNodes(ctx, uuid, skein_cause, true)];
 }
 
 async function chooseTarget(

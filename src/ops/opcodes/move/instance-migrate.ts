@@ -39,6 +39,7 @@ import { named } from '../../hooks/hook-environment.ts';
 import { copyBehind } from '../../maintenance/trouble.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { canMigrate } from '../../planning/can-migrate.ts';
+import { lockedByOthers, nodesNotHeld } from '../../planning/opportunistic.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -82,7 +83,7 @@ const parse = parser({
   iallocator: { ...nullable(built_in_allocator), unused: true },
   allow_failover: optional(flag, false),
   // If true, the job runs in one of the slots that are reserved for repairs.
-  skein_repair: { ...optional(flag, false), unused: true },
+  skein_repair: optional(flag, false),
   skein_cause: repair_cause,
   // Ignored, because the target either runs exactly the same virtual machine as the source, or refuses to
   // start it.
@@ -106,6 +107,7 @@ interface MigrateParams {
   readonly cleanup: boolean;
   /** If true, a guest that cannot be migrated is stopped and restarted on the target. */
   readonly allow_failover: boolean;
+  readonly skein_repair?: boolean;
   /**
    * The reason why automatic repair moves the guest. It is set only if the target must be checked for that
    * cause.
@@ -306,7 +308,9 @@ async function planMigration(
     );
   }
   if (with_disks) needMovableSnapshots(state, facts);
-  const left_out = [...passed, ...unfitNodes(ctx, facts.uuid, given.skein_cause, false)];
+  const locked =
+    given.skein_repair && given.target === null ? lockedByOthers(nodesNotHeld(state, ctx.job)) : [];
+  const left_out = [...passed, ...locked, ...unfitNodes(ctx, facts.uuid, given.skein_cause, false)];
   const { node: target, warning } = with_disks
     ? await pickTargetWithDisks(ctx, instance, given.target, left_out)
     : await pickTarget(ctx, instance, given.target, false, left_out);

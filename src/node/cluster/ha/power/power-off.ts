@@ -12,9 +12,11 @@
 import type { Command } from '../../../../config/commands.ts';
 import type { Node } from '../../../../config/model.ts';
 import { backoffDelay } from '../../../../runtime/backoff.ts';
-import { isMovable } from '../decide.ts';
 import { evidenceFor, isSuspect, silentMs } from '../evidence.ts';
 import { stormThreshold } from '../observe.ts';
+import { subjectOf } from '../planner/diagnose.ts';
+import { hindranceOf } from '../planner/hindrances.ts';
+import { restartElsewhere } from '../planner/symptom.ts';
 import type { HaWorld } from '../world.ts';
 import type { SilentNode } from './power-watch.ts';
 
@@ -57,7 +59,9 @@ export function nodesToPowerOff(world: HaWorld, silent: readonly SilentNode[]): 
       ({ owner, admin_state, guarded }) =>
         owner.node === node.uuid && owner.boot === node.boot && admin_state === 'up' && !guarded,
     );
-    const names = waiting.filter((one) => isMovable(world, one, node)).map(({ name }) => name);
+    const names = waiting
+      .filter((one) => hindranceOf(subjectOf(world, one)!, restartElsewhere()) === null)
+      .map(({ name }) => name);
     if (names.length === 0) return [];
     const shown =
       names.length > 3 ? `${names.slice(0, 3).join(', ')} and ${names.length - 3} more` : names.join(', ');

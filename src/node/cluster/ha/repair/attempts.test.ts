@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../../../config/defaults.ts';
-import type { Disk, Instance, Job, Node } from '../../../../config/model.ts';
+import type { Instance, Job, Node } from '../../../../config/model.ts';
 import { createState } from '../../../../config/store/state.ts';
 import { init, instanceAdd, node } from '../../../../config/testing/fixtures.ts';
-import { type Attempt, type AttemptsView, failuresOf, stable_ms, updateAttempts } from './attempts.ts';
+import { sceneState } from '../../../../ops/testing/placement-state.ts';
+import { aJob, onlyJob } from '../testing/plans.ts';
+import type { Attempt } from '../world.ts';
+import { type AttemptsView, attemptOf, stable_ms, updateAttempts } from './attempts.ts';
 
 const web = 'instance-web';
 const start_ms = 1_000_000;
@@ -14,6 +17,8 @@ interface Scene {
   readonly age_ms?: number;
   readonly runs?: boolean;
   readonly busy?: boolean;
+  readonly has_symptom?: boolean;
+  readonly is_removed?: boolean;
   readonly silent?: boolean;
   readonly admin_state?: Instance['admin_state'];
   readonly job?: Pick<Job, 'status' | 'end_timestamp'>;
@@ -34,7 +39,6 @@ function view(scene: Scene): AttemptsView {
     leader_since_ms: 0,
     ha: default_ha,
     nodes: [owner],
-    instances: [{ ...instance, admin_state: scene.admin_state ?? 'up' }],
     heard: new Map([
       [
         owner.uuid,
@@ -64,72 +68,83 @@ function view(scene: Scene): AttemptsView {
         },
       ],
     ]),
-    busy: new Set(scene.busy ? [web] : []),
+    jobs: scene.busy && onlyJob(web, aJob('REBOOT'), 'power'),
+    sightings: new Map(scene.has_symptom ? [[web, {}]] : []),
     job_ended_at_ms: new Map(scene.job_ended_at_ms === undefined ? [] : [[web, scene.job_ended_at_ms]]),
-    job: (id) => (scene.job && id === 7 ? ({ ...scene.job, id } as Job) : undefined),
+    state: sceneState({
+      nodes: [owner],
+      instances: scene.is_removed ? [] : [{ ...instance, admin_state: scene.admin_state ?? 'up' }],
+      jobs: scene.job ? [{ ...scene.job, id: 7 }] : [],
+    }),
   };
 }
 
 const at = (state: Attempt['state'], at_ms = start_ms, count = 3): Attempt => ({
+  instance: web,
+  cause: 'down',
+  successes: 0,
   job: 7,
   count,
   state,
   at_ms,
 });
-const look = (attempt: Attempt, scene: Scene) =>
-  updateAttempts(new Map([[web, attempt]]), view(scene)).get(web);
+function look(attempt: Attempt, scene: Scene) {
+  const next = updateAttempts(new Map([[web, attempt]]), view(scene)).get(web);
+  delete next?.nodes;
+  return next;
+}
 
 test('a job that has not ended says nothing; one that ended badly or is gone is a failure; one that ended well is none yet', () => {
   const running = at('running', 5);
   assert.deepEqual(look(running, { job: { status: 'running', end_timestamp: null } }), running);
   assert.deepEqual(look(running, { job: { status: 'error', end_timestamp: 1 } }), at('failed'));
   assert.deepEqual(look(running, {}), at('failed'));
-  assert.deepEqual(look(running, { job: { status: 'success', end_timestamp: 1 } }), at('started'));
+  assert.deepEqual(look(running, { job: { status: 'success', end_timestamp: 1 } }), at('done'));
 });
 
 test('a guest that ended again within a minute of its start is a failure; one that ran for a minute is repaired', () => {
-  assert.deepEqual(look(at('started'), { now_ms: start_ms + 100 }), at('failed', start_ms + 100));
+  assert.deepEqual(look(at('done'), { now_ms: start_ms + 100 }), at('failed', start_ms + 100));
   const last_ms = start_ms + stable_ms - 1;
-  assert.deepEqual(look(at('started'), { now_ms: last_ms }), at('failed', last_ms));
-  assert.deepEqual(look(at('started'), { now_ms: last_ms, runs: true }), at('started'));
-  assert.equal(look(at('started'), { now_ms: start_ms + stable_ms, runs: true }), undefined);
-  assert.equal(look(at('started'), { now_ms: start_ms + stable_ms }), undefined);
+  assert.deepEqual(look(at('done'), { now_ms: last_ms }), at('failed', last_ms));
+  assert.deepEqual(look(at('done'), { now_ms: last_ms, runs: true }), at('done'));
+  assert.equal(look(at('done'), { now_ms: start_ms + stable_ms, runs: true }), undefined);
+  assert.equal(look(at('done'), { now_ms: start_ms + stable_ms }), undefined);
 });
 
 test('it takes a report that is newer than the start and the last job, from a node that is well', () => {
   const now_ms = start_ms + 500;
-  assert.deepEqual(
-    look(at('started'), { now_ms, age_ms: 400, job_ended_at_ms: now_ms - 400 }),
-    at('started'),
-  );
-  assert.deepEqual(look(at('started'), { now_ms, job_ended_at_ms: start_ms }), at('failed', now_ms));
-  assert.deepEqual(look(at('started'), { now_ms, busy: true }), at('started'));
-  assert.deepEqual(look(at('started'), { now_ms, silent: true }), at('started'));
+  assert.deepEqual(look(at('done'), { now_ms, age_ms: 400, job_ended_at_ms: now_ms - 400 }), at('done'));
+  assert.deepEqual(look(at('done'), { now_ms, job_ended_at_ms: start_ms }), at('failed', now_ms));
+  assert.deepEqual(look(at('done'), { now_ms, busy: true }), at('done'));
+  assert.deepEqual(look(at('done'), { now_ms, silent: true }), at('done'));
   // Uptime counts only until the report was made, so a report from just before `stable_ms` is not enough.
-  assert.deepEqual(
-    look(at('started'), { now_ms: start_ms + stable_ms, age_ms: 10, runs: true }),
-    at('started'),
-  );
+  assert.deepEqual(look(at('done'), { now_ms: start_ms + stable_ms, age_ms: 10, runs: true }), at('done'));
 });
 
-test('what a person stopped or removed is forgotten; only failures make the decider wait', () => {
+test('the attempts of an instance that a person has stopped or removed are forgotten', () => {
   assert.equal(look(at('failed'), { admin_state: 'down' }), undefined);
   assert.deepEqual(look(at('failed', 5), {}), at('failed', 5));
-  assert.deepEqual(look(at('failed', 5), { runs: true }), at('started'), 'somebody else started it');
+  assert.deepEqual(look(at('failed', 5), { runs: true }), at('done'), 'somebody else started it');
   assert.deepEqual(look(at('failed', 5), { runs: true, busy: true }), at('failed', 5));
   assert.deepEqual(look(at('failed', 5), { runs: true, job_ended_at_ms: start_ms }), at('failed', 5));
-  assert.equal(updateAttempts(new Map([['gone', at('failed')]]), view({})).size, 0);
-  const attempts = new Map([
-    ['a', at('running')],
-    ['b', at('started')],
-    ['c', at('failed', 9, 2)],
-  ]);
-  assert.deepEqual([...failuresOf(attempts)], [['c', at('failed', 9, 2)]]);
+  assert.equal(look(at('failed'), { is_removed: true }), undefined);
 });
 
-test('a guest that runs on from a copy that has failed was not repaired by that: the next attempt waits', () => {
-  assert.deepEqual(look(at('failed'), { runs: true }), at('started'));
-  const disks = view({}).instances[0]!.disks.map((uuid) => ({ uuid, mirror: { own_failed: true } }) as Disk);
-  const attempts = new Map([[web, at('failed')]]);
-  assert.deepEqual(updateAttempts(attempts, { ...view({ runs: true }), disks }), attempts);
+const move = (...args) => ({ ...at(...args), cause: 'switched' });
+
+test('a failed attempt to move a running guest counts for as long as the symptom lasts', () => {
+  const later = { runs: true, now_ms: start_ms + stable_ms };
+  assert.deepEqual(look(move('failed'), { runs: true }), move('failed'));
+  assert.deepEqual(look(move('failed'), { ...later, has_symptom: true }), move('failed'));
+  assert.deepEqual(look(move('failed'), { ...later, silent: true }), move('failed'));
+  assert.equal(look(move('failed'), later), undefined);
+});
+
+test('the repair of a running guest is judged by its job, and a success ends the series of failures', () => {
+  assert.deepEqual(look(move('running', 5), { job: { status: 'error', end_timestamp: 1 } }), move('failed'));
+  assert.deepEqual(look(move('running', 5), {}), move('failed'));
+  const done = look(move('running', 5), { job: { status: 'success', end_timestamp: 1 } });
+  assert.deepEqual(done, { ...move('done'), successes: 1 });
+  const countAfter = (before) => attemptOf(aJob('MIGRATE', 'switched'), { uuid: web }, before, 0).count;
+  assert.deepEqual([countAfter(move('failed')), countAfter(done)], [4, 1]);
 });

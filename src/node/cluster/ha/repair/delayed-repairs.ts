@@ -32,7 +32,7 @@ export function jobsInTheWay(
   state: StateView,
 ): readonly { readonly instance: string; readonly reason: string }[] {
   const jobs = instanceJobs(state);
-  return [...jobs.occupied]
+  return [...new Set([...jobs.holders.keys(), ...jobs.repairs.keys()])]
     .flatMap((uuid) => {
       const [instance, reason] = [state.get('instances', uuid), jobInTheWay(jobs, uuid)];
       return instance?.admin_state === 'up' && reason !== null ? { instance: instance.name, reason } : [];

@@ -22,13 +22,12 @@ import type { LiveNode } from '../../../../ops/types.ts';
 import { randomFrom } from '../../../../placement/model/random.ts';
 import { backHome } from '../back-home.ts';
 import { decide, no_memory } from '../decide.ts';
-import { nextToMigrate } from '../degraded.ts';
 import type { HeardNode } from '../ha-types.ts';
 import { createNodeNotes } from '../node-notes.ts';
+import { noteSightings } from '../planner/diagnose.ts';
 import { nodesToPowerOff } from '../power/power-off.ts';
-import { type CopyAttempt, copiesToReplace } from '../secondary-replicas.ts';
+import { anAttempt } from '../testing/plans.ts';
 import type { HaWorld } from '../world.ts';
-import { type Attempt, failuresOf, updateAttempts } from './attempts.ts';
 import { createRepairCandidates } from './repair-candidates.ts';
 
 const now_ms = 10_000_000;
@@ -132,8 +131,8 @@ function drawn(seed: number) {
     if (seldom(0.5)) pick(drawNode, drawHeard, drawBoth, drawReport, drawReport)(pick(...names));
     else pick(drawInstance, drawDisk)(pick(...vms));
     const at_ms = () => now_ms - pick(10, 100_000);
-    const attempts = some(
-      (): Attempt => ({ job: 1, count: 1, state: pick('running', 'started', 'failed'), at_ms: at_ms() }),
+    const attempts = new Map(
+      [...some(at_ms)].flatMap(([uuid, at_ms]) => [...anAttempt(uuid, pick('down', 'secondary'), { at_ms })]),
     );
     const world: HaWorld = {
       now_ms,
@@ -149,32 +148,31 @@ function drawn(seed: number) {
       disks: tables.disks.list(),
       unseen: new Map(seldom() ? [[`u-${pick(...names)}`, true]] : []),
       busy: new Set(some(() => true).keys()),
-      failures: failuresOf(attempts),
+      attempts,
+      state,
+      sightings: new Map(vms.map((vm) => [`i-${vm}/degraded`, { since_ms: 0 }])),
       job_ended_at_ms: some(at_ms),
       memory: { ...no_memory, storm: { on: seldom(), below_since_ms: null } },
     };
-    const copies = some((): CopyAttempt => ({ job: 1, count: 1, failed_at_ms: pick(null, at_ms()) }));
-    return { world, attempts, copies };
+    return world;
   }
   const state = {
-    get: (table: keyof typeof tables, key: string) => tables[table].get(key),
+    get: (table: keyof typeof tables, key: string) =>
+      table === 'nodes' ? nodes.get(key.slice(2)) : tables[table]?.get(key),
     find: (table: keyof typeof tables, term: string) => tables[table].find(term),
   } as Pick<StateView, 'get' | 'find'>;
   return { state, step };
 }
 
 /** Returns the result of each decider. */
-function decisions({ world, attempts, copies }: ReturnType<ReturnType<typeof drawn>['step']>) {
+function decisions(world: HaWorld) {
   const notes: Command[] = [];
   createNodeNotes(async (command) => void notes.push(command))(world);
   const silent = world.nodes.map(({ uuid, name, boot }) => ({ uuid, name, boot, program: 'oob' }));
-  const view = { ...world, job_ended_at_ms: world.job_ended_at_ms!, job: () => undefined };
   return {
     actions: decide(world),
-    attempts: [...updateAttempts(attempts, view)],
-    leaving: [nextToMigrate(world, []) ?? []].flat(),
+    symptoms: [...noteSightings(world).keys()],
     back: backHome(world, new Map(world.nodes.map(({ uuid }) => [uuid, now_ms - 100_000]))),
-    copies: copiesToReplace(world, copies),
     power: nodesToPowerOff(world, silent),
     notes,
   };
@@ -187,20 +185,20 @@ test('the deciders come to the same without the instances that are at rest', () 
     const { state, step } = drawn(seed);
     const candidates = createRepairCandidates(state);
     for (let turn = 0; turn < 40; turn++) {
-      const { world, attempts, copies } = step();
-      const few = candidates(world, [...world.busy, ...attempts.keys(), ...copies.keys()]);
-      const expected = decisions({ world, attempts, copies });
-      const found = decisions({ world: { ...world, ...few }, attempts, copies });
+      const world = step();
+      const few = candidates(world, []);
+      const expected = decisions(world);
+      const found = decisions({ ...world, ...few });
       assert.deepEqual(found, expected, `seed ${seed}, turn ${turn}`);
       for (const [decider, said] of Object.entries(expected)) if (said.length > 0) seen.add(decider);
-      for (const { type } of expected.actions) seen.add(type);
+      for (const { type, op } of expected.actions) seen.add(op?.OP_ID.replace('OP_INSTANCE_', '') ?? type);
       shown += few.instances.length;
       all += world.instances.length;
     }
   }
   assert.equal(
     [...seen].sort().join(' '),
-    'actions attempts back copies failover hold leaving node-health notes power remake start user-down',
+    'FAILOVER MIGRATE REMAKE REPLACE_DISKS SHUTDOWN STARTUP actions back hold node-health notes power symptoms',
   );
   assert.ok(shown < 0.7 * all, `${shown} of ${all} were shown`);
 });

@@ -1,6 +1,6 @@
 /**
  * Selects the instances that the functions which decide on repairs get to see: all except those "at rest",
- * which need nothing (docs/internals/fencing.md, "The repair decider"). The result for a node is cached until
+ * which need nothing (docs/internals/planner.md). The result for a node is cached until
  * it reboots, or until its instances, their disks, its guests or the set of nodes in good standing change. A
  * pass over a healthy cluster thus examines no instance that is at rest.
  *
@@ -23,7 +23,7 @@ type NodeView = EvidenceView & Pick<HaView, 'live'>;
 
 /**
  * Returns the candidates, sorted by UUID, and their disks.
- * @param also The UUIDs of instances to include even if they are at rest: those with jobs or recent repairs.
+ * @param also The UUIDs of instances to include even if they are at rest: those with repair jobs.
  */
 export type RepairCandidates = (
   view: NodeView,

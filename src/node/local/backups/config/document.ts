@@ -52,6 +52,7 @@ export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, strin
   replica_generations: 'They describe the lost disks.',
   jobs: 'They are history.',
   steps: 'They are history.',
+  repair_attempts: 'They are history.',
   requests: 'They are history.',
   failovers: 'They are history.',
   alerts: 'They are history.',

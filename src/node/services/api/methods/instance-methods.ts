@@ -151,6 +151,7 @@ export const instance_methods = {
         { state, live: member.liveNodes(), wall_s: member.env.wall_s() },
         instance,
       );
+      const repair = await member.pendingRepair(instance.uuid);
       const held = [member.repairHeld()].filter((text) => text !== '');
       return {
         lines: [
@@ -158,6 +159,7 @@ export const instance_methods = {
           ...guest.lines,
           ...troubles.map((trouble) => `it ${remarkText(trouble)}`),
           ...others,
+          ...repair,
           ...obstacleLines(member, instance),
           ...unknown,
           ...held,

@@ -1,8 +1,8 @@
 /** Tests which secondary replicas automatic repair replaces, when it does so, and how many at a time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { default_ha } from '../../../config/defaults.ts';
-import type { Disk, DiskMirror, Instance, Job, Node } from '../../../config/model.ts';
+import { default_ha } from '../../../../../config/defaults.ts';
+import type { Disk, DiskMirror, Instance, Node } from '../../../../../config/model.ts';
 import {
   cluster,
   group,
@@ -10,10 +10,12 @@ import {
   node,
   stateWith,
   three_nodes,
-} from '../../../config/testing/fixtures.ts';
-import { no_memory } from './observe.ts';
-import { type CopyAttempts, copiesToReplace, updateCopyAttempts } from './secondary-replicas.ts';
-import type { HaWorld } from './world.ts';
+} from '../../../../../config/testing/fixtures.ts';
+import { sceneState } from '../../../../../ops/testing/placement-state.ts';
+import { decide } from '../../decide.ts';
+import { no_memory } from '../../observe.ts';
+import { aJob, anAttempt, onlyJob } from '../../testing/plans.ts';
+import type { HaWorld } from '../../world.ts';
 
 const minute = 60_000;
 const now_ms = 100 * minute;
@@ -36,8 +38,8 @@ interface Scene {
    */
   readonly keeps_failing?: number;
   readonly runs?: boolean;
-  readonly busy?: boolean;
-  readonly attempts?: CopyAttempts;
+  readonly jobs?: HaWorld['jobs'];
+  readonly attempts?: HaWorld['attempts'];
 }
 
 /** Returns the replacements that repair wants in a cluster of five nodes, in which node-2 is unreachable. */
@@ -108,15 +110,19 @@ function wantedIn(scene: Scene): readonly string[] {
         },
       ],
     ]),
-    busy: new Set(scene.busy ? ['web'] : []),
-    failures: new Map(),
+    busy: new Set(),
+    attempts: scene.attempts ?? new Map(),
+    jobs: scene.jobs,
+    state: sceneState({ nodes, instances, disks }),
     wall_s: 1_700_000_000,
     cluster,
     groups: [group],
     disks,
     memory: { ...no_memory, storm: { on: scene.storm ?? false, below_since_ms: null } },
   };
-  return copiesToReplace(world, scene.attempts ?? new Map()).map(({ instance }) => instance);
+  return decide(world)
+    .filter(({ cause }) => cause === 'secondary')
+    .map(({ instance }) => instance);
 }
 
 const gets: Readonly<Record<string, Scene>> = {
@@ -129,7 +135,7 @@ const gets: Readonly<Record<string, Scene>> = {
   'one that keeps failing on a host that is well': { silent_ms: 100, keeps_failing: 1 },
   'one that has none': { mirror: { nodes: ['node-1'] } },
   'that failed long ago': {
-    attempts: new Map([['web', { job: 7, count: 3, failed_at_ms: now_ms - 4_000 }]]),
+    attempts: anAttempt('web', 'secondary', { count: 3, at_ms: now_ms - 4_000 }),
   },
 };
 for (const [what, scene] of Object.entries(gets))
@@ -149,13 +155,13 @@ const not: Readonly<Record<string, Scene>> = {
   },
   'for one that is down': { instance: { admin_state: 'down' } },
   'for one that does not run': { runs: false },
-  'for one that a job works on': { busy: true },
+  'for one that a job works on': { jobs: onlyJob('web', aJob('MOVE_DISK'), 'none') },
   'for one that is suspended': { instance: { tags: ['ganeti:watcher:autorepair:suspend'] } },
   'where every other node is drained': { others: { drained: true } },
   'where the others have something of it still': { mirror: { stale: ['node-3', 'node-4', 'node-5'] } },
-  'while its job runs': { attempts: new Map([['web', { job: 7, count: 1, failed_at_ms: null }]]) },
+  'while its job runs': { jobs: onlyJob('web', aJob('REPLACE_DISKS', 'secondary')) },
   'soon after a failure': {
-    attempts: new Map([['web', { job: 7, count: 3, failed_at_ms: now_ms - 3_999 }]]),
+    attempts: anAttempt('web', 'secondary', { count: 3, at_ms: now_ms - 3_999 }),
   },
 };
 for (const [what, scene] of Object.entries(not))
@@ -164,22 +170,6 @@ for (const [what, scene] of Object.entries(not))
 test('two at a time from a node, those on their way counted', () => {
   const instances = ['a', 'b', 'c', 'd'];
   assert.deepEqual(wantedIn({ instances }), ['a', 'b']);
-  const attempts = new Map([['d', { job: 7, count: 1, failed_at_ms: null }]]);
-  assert.deepEqual(wantedIn({ instances, attempts }), ['a']);
-});
-
-test('what succeeded is forgotten; what failed or is gone keeps when this leader saw it', () => {
-  const job = (id: number) =>
-    ({ 1: { status: 'success', end_timestamp: 1 }, 2: { status: 'error', end_timestamp: 1 } })[id] as Job;
-  const running = { count: 2, failed_at_ms: null };
-  const attempts = new Map([1, 2, 3].map((id) => [`i${id}`, { ...running, job: id }]));
-  const next = updateCopyAttempts(attempts, 50, job);
-  assert.deepEqual(
-    [...next].map(([uuid, { failed_at_ms }]) => [uuid, failed_at_ms]),
-    [
-      ['i2', 50],
-      ['i3', 50],
-    ],
-  );
-  assert.equal(updateCopyAttempts(next, 90, job).get('i2')?.failed_at_ms, 50);
+  const jobs = onlyJob('d', aJob('REPLACE_DISKS', 'secondary'));
+  assert.deepEqual(wantedIn({ instances, jobs }), ['a']);
 });
