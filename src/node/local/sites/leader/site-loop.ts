@@ -46,9 +46,10 @@ export function createSiteLoop(deps: SiteLoopDeps, term: number): SiteLoop {
 
   const hasSites = (): boolean => state.count('sites') > 0;
   // These are two tasks, so that a slow proposal does not delay the exchanges with other sites.
-  const looking = startTask(deps, null, {
+  const looking = startTask(deps, 'site-exchanges', {
     first_ms: null,
     every_ms: () => (hasSites() ? tick_ms : null),
+    on_failure: ['error', 'cannot begin the exchanges with other sites'],
     run: runPass,
   });
   const acting = startTask(deps, 'site-replication', {
