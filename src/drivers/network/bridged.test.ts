@@ -10,6 +10,8 @@ import type { DriverError } from '../types.ts';
 import { parseVlans } from '../vlan.ts';
 import { createBridgedNetworkDriver } from './bridged.ts';
 import { listed } from './host-commands.ts';
+import { host_network } from './namespace.ts';
+import { Listing } from './restore/listing.ts';
 import { tapName } from './tap.ts';
 import { createUserNetworkDriver } from './user.ts';
 
@@ -147,5 +149,35 @@ await inNamespaces(import.meta.url, ['bridge', 'tc'], () => {
     const env = (await readFile(`${script}.env`, 'utf8')).split('\n');
     const wanted = `INSTANCE=web1,MAC=${nic.mac},MODE=bridged,BRIDGE=other,VLAN=7,IP=192.0.2.9,TAGS=a b`;
     for (const line of wanted.split(',')) assert.ok(env.includes(line), line);
+
+    const nextAgent = () => createBridgedNetworkDriver({ script, unfinished_dir: join(dir, 'unfinished') });
+    const faults = () => nextAgent().inspect!(tap, 'web1', own, [], new Listing(host_network));
+    await assert.rejects(nextAgent().up('web1', { ...own, link: 'nosuch' }, []));
+    const [fault] = await faults();
+    assert.match(fault?.text ?? '', /had failed/, 'the next agent runs a failed script again');
+    await fault!.restore!();
+    assert.deepEqual(await faults(), []);
+  });
+
+  test('a listing reveals that an uplink has lost its carrier since the last one', async () => {
+    await ip(
+      'link',
+      'add',
+      'name',
+      'near',
+      'up',
+      'master',
+      'br-other',
+      'type',
+      'veth',
+      'peer',
+      'name',
+      'far',
+    );
+    const changes = async () => (await driver.bridges!())['br-other']!.carrier_changes!['near']!;
+    await ip('link', 'set', 'far', 'up');
+    const before = await changes();
+    for (const state of ['down', 'up']) await ip('link', 'set', 'far', state);
+    assert.equal(await changes(), before + 2);
   });
 });

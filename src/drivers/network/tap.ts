@@ -6,6 +6,8 @@
 
 import { createHash } from 'node:crypto';
 import { closeSync, existsSync, openSync, statSync } from 'node:fs';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { parseVlans, type Vlans, vlan_grammar } from '../vlan.ts';
@@ -39,6 +41,8 @@ export interface Wiring {
 export interface TapOptions {
   /** The path of the operator's script `kvm-vif-bridge`. It is used only if it exists. */
   readonly script?: string;
+  /** A directory that tells the next agent for which interfaces the script has not succeeded. */
+  readonly unfinished_dir?: string;
   readonly onWarning?: (text: string) => void;
 }
 
@@ -123,15 +127,27 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
   const readDevice = async (ifname: string): Promise<Device> =>
     (await listed<Device>('ip', 'address', 'show', 'dev', ifname))[0]!;
 
+  const markerOf = (ifname: string): string => join(options.unfinished_dir ?? '', ifname);
+  /** An error is ignored, because a full run directory must not keep a NIC from being connected. */
+  async function markUnfinished(ifname: string, is_unfinished: boolean): Promise<void> {
+    if (options.unfinished_dir === undefined) return;
+    const changed = is_unfinished
+      ? mkdir(options.unfinished_dir, { recursive: true }).then(() => writeFile(markerOf(ifname), ''))
+      : rm(markerOf(ifname), { force: true });
+    await changed.catch(() => undefined);
+  }
+
   async function connect(ifname: string, instance_name: string, nic: NicSpec, tags: readonly string[]) {
     connected.delete(ifname);
     unfinished.add(ifname);
     const script = await ownScript();
+    if (script !== null) await markUnfinished(ifname, true);
     if (script === null) await wiring.attach(ifname, nic);
     else await runVifScript(script, ifname, instance_name, nic, tags);
     await limitInterface(ifname, nic.rates);
     connected.set(ifname, await readDevice(ifname));
     unfinished.delete(ifname);
+    await markUnfinished(ifname, false);
   }
 
   /**
@@ -151,10 +167,12 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
       return [];
     }
     async function restore(): Promise<void> {
+      await markUnfinished(tap.ifname, true);
       await rerun();
       const after = await readDevice(tap.ifname);
       if (hasLeft(after)) throw new DriverError('failed', `${options.script} did not connect ${tap.ifname}`);
       connected.set(tap.ifname, after);
+      await markUnfinished(tap.ifname, false);
     }
     if (!hasLeft(tap)) return [{ text: `${tap.ifname} was down`, restore }];
     // A script may create its bridges, so it is also tried while the bridge is missing.
@@ -178,7 +196,10 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
   const inspect: NonNullable<NetworkDriver['inspect']> = async (ifname, instance_name, nic, tags, host) => {
     const tap = await host.device(ifname);
     if (tap === undefined) return [deletedTap(ifname)];
-    if (!connected.has(ifname)) connected.set(ifname, tap);
+    if (!connected.has(ifname)) {
+      connected.set(ifname, tap);
+      if (options.unfinished_dir !== undefined && existsSync(markerOf(ifname))) unfinished.add(ifname);
+    }
     const limits = (await hasLimits(ifname, nic.rates, host))
       ? []
       : [{ text: 'its rate limit was changed', restore: () => limitInterface(ifname, nic.rates) }];
@@ -197,6 +218,7 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
   async function disconnect(ifname: string): Promise<void> {
     connected.delete(ifname);
     unfinished.delete(ifname);
+    await markUnfinished(ifname, false);
     // Only warn if the clean-up fails. The leftovers carry no traffic without their interface, so they must
     // not make a stop fail.
     for (const forget of [wiring.forget, forgetLimits])

@@ -82,7 +82,11 @@ export function createDrivers(
   const warm = new Set<string>();
   let refusal: (tag: string) => string | null = () => 'this host is not in a cluster';
   let isCatchingUp = (): boolean => false;
-  const taps = { script: options.vif_script, onWarning: (text: string) => env.log('warn', 'NICs', { text }) };
+  const taps = {
+    script: options.vif_script,
+    unfinished_dir: join(options.run_dir, 'unfinished-nics'),
+    onWarning: (text: string) => env.log('warn', 'NICs', { text }),
+  };
   const guest_networks = new GuestNetworks({
     run_dir: options.run_dir,
     services: createNetworkServices(keeper),

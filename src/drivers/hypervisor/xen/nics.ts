@@ -4,6 +4,7 @@
  */
 
 import { emulatesNics } from '../../../config/hypervisors/xen.ts';
+import { interfaceExists } from '../../network/host-commands.ts';
 import { noLinkLocal } from '../../network/ipv6.ts';
 import { tapName } from '../../network/tap.ts';
 import type { NetworkDriver, NicSpec } from '../../network/types.ts';
@@ -39,22 +40,25 @@ export async function connectNic(
   const at = guest.nics.indexOf(nic);
   for (const suffix of suffixes(guest)) {
     const name = tapName(`${nic.uuid}${suffix}`);
-    await runTool([
-      'ip',
-      'link',
-      'set',
-      'dev',
-      `vif${id}.${at}${suffix}`,
-      'name',
-      name,
-      // Use the highest MAC address, because a bridge adopts the lowest address among its ports.
-      'address',
-      'fe:ff:ff:ff:ff:ff',
-      'alias',
-      `skein ${guest.name} nic ${nic.index}`,
-      // A guest on a switch must not reach the host through a link-local address.
-      ...(nic.mode === 'routed' ? [] : noLinkLocal()),
-    ]);
+    const vif = `vif${id}.${at}${suffix}`;
+    // An earlier attempt may have renamed the interface.
+    if (await interfaceExists(vif))
+      await runTool([
+        'ip',
+        'link',
+        'set',
+        'dev',
+        vif,
+        'name',
+        name,
+        // Use the highest MAC address, because a bridge adopts the lowest address among its ports.
+        'address',
+        'fe:ff:ff:ff:ff:ff',
+        'alias',
+        `skein ${guest.name} nic ${nic.index}`,
+        // A guest on a switch must not reach the host through a link-local address.
+        ...(nic.mode === 'routed' ? [] : noLinkLocal()),
+      ]);
     await networks.get(nic.mode)?.connect?.(name, guest.name, nic, guest.tags);
     // The guest's NIC has no link until this value is written for the backend.
     if (suffix === '')

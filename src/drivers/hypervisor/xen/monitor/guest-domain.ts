@@ -24,6 +24,7 @@ import { migration_timeout_ms } from './incoming.ts';
 /** The timeout for creating a domain, which includes running the boot loader and scrubbing the memory. */
 export const create_timeout_ms = 300_000;
 const poll_ms = 200;
+const reconnect_ms = 5_000;
 
 export class GuestDomain {
   readonly #files: XenFiles;
@@ -44,6 +45,7 @@ export class GuestDomain {
    * traffic to this host too early.
    */
   #unconnected: readonly NicSpec[] = [];
+  #reconnect: NodeJS.Timeout | undefined;
   #reset_key: string | undefined;
   #check_pending = false;
 
@@ -91,12 +93,7 @@ export class GuestDomain {
   /** Connects the remaining NICs and unpauses the domain. Resolves with any warnings. */
   resume(): Promise<readonly string[]> {
     return this.#inTurn(async () => {
-      const warnings: string[] = [];
-      for (const nic of this.#unconnected)
-        await connectNic(this.#networks, this.#guest, nic, this.id).catch((error: Error) =>
-          warnings.push(`${this.#guest.name} may be unreachable on NIC ${nic.index}: ${error.message}`),
-        );
-      this.#unconnected = [];
+      const warnings = await this.#connectRest();
       await this.#unpause();
       return warnings;
     });
@@ -169,6 +166,20 @@ export class GuestDomain {
 
   #inTurn<T>(act: () => Promise<T>): Promise<T> {
     return this.#turns.take('', act);
+  }
+
+  /** Resolves with a warning for each NIC that cannot be connected. Those are tried again until they work. */
+  async #connectRest(): Promise<readonly string[]> {
+    const warnings = new Map<NicSpec, string>();
+    for (const nic of this.#unconnected)
+      await connectNic(this.#networks, this.#guest, nic, this.id).catch((error: Error) =>
+        warnings.set(nic, `${this.#guest.name} may be unreachable on NIC ${nic.index}: ${error.message}`),
+      );
+    this.#unconnected = [...warnings.keys()];
+    clearTimeout(this.#reconnect);
+    if (warnings.size > 0)
+      this.#reconnect = setTimeout(() => void this.#inTurn(() => this.#connectRest()), reconnect_ms);
+    return [...warnings.values()];
   }
 
   async #find(): Promise<Domain | undefined> {
