@@ -7,6 +7,7 @@ import { readJson, writeDurableJson } from '../process/durable-file.ts';
 import { requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 import { listed } from './host-commands.ts';
+import { isSwitchVlan, SwitchFrames } from './ovs-frames.ts';
 import type { BridgeFrames } from './types.ts';
 
 /**
@@ -28,15 +29,19 @@ interface ForwardingEntry {
  * MTU.
  */
 export function createBridgeFrames(file: string): BridgeFrames {
+  const switches = new SwitchFrames();
   return {
+    switches: (names) => switches.list(names.filter(isSwitchVlan)),
     concerns: (hypervisor) => hypervisorHas(hypervisor, 'network'),
     async send(bridge) {
+      if (isSwitchVlan(bridge)) return await switches.send(bridge);
       const argv = [await requireProgram('arping'), '-q', '-D', '-c', '1', '-I', bridge, unused_address];
       const { code, stderr } = await runCommand(argv, { timeout_ms: send_timeout_ms, allow_failure: true });
       // Exit status 1 is not a failure. It only means that a router with proxy ARP has answered.
       if (code > 1) throw new Error(`arping on ${bridge} failed: ${stderr.trim()}`);
     },
     async heard(bridge, uplinks, within_ms) {
+      if (isSwitchVlan(bridge)) return await switches.heard(bridge, within_ms);
       const entries = await listed<ForwardingEntry>('bridge', '-s', 'fdb', 'show', 'br', bridge, 'dynamic');
       return entries
         .filter(({ ifname, updated = Infinity }) => uplinks.includes(ifname) && 1000 * updated <= within_ms)

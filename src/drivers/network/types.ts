@@ -189,6 +189,8 @@ export interface BridgeState {
 export interface BridgeFrames {
   /** Whether the guests of that hypervisor use this host's bridges at all. */
   concerns(hypervisor: string): boolean;
+  /** Returns the state of those of the names that stand for a VLAN of an Open vSwitch. */
+  switches?(names: readonly string[]): Promise<Bridges>;
   /** Broadcasts one frame from the bridge's own address. */
   send(bridge: string): Promise<void>;
   /** The source addresses of the frames that have arrived on these ports of the bridge within that time. */

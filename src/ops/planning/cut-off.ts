@@ -3,6 +3,7 @@ import type { StateView } from '../../config/api.ts';
 import { nicLink } from '../../config/firewall/nic-link.ts';
 import { networkOfNic } from '../../config/firewall/policy.ts';
 import type { Instance, Node } from '../../config/model.ts';
+import { checkedBridge } from '../../config/networks/bridge-checks.ts';
 import { communication_link } from '../../drivers/network/types.ts';
 import type { GuestNetworkFaults } from '../host-problems.ts';
 import type { LiveNode } from '../types.ts';
@@ -28,11 +29,11 @@ function linksOn(state: StateView, { nics }: Instance, node: Node) {
   const group = state.get('groups', node.group) ?? null;
   return nics
     .map((nic) => {
-      const { mode, link } = nicLink(state, nic, group);
+      const params = nicLink(state, nic, group);
       const network = networkOfNic(state, nic);
       // Tunnels use the secondary addresses, so only NAT depends on the host's primary network.
       const is_tunneled = network?.vni !== undefined && network.nat !== true;
-      return { link, bridge: mode === 'bridged' ? link : null, is_tunneled };
+      return { link: params.link, bridge: checkedBridge(params), is_tunneled };
     })
     .filter(({ link }) => link !== communication_link);
 }

@@ -13,6 +13,7 @@ import { usesCloudInit } from '../../config/instances/os-parameters.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { type Kept, keep } from '../../config/memoize.ts';
 import type { Instance, NodeGroup, Params } from '../../config/model.ts';
+import { checkedBridge } from '../../config/networks/bridge-checks.ts';
 import { ratesIn } from '../../config/networks/nic-rates.ts';
 import { fillHvParams } from '../../config/params.ts';
 import { poolOfDisk } from '../../config/storage/pools.ts';
@@ -36,7 +37,7 @@ export type Requirement = {
    * A requirement that another background check of the host reports, and not the check of whether guests
    * could start.
    */
-  | { readonly type: 'probed' }
+  | { readonly type: 'probed'; readonly bridge?: string }
   | { readonly type: 'storage'; readonly template: string }
   /** `storage` is the key of the requirement for the storage that holds the disk. */
   | { readonly type: 'disk'; readonly template: string; readonly disk: string; readonly storage: string }
@@ -77,6 +78,10 @@ function ofLink(hypervisor: string, { dhcp, ...nic }: Link, ip: string | null): 
   if (dhcp) found.push({ ...program('dnsmasq'), is_for_traffic: true });
   if (mode === 'routed' && ip && link !== communication_link)
     found.push({ type: 'probed', key: forwardingKey(ip.includes(':') ? 6 : 4), is_for_traffic: true });
+  if (mode === 'openvswitch') {
+    const bridge = checkedBridge(nic)!;
+    found.push({ type: 'probed', key: uplinkKey(bridge), bridge, is_for_traffic: true });
+  }
   if (mode === 'bridged')
     found.push({ type: 'uplink', key: uplinkKey(link), bridge: link, is_for_traffic: true });
   return found;

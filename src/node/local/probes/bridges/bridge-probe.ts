@@ -111,7 +111,7 @@ export class BridgeProbe implements Probe {
       [...wanted.values()].flatMap(({ requirement: one }) =>
         one.type === 'link' && one.nic.mode === 'bridged' && this.#frames.concerns(one.hypervisor)
           ? one.nic.link
-          : [],
+          : (one.type === 'probed' && one.bridge) || [],
       );
     // Repair may migrate any guest of the group here, but this host's own bridges come first under the limit.
     const all = [wantedOn, wantedInGroup].flatMap((find) => bridgesOf(find(state, node_uuid)).toSorted());

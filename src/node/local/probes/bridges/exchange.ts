@@ -103,8 +103,15 @@ export class FrameExchange {
     // Test the connections actively, because an idle connection may look open long after its network has
     // failed.
     if (members.length > 1) for (const member of this.#others(members)) mesh.testNetworks(member);
-    const bridges = names.length === 0 ? {} : await this.#ports.listBridges();
-    this.#bridges = names.length === 0 ? this.#bridges : bridges;
+    const bridges =
+      names.length === 0
+        ? {}
+        : { ...(await this.#ports.listBridges()), ...(await this.#frames.switches?.(names)) };
+    // Exchanges overlap, and each must keep the bridges that it has named.
+    this.#bridges = Object.fromEntries([
+      ...Object.entries(this.#bridges).filter(([name]) => !names.includes(name)),
+      ...Object.entries(bridges),
+    ]);
     const usable = names.filter(
       (name) => linkFault(name, bridges[name]) === null && checksBridge(state, node_uuid, name),
     );

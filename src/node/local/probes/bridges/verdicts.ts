@@ -110,7 +110,7 @@ export function bridgeProblem(name: string, verdict: Verdict, has_worked: boolea
     ...common,
     severity: 'warning',
     text: `may cut its guests off: ${reason}`,
-    remedy: `${check} If the bridges are separate on purpose, or the switch drops the hosts' own frames, run "skein tag add cluster skein:no-bridge-check:${name}".`,
+    remedy: `${check} If the bridges are separate on purpose, or the switch drops the hosts' own frames, run "skein tag add cluster skein:no-bridge-check:${name.split(':')[0]}".`,
     ...(verdict.state === 'apart' && { avoid: true }),
   };
 }
