@@ -114,6 +114,28 @@ describe('job-submit', () => {
     refuses(state, submit('two', 2), 'full', /4999/);
     accept(state, submit('one'));
   });
+
+  it('keeps places for repairs in a full queue, from feature level 7', () => {
+    const repair = (id: string) => {
+      const { jobs, ...command } = submit(id);
+      return {
+        ...command,
+        jobs: [{ ...jobs[0], ops: [{ OP_ID: 'OP_INSTANCE_FAILOVER', skein_repair: true }] }],
+      };
+    };
+    const fullAt = (feature_level: number) => {
+      const state = stateWith({ ...init, cluster: { ...init.cluster, feature_level } }, instanceAdd('web'));
+      for (let at = 0; at < limits.pending_jobs / limits.jobs_per_submit; at++)
+        accept(state, submit(`r${at}`, limits.jobs_per_submit));
+      return state;
+    };
+    refuses(fullAt(6), repair('first'), 'full', /5000/);
+    const state = fullAt(7);
+    refuses(state, submit('more'), 'full', /5000/);
+    accept(state, repair('first'));
+    accept(state, repair('second'));
+    refuses(state, repair('third'), 'full', /5002/);
+  });
 });
 
 describe('the life of a job', () => {

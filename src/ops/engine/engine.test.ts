@@ -8,6 +8,7 @@ import { NodeCallError } from '../types.ts';
 import { createJobEngine } from './engine.ts';
 import { most_starts_on_node } from './repair-session.ts';
 import { repair_slots } from './scheduler.ts';
+import { repairPriority } from './urgent-repairs.ts';
 
 const create: OpInput = {
   OP_ID: 'OP_INSTANCE_CREATE',
@@ -449,5 +450,48 @@ test('undo on a lost node is skipped with a warning in the log of the op, and th
   );
   assert.equal(world.state.count('instances'), 0);
   assert.equal(world.state.count('steps'), 0);
+  engine.stop();
+});
+
+/** Returns a cluster in which the instance web is held by a job that waits for ever. */
+async function withHeldInstance(is_past_no_return: boolean) {
+  const world = createFakeWorld();
+  const endless = {
+    ...opcodes.get('OP_TEST_DELAY'),
+    locks: () => [{ name: 'instance/web', exclusive: true }],
+    async run(ctx) {
+      if (is_past_no_return) ctx.pointOfNoReturn();
+      await ctx.until(() => false);
+    },
+  };
+  const engine = createJobEngine(world.ports({}), new Map(opcodes).set('OP_TEST_DELAY', endless));
+  world.onApplied(() => engine.wake());
+  engine.start(1);
+  const [created] = world.submit([create]);
+  await settle(world, () => ended(world, created));
+  const [holder] = world.submit([{ OP_ID: 'OP_TEST_DELAY', duration: 0 }]);
+  await settle(world, () => world.job(holder).status === 'running');
+  return { world, engine, holder };
+}
+
+test('the migration of a guest that is not working cancels the job that holds it', async () => {
+  const { world, engine, holder } = await withHeldInstance(false);
+  const op = { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'web', skein_repair: true };
+  const repair = world.submitWith({ priority: repairPriority(op, true) }, op);
+  await settle(world, () => ended(world, repair));
+  assert.equal(world.job(holder).status, 'canceled');
+  engine.stop();
+});
+
+test('a job that is past its point of no return holds a repair back only for a limited time', async () => {
+  const { world, engine, holder } = await withHeldInstance(true);
+  const repair = world.submitWith(
+    {},
+    { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web', skein_repair: true },
+  );
+  await settle(world, () => ended(world, repair));
+  assert.equal(world.job(repair).status, 'success');
+  assert.match(JSON.stringify(world.job(holder).ops[0].result), /has stopped waiting/);
+  assert.ok(world.job(holder).end_timestamp - world.job(repair).received_timestamp >= 30);
   engine.stop();
 });

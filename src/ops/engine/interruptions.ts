@@ -1,7 +1,7 @@
 /**
  * Takes running jobs out of the way of urgent repairs, which are those of guests that are not working
  * (docs/reference/repair.md). An interruption is an ordinary cancellation, so the job is rolled back with all
- * of its fencing, or finishes if it is past its point of no return.
+ * of its fencing, or gets a limited time to finish if it is past its point of no return.
  */
 
 import type { StateView } from '../../config/api.ts';
@@ -39,6 +39,8 @@ interface Waiting {
  * that has lost its node fails with its own error message.
  */
 const patience_ms = 2_000;
+/** After this time, a job that leaves the guest alone no longer waits for anything, such as a resync. */
+const completion_ms = 30_000;
 const check_interval_ms = 500;
 
 const instanceName = (repair: Job): string => String(repair.ops[0]!.input['instance_name']);
@@ -82,7 +84,7 @@ export function interruption(state: StateView, job: number, because: string, tim
 export function createInterruptions(
   { session, opcodes, locks }: SchedulerParts,
   waiting: ReadonlyMap<number, Waiting>,
-  running: Pick<RunningJobs, 'unlock'>,
+  running: Pick<RunningJobs, 'unlock' | 'runners'>,
 ): () => void {
   const { ports } = session;
   const { state } = ports;
@@ -115,7 +117,7 @@ export function createInterruptions(
     return holder.cancel_requested ? null : cancel(holder, repair);
   }
 
-  function clearWay({ job: repair, locks: wishes }: Waiting): void {
+  function clearWay({ job: repair, locks: wishes }: Waiting, waited_ms: number): void {
     const instance = findInstance(state, instanceName(repair));
     if (instance === undefined) return;
     const { name, uuid, owner } = instance;
@@ -126,7 +128,12 @@ export function createInterruptions(
         const holder = state.get('jobs', jobKey(id));
         if (holder === undefined || holder.locks.length === 0 || interrupting.has(id)) continue;
         const has_instance = wish.name === instanceLock(name);
-        if (!mayInterrupt(effectOf(opcodes, state, holder, name), is_lost && has_instance)) continue;
+        const effect = effectOf(opcodes, state, holder, name);
+        if (!mayInterrupt(effect, is_lost && has_instance)) continue;
+        if (effect === 'none' && holder.cancel_requested && waited_ms >= completion_ms) {
+          running.runners.get(id)?.cutShort();
+          session.changed();
+        }
         const proposal = interrupt(holder, repair, wish.name);
         if (proposal === null) continue;
         interrupting.add(id);
@@ -147,7 +154,8 @@ export function createInterruptions(
     const now_ms = ports.now_ms();
     for (const repair of repairs) {
       if (!since_ms.has(repair)) since_ms.set(repair, now_ms);
-      if (now_ms - since_ms.get(repair)! >= patience_ms) clearWay(repair);
+      const waited_ms = now_ms - since_ms.get(repair)!;
+      if (waited_ms >= patience_ms) clearWay(repair, waited_ms);
     }
     return check_interval_ms;
   }

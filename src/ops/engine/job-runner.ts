@@ -39,6 +39,8 @@ export interface JobRunner {
   readonly ended: Promise<void>;
   /** Checks whether cancellation was requested, and cancels the current op if so. */
   wake(): void;
+  /** Ends the waits and long steps of an op that is past its point of no return. */
+  cutShort(): void;
 }
 
 export interface JobPlan {
@@ -207,7 +209,7 @@ export function runJob(
     }
   }
 
-  return { ended: runToEnd(), wake };
+  return { ended: runToEnd(), wake, cutShort: () => current?.cutShort() };
 }
 
 function statusOfEnded(job: Job): 'success' | 'error' | 'canceled' {

@@ -136,3 +136,20 @@ test('property: never an exclusive lock with another holder; every job is served
     { numRuns: 1_000 },
   );
 });
+
+test('the start of a guest passes a job that waits for its node, but not without end', () => {
+  const table = createLockTable();
+  const node = (exclusive) => [{ name: 'node/n1', exclusive }];
+  table.retake(1, node(false));
+  table.request(2, 0, node(true));
+  table.request(3, 0, node(false));
+  let passed = 0;
+  for (let job = 4; job < 4 + 2 * max_overtakes; job++) {
+    table.request(job, 0, node(false), true);
+    passed += table.grant(10).length;
+    table.release(job);
+  }
+  assert.equal(passed, max_overtakes);
+  table.release(1);
+  assert.deepEqual(table.grant(10), [2]);
+});

@@ -7,6 +7,7 @@
  * - Only one job at a time holds an exclusive lock.
  * - The queue is ordered by priority, then by job ID. A job cannot take a lock that conflicts with the
  *   request of a job ahead of it, so jobs of equal priority do not starve.
+ * - The exception is a brief job. It passes a request for a node that a running job blocks anyway.
  * - A job that was overtaken {@link max_overtakes} times by more urgent jobs goes first. Only urgent repairs
  *   stay ahead of it.
  *
@@ -41,8 +42,11 @@ export interface LockTable {
    * another job.
    */
   retake(job: number, requests: readonly LockRequest[]): void;
-  /** Adds a job to the queue, or updates its priority and its requested locks if it is already there. */
-  request(job: number, priority: number, wishes: readonly LockWish[]): void;
+  /**
+   * Adds a job to the queue, or updates its priority and its requested locks if it is already there.
+   * @param is_brief Whether the job only starts or reboots guests.
+   */
+  request(job: number, priority: number, wishes: readonly LockWish[], is_brief?: boolean): void;
   /** Returns the locks that a job holds. */
   heldBy(job: number): readonly LockRequest[];
   /** Releases some of a job's locks. */
@@ -72,6 +76,7 @@ interface Waiter {
   requests: readonly LockRequest[];
   if_free: readonly LockRequest[];
   overtaken: number;
+  readonly is_brief: boolean;
 }
 
 const rank = ({ priority, overtaken }: Waiter): number =>
@@ -160,14 +165,21 @@ export function createLockTable(): LockTable {
       queue.delete(job);
       take(job, mergeLocks(requests));
     },
-    request(job, priority, wishes) {
+    request(job, priority, wishes, is_brief = queue.get(job)?.is_brief ?? false) {
       if (owned.has(job)) throw new Error(`lock table broken: job ${job} asks again for what it holds`);
       const merged = mergeLocks(wishes);
       const requests = merged.filter((wish) => !wish.if_free);
       const if_free = merged
         .filter((wish) => wish.if_free)
         .map(({ name, exclusive }) => ({ name, exclusive }));
-      queue.set(job, { job, priority, requests, if_free, overtaken: queue.get(job)?.overtaken ?? 0 });
+      queue.set(job, {
+        job,
+        priority,
+        requests,
+        if_free,
+        is_brief,
+        overtaken: queue.get(job)?.overtaken ?? 0,
+      });
     },
     heldBy: (job) => owned.get(job) ?? [],
     release(job) {
@@ -183,6 +195,9 @@ export function createLockTable(): LockTable {
       const left = { ordinary: slots, apart: apart_slots };
       if ((slots <= 0 && apart_slots <= 0) || queue.size === 0) return granted;
       const claims: typeof holders = new Map();
+      /** The claims that bind brief jobs too. */
+      const firm_claims: typeof holders = new Map();
+      const has_brief = queue.values().some(({ is_brief }) => is_brief);
       // When no ordinary slot is free, ordinary jobs are skipped. They cannot start anyway, and their
       // requests must not block the `apart` jobs.
       const candidates = slots > 0 ? queue.values() : queue.values().filter(({ job }) => apart(job));
@@ -198,8 +213,9 @@ export function createLockTable(): LockTable {
         if ((left.ordinary <= 0 || at > last.ordinary) && (left.apart <= 0 || at > last.apart)) break;
         const kind = kindOf(waiter);
         if (kind === 'ordinary' && left.ordinary <= 0) continue;
+        const ahead = waiter.is_brief ? firm_claims : claims;
         const areFree = (requests: readonly LockRequest[]): boolean =>
-          conflict(waiter.job, requests, holders) === null && conflict(waiter.job, requests, claims) === null;
+          conflict(waiter.job, requests, holders) === null && conflict(waiter.job, requests, ahead) === null;
         if (left[kind] > 0 && areFree(waiter.requests)) {
           queue.delete(waiter.job);
           take(waiter.job, [...waiter.requests, ...waiter.if_free.filter((lock) => areFree([lock]))]);
@@ -208,6 +224,10 @@ export function createLockTable(): LockTable {
           continue;
         }
         enter(claims, waiter.job, waiter.requests);
+        if (!has_brief) continue;
+        const isFirm = ({ name }: LockRequest): boolean =>
+          waiter.overtaken >= max_overtakes || !name.startsWith('node/') || !holders.has(name);
+        enter(firm_claims, waiter.job, waiter.requests.filter(isFirm));
       }
       countOvertakes(granted, queue, owned);
       return granted;

@@ -41,10 +41,9 @@ async function call(
   const { ports } = session;
   const { job, op } = step;
   const key: StepKey = { job, op, step: step.step, undo: false };
-  const signal =
-    verbTraits(verb).abortable && !journal.past_no_return
-      ? AbortSignal.any([session.signal, journal.canceled])
-      : session.signal;
+  const signal = verbTraits(verb).abortable
+    ? AbortSignal.any([session.signal, journal.interrupted])
+    : session.signal;
   const notify = (progress: Progress) => session.progress({ job, op, step: step.name, progress });
   const wait = stepWait(step.name, nodeName(ports.state, step.node), verb, step.args);
   for (let attempt = 0; ; attempt++) {
@@ -61,7 +60,7 @@ async function call(
       const again = error instanceof NodeCallError && error.code === 'refused' && attempt < refused_retries;
       if (!again) throw error;
       const pause_ms = backoffDelay(250, Infinity, attempt);
-      await session.pause(pause_ms, signal === session.signal ? undefined : journal.canceled);
+      await session.pause(pause_ms, signal === session.signal ? undefined : journal.interrupted);
     } finally {
       stopNotice();
     }

@@ -115,6 +115,7 @@ export interface OpRun {
   readonly problems: ErrorInfo | undefined;
   /** Called when cancellation was requested: interrupts what can be interrupted. */
   cancel(): void;
+  cutShort: StepJournal['cutShort'];
   /** Resolves when no step is under way any more. */
   settle(): Promise<void>;
   /** Returns the name of the next recorded step to replay, or null if no recorded step is left. */
@@ -226,6 +227,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       return problems;
     },
     cancel: journal.cancel,
+    cutShort: journal.cutShort,
     settle: async () => {
       while (under_way.size > 0) await Promise.all([...under_way]);
     },
@@ -274,19 +276,17 @@ function cancelableWaits(
   op: number,
 ): Pick<RunContext, 'pause' | 'until' | 'probe' | 'permit'> {
   const { ports } = session;
-  const { checkCanceled } = journal;
+  const { checkMayWait } = journal;
   const notify = (progress: Progress) => session.progress({ job, op, step: 'wait', progress });
   /** Resolves to null if the node is lost. */
   async function answerOf<T>(node: string, ask: (signal: AbortSignal) => Promise<T>): Promise<T | null> {
     const what = `${nodeName(ports.state, node)} to answer`;
     const stopNotice = tellWait(ports, { what, timeout_ms: Number.POSITIVE_INFINITY }, notify);
-    const signal = journal.past_no_return
-      ? session.signal
-      : AbortSignal.any([session.signal, journal.canceled]);
+    const signal = AbortSignal.any([session.signal, journal.interrupted]);
     try {
       return await session.wait(ask(signal));
     } catch (error) {
-      checkCanceled();
+      checkMayWait();
       if (!(error instanceof NodeCallError)) throw error;
       if (error.code === 'node-lost') return null;
       throw new OpError('OpExecError', `waiting for ${what} failed: ${error.message}`, 'environment_error');
@@ -306,9 +306,9 @@ function cancelableWaits(
       throw new OpError('OpPrereqError', verdict.message, 'wrong_state', verdict.info);
     },
     pause: async (delay_ms) => {
-      checkCanceled();
-      await session.pause(delay_ms, journal.past_no_return ? undefined : journal.canceled);
-      checkCanceled();
+      checkMayWait();
+      await session.pause(delay_ms, journal.interrupted);
+      checkMayWait();
     },
     until: async (holds, timeout_ms = Number.POSITIVE_INFINITY, what) => {
       const stopNotice = what === undefined ? undefined : tellWait(ports, { what, timeout_ms }, notify);
@@ -316,7 +316,7 @@ function cancelableWaits(
         return await session.until(() => {
           if (holds()) return true;
           // A cancellation request changes the state, so it also triggers this callback.
-          checkCanceled();
+          checkMayWait();
           return false;
         }, timeout_ms);
       } finally {

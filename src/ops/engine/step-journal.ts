@@ -1,5 +1,6 @@
 import type { Command } from '../../config/commands.ts';
 import type { Step } from '../../config/model.ts';
+import { OpError } from '../types.ts';
 import { argsHash, toPlain } from './args-hash.ts';
 import { CommandRefused, EngineStopped, OpCanceled, opErrorOfRefusal, ReplayMismatch } from './op-result.ts';
 import type { Session } from './session.ts';
@@ -13,9 +14,13 @@ export interface StepJournal {
    */
   readonly records: ReadonlyMap<number, Step>;
   readonly past_no_return: boolean;
-  /** Aborted when cancellation is requested, even past the point of no return. */
-  readonly canceled: AbortSignal;
+  /** Ends the op's waits and long steps: on a cancellation, or past the point of no return on `cutShort`. */
+  readonly interrupted: AbortSignal;
   cancel(): void;
+  /** Ends the time that the op gets after its point of no return. Its short steps still run. */
+  cutShort(): void;
+  /** Like `checkCanceled`, for an op that waits. It also throws once the op has been cut short. */
+  checkMayWait(): void;
   /** @throws EngineStopped, or OpCanceled before the point of no return */
   checkCanceled(): void;
   pointOfNoReturn(): void;
@@ -70,6 +75,7 @@ export function createStepJournal(
   const records = new Map(recorded.map((step) => [step.step, step]));
   const resumed = records.size;
   const cancellation = new AbortController();
+  const overdue = new AbortController();
   let next_step = 0;
   let no_return = [...records.values()].some((step) => step.undo?.verb === 'keep');
 
@@ -153,7 +159,17 @@ export function createStepJournal(
     get past_no_return() {
       return no_return;
     },
-    canceled: cancellation.signal,
+    get interrupted() {
+      return no_return ? overdue.signal : cancellation.signal;
+    },
+    cutShort: () => overdue.abort(),
+    checkMayWait() {
+      checkCanceled();
+      if (!overdue.signal.aborted) return;
+      const text =
+        'the job has stopped waiting, because the guest needs a repair; its changes so far are kept';
+      throw new OpError('OpExecError', text, 'wrong_state');
+    },
     cancel: () => cancellation.abort(),
     checkCanceled,
     pointOfNoReturn() {

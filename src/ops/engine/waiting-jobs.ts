@@ -208,7 +208,7 @@ export function createWaitingJobs(
     waiting.why = null;
     waiting.place = 'queue';
     waiting.locks = locksOf(waiting, job);
-    locks.request(waiting.id, waiting.priority, waiting.locks);
+    locks.request(waiting.id, waiting.priority, waiting.locks, isBrief(job));
     const error = ownLockError({ session, opcodes, locks }, job, running.runners.keys());
     if (error === null) return;
     locks.release(waiting.id);
@@ -232,7 +232,7 @@ export function createWaitingJobs(
     if (JSON.stringify(needed) !== JSON.stringify(waiting.locks)) {
       locks.release(id);
       waiting.locks = needed;
-      locks.request(id, waiting.priority, needed);
+      locks.request(id, waiting.priority, needed, isBrief(job));
       return false;
     }
     jobs.delete(id);
@@ -295,6 +295,9 @@ function unreadable(ports: OpsPorts, opcodes: SchedulerParts['opcodes'], job: Jo
     );
   }
 }
+
+const isBrief = ({ ops }: Job): boolean =>
+  ops.every(({ input }) => input.OP_ID === 'OP_INSTANCE_STARTUP' || input.OP_ID === 'OP_INSTANCE_REBOOT');
 
 /** As in Ganeti, a job has the priority of its most urgent unfinished op. */
 function priorityOf(job: Job): number {

@@ -172,9 +172,9 @@ test('a node that joins is not taken for lost before it had T to be heard, howev
 const web = 'instance-web';
 
 /** Sets up one node that should run `web`. The test supplies the node's reports and ends the repair jobs. */
-function createRepairs(state = createState()) {
-  const env = createTestEnv();
-  assert.ok(state.apply(1, init).ok);
+function createRepairs(feature_level = init.cluster.feature_level) {
+  const [env, state] = [createTestEnv(), createState()];
+  assert.ok(state.apply(1, { ...init, cluster: { ...init.cluster, feature_level } }).ok);
   assert.ok(state.apply(2, instanceAdd('web')).ok);
   const apply = (command: Command) => {
     const applied = state.apply(state.index + 1, command);
@@ -234,34 +234,40 @@ function createRepairs(state = createState()) {
     guard_slack_ms: 2_000,
     kill_ms: 1_000,
   });
-  const loop = createHaLoop({
-    isPowered: () => Promise.reject(new Error('nobody is to ask')),
-    powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
-    clocksOff: () => new Map(),
-    self_member: 1,
-    self_boot: 1,
-    votesAlone: () => false,
-    env,
-    machine: { state },
-    granter: {
-      bar: () => () => undefined,
-      heard: () => new Map([['node-1', heard()]]),
-      live: () => new Map([['node-1', live()]]),
-    },
-    term: 3,
-    since_ms: env.now_ms(),
-    propose: async (command) => {
-      const done = apply(command);
-      if (command.type !== 'job-submit') return done;
-      assert.ok(!rig.ids.has(command.request_id), `request ${command.request_id} came twice`);
-      rig.ids.add(command.request_id);
-      rig.submitted_at_ms.push(env.now_ms());
-      rig.ops.push(command.jobs[0]?.ops[0]?.OP_ID ?? '');
-      if (rig.end_at_once) rig.end(rig.end_at_once);
-      return done;
-    },
-  });
-  return Object.assign(rig, { stop: () => loop.stop() });
+  const lead = (term: number, clock_error_s: number) =>
+    createHaLoop({
+      isPowered: () => Promise.reject(new Error('nobody is to ask')),
+      powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
+      clocksOff: () => new Map(),
+      self_member: 1,
+      self_boot: 1,
+      votesAlone: () => false,
+      env: { ...env, wall_s: () => env.wall_s() + clock_error_s },
+      machine: { state },
+      granter: {
+        bar: () => () => undefined,
+        heard: () => new Map([['node-1', heard()]]),
+        live: () => new Map([['node-1', live()]]),
+      },
+      term,
+      since_ms: env.now_ms(),
+      propose: async (command) => {
+        const done = apply(command);
+        if (command.type !== 'job-submit') return done;
+        assert.ok(!rig.ids.has(command.request_id), `request ${command.request_id} came twice`);
+        rig.ids.add(command.request_id);
+        rig.submitted_at_ms.push(env.now_ms());
+        rig.ops.push(command.jobs[0]?.ops[0]?.OP_ID ?? '');
+        if (rig.end_at_once) rig.end(rig.end_at_once);
+        return done;
+      },
+    });
+  let loop = lead(3, 0);
+  function changeLeader(): void {
+    loop.stop();
+    loop = lead(4, 86_400);
+  }
+  return Object.assign(rig, { stop: () => loop.stop(), changeLeader, why: () => loop.explain(web).join() });
 }
 
 test('while its job is under way, and until its node has reported since, no second one is submitted', async () => {
@@ -320,6 +326,33 @@ test('a start that fails is counted; a guest that ran for a minute begins anew',
   rig.submitted_at_ms.length = 0;
   await reporting(rig, 5_000, false);
   assert.deepEqual(gaps(rig.submitted_at_ms), [2, 3]);
+  rig.stop();
+});
+
+test('a new leader with another wall clock continues the delay of a repair, and drops it when the guest runs', async () => {
+  const rig = createRepairs(7);
+  rig.end_at_once = 'error';
+  await reporting(rig, 110_000, false);
+  rig.changeLeader();
+  await reporting(rig, 1_000, false);
+  assert.match(
+    rig.why(),
+    /attempt 7 \(job 7\) did not help; the next step is a restart on its node in 2\d s/,
+  );
+  await reporting(rig, 200_000, false);
+  assert.deepEqual(gaps(rig.submitted_at_ms), [1, 2, 4, 8, 16, 32, 70, 128]);
+  await reporting(rig, stable_ms + 1_000, true);
+  assert.deepEqual(rig.state.list('repair_attempts'), []);
+  rig.stop();
+});
+
+test('below feature level 7, a new leader counts the attempts of a repair from its jobs', async () => {
+  const rig = createRepairs(6);
+  rig.end_at_once = 'error';
+  await reporting(rig, 20_000, false);
+  rig.changeLeader();
+  await reporting(rig, 60_000, false);
+  assert.deepEqual(gaps(rig.submitted_at_ms), [1, 2, 4, 8, 5, 32]);
   rig.stop();
 });
 
