@@ -291,6 +291,8 @@ export interface LiveNode extends DiskSpace {
     readonly assignment?: import('../drivers/hypervisor/types.ts').Assignment;
     /** The indices of the disks whose storage is full. The guest is paused until there is free space. */
     readonly full_disks?: readonly number[];
+    /** The local replica of its UEFI variables or its TPM has failed a write. The guest keeps running. */
+    readonly state_disk_failed?: true;
     readonly storage_hang?: StorageHang;
     readonly halt?: import('../drivers/hypervisor/types.ts').GuestHalt;
   }[];

@@ -309,6 +309,8 @@ export interface GuestInfo {
    * The uuids of the mirrored disks whose replicas on this host have failed ({@link MirrorJob.own_failed}).
    */
   readonly failed_disks?: readonly string[];
+  /** The local replica of its UEFI variables or its TPM has failed a write. The guest keeps running. */
+  readonly state_disk_failed?: true;
   /**
    * The UUIDs of the disks whose errors have paused the guest. Only {@link GuestMirroring.retry} resumes it.
    */

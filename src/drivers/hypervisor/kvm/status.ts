@@ -11,6 +11,7 @@ import { pausingDisks } from './disks/error-pause.ts';
 import { fullDisks, io_error } from './disks/full-disks.ts';
 import { retryFullDisks } from './disks/later-errors.ts';
 import { failedDisks } from './disks/replica-disks.ts';
+import { hasStateDiskFailed } from './firmware/state-errors.ts';
 import { exportTpmDisk, hasTpm } from './firmware/tpm.ts';
 import { boundConsoleLog, type GuestFiles, type GuestRecord, needMirrors } from './guest-directory.ts';
 import { command_timeout_ms, queryStatus, stopForFencing, withMonitor } from './guest-monitor.ts';
@@ -59,6 +60,7 @@ interface Observed {
   is_state_known?: boolean;
   details?: Pick<GuestInfo, 'memory_mib' | 'screen_port'> | undefined;
   full_disks?: readonly number[] | undefined;
+  state_disk_failed?: true | undefined;
   failed_disks?: readonly string[] | undefined;
   paused_by_disks?: readonly string[] | undefined;
   /** True if the guest was resumed, or was seen running, after the last call of `pause`. */
@@ -99,7 +101,13 @@ export class GuestStatus {
   noteNewProcess(name: string): void {
     this.#started_here.add(name);
     this.#note(name, { state: undefined, outlives_guest: false, paused_by_disks: undefined });
-    this.#note(name, { failed_disks: undefined, details: undefined, own_pause: false, is_state_known: true });
+    this.#note(name, {
+      failed_disks: undefined,
+      state_disk_failed: undefined,
+      details: undefined,
+      own_pause: false,
+      is_state_known: true,
+    });
     this.#note(name, { meaning: undefined, silent_since_ms: undefined, was_frozen: false });
   }
 
@@ -143,6 +151,8 @@ export class GuestStatus {
     });
     const failed_disks = await failedDisks(client, disks, timeout_ms);
     if (failed_disks.length > 0) this.#note(name, { failed_disks });
+    if (await hasStateDiskFailed(this.#guests.files(name), disks))
+      this.#note(name, { state_disk_failed: true });
     if (guest) {
       await this.#outliveGuest(client, guest);
       const memory_mib = await memoryOf(client, guest, timeout_ms);
@@ -225,7 +235,8 @@ export class GuestStatus {
     const is_state_assumed = !process.frozen && !this.#observed.get(name)?.is_state_known;
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
     const assignment = record && (await assignmentOf(process.pid, record.guest));
-    const { details, full_disks, failed_disks, paused_by_disks } = this.#observed.get(name) ?? {};
+    const { details, full_disks, failed_disks, state_disk_failed, paused_by_disks } =
+      this.#observed.get(name) ?? {};
     return {
       name,
       ...guestIdentity(process),
@@ -239,6 +250,7 @@ export class GuestStatus {
       ...details,
       ...(assignment && { assignment }),
       ...(full_disks && { full_disks }),
+      ...(state_disk_failed && { state_disk_failed }),
       ...(failed_disks && { failed_disks }),
       ...(paused_by_disks && { paused_by_disks }),
       ...(record?.switched_to !== undefined && { switched_to: record.switched_to }),

@@ -150,6 +150,7 @@ function reportedGuest(guest: GuestInfo): LiveNode['guests'][number] {
     ...(guest.halt && { halt: guest.halt }),
     ...(guest.accel && { accel: guest.accel }),
     ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
+    ...(guest.state_disk_failed && { state_disk_failed: guest.state_disk_failed }),
     ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),
   };
 }

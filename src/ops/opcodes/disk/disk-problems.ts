@@ -28,6 +28,11 @@ export function diskRemarks(
       `is paused because there is no free space for ${full.join(' and ') || 'a disk'} on node ${name(instance.owner.node)}: ` +
         'it resumes automatically, without data loss, when space is available',
     );
+  if (guest?.state_disk_failed)
+    add(
+      'storage-unavailable',
+      `could not save its UEFI variables or its TPM on node ${name(instance.owner.node)}: check that node's storage, and migrate the instance`,
+    );
   const outdated = outdatedPrimary(state, instance) ?? outdatedReplicas(state, instance).join(', and ');
   if (outdated !== '') add('replica-outdated', `has a replica that cannot be used: ${outdated}`);
   const secondary = state.get('nodes', switchedTo(state, instance) ?? '');

@@ -18,6 +18,8 @@ export interface TpmFiles {
   readonly state: string;
   /** A marker file that exists while a TPM command is executed or its result is saved. */
   readonly busy: string;
+  /** A marker file that exists once the state's disk has returned an error. */
+  readonly failed: string;
 }
 
 /**
@@ -27,5 +29,12 @@ export interface TpmFiles {
 export function tpmFiles(guest_directory: string): TpmFiles {
   const directory = join(guest_directory, 'tpm');
   const at = (name: string): string => join(directory, name);
-  return { directory, control: at('ctrl'), disk: at('disk'), state: at('tpm2-00.permall'), busy: at('busy') };
+  return {
+    directory,
+    control: at('ctrl'),
+    disk: at('disk'),
+    state: at('tpm2-00.permall'),
+    busy: at('busy'),
+    failed: at('failed'),
+  };
 }

@@ -85,6 +85,9 @@ function stateSaver(files: TpmFiles): () => Promise<void> {
       await disk.write(bytes, offset, { durable: true });
       sequence += 1;
       saved = state;
+    } catch (error) {
+      writeFileSync(files.failed, '');
+      throw error;
     } finally {
       disk.close();
     }
