@@ -169,9 +169,7 @@ export class BridgeProbe implements Probe {
     const { env, state } = this.#world;
     const seen = { bridge: bridges[name], verdict, peers: peers.get(name) ?? [] };
     const flap = this.#flaps.get(name)!.note(seen, env.now_ms(), timeScale({ ha: haParams(state) }));
-    if (flap === null) return verdict;
-    const is_certain = flap.is_certain || (verdict.state === 'apart' && verdict.is_certain);
-    return { state: 'apart', ...flap, is_certain, is_link: false };
+    return flap === null ? verdict : { state: 'apart', ...flap, is_link: false };
   }
 
   #confirm(found: GuestNetworkFaults): boolean {

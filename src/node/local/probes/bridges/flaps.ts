@@ -21,7 +21,7 @@ export class FlapWatch {
   #was_working = false;
   /** When the latest outages were noticed, the oldest first. */
   #outages_ms: readonly number[] = [];
-  #carrier_lost_ms = Number.NEGATIVE_INFINITY;
+  #certain_ms = Number.NEGATIVE_INFINITY;
   #is_flapping = false;
 
   constructor(name: string) {
@@ -48,7 +48,8 @@ export class FlapWatch {
     this.#carriers = seen.bridge?.carrier_changes ?? {};
     // The kernel's counters also reveal an outage that began and ended between two exchanges.
     const lost_carrier = before.length > 0 && before.every(([port, count]) => this.#carriers[port] !== count);
-    if (lost_carrier) this.#carrier_lost_ms = now_ms;
+    if (lost_carrier || (seen.verdict.state === 'apart' && seen.verdict.is_certain))
+      this.#certain_ms = now_ms;
     const { state } = seen.verdict;
     const is_outage = lost_carrier || (this.#was_working && state === 'apart');
     if (state !== 'unknown') this.#was_working = state === 'works';
@@ -63,7 +64,7 @@ export class FlapWatch {
     return {
       bridge: this.#name,
       reason: `the link of bridge "${this.#name}" keeps going down and up`,
-      is_certain: ageMs(this.#carrier_lost_ms) < certain_for_ms,
+      is_certain: ageMs(this.#certain_ms) < certain_for_ms,
     };
   }
 }
