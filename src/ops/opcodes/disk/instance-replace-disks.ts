@@ -11,6 +11,7 @@ import { isReplicated, listTemplates, usesDiskGate } from '../../../config/disk-
 import { failed_volume } from '../../../config/disks/drbd.ts';
 import { isKeptOn, isReusable } from '../../../config/disks/kept-replicas.ts';
 import { openChoice } from '../../../config/ha/good-replica.ts';
+import { isDisarmedForShutdown } from '../../../config/ha/planned-shutdown.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -297,7 +298,9 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   const from = nodes.find((node) => node !== facts.owner.node) ?? null;
   const mirrorOf = (disk: string) => ctx.state.get('disks', disk)?.mirror;
   const fails = lastingProblem(instance, mirrorOf, ctx.ports.live(facts.owner.node)) !== null;
-  if (given.skein_repair && !fails && from !== null && ctx.ports.evidence(from) === null) return null;
+  const isBack = (node: string): boolean =>
+    ctx.ports.evidence(node) === null && !isDisarmedForShutdown(needNode(ctx.state, node));
+  if (given.skein_repair && !fails && from !== null && isBack(from)) return null;
   if (changeOf(ctx, given) === 'drop') refuseIfForbidden(ctx, instance, 'drop');
   const keeps = !given.early_release && levelHas(clusterOf(ctx.state).feature_level, 'a kept replica');
   const disks = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);

@@ -133,6 +133,7 @@ const gets: Readonly<Record<string, Scene>> = {
     instance: { tags: ['ganeti:watcher:autorepair:fix-storage'] },
   },
   'one that keeps failing on a host that is well': { silent_ms: 100, keeps_failing: 1 },
+  'one whose host has stayed off after shutdowns ended the quorum': { second: { disarmed: 'shutdown-1' } },
   'one that has none': { mirror: { nodes: ['node-1'] } },
   'that failed long ago': {
     attempts: anAttempt('web', 'secondary', { count: 3, at_ms: now_ms - 4_000 }),
@@ -148,6 +149,7 @@ const not: Readonly<Record<string, Scene>> = {
   'for a host that is back': { silent_ms: 100 },
   'for what a former copy did': { silent_ms: 100, keeps_failing: 1, mirror: { since: 3 } },
   'for one that may be the better since a recovery': { mirror: { doubted: true, own_failed: true } },
+  'while an administrator has disarmed HA': { second: { disarmed: 'work' } },
   'in a storm': { storm: true },
   'while the host of the copy that counts is silent': { owner_silent_ms: 5_000 },
   'for one whose owner was in an earlier boot': {

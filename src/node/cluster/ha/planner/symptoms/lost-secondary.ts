@@ -6,11 +6,12 @@ import { byUuid } from '../../../../../config/by-uuid.ts';
 import { secondaryRefusal } from '../../../../../config/copies/secondary.ts';
 import { isReusable } from '../../../../../config/disks/kept-replicas.ts';
 import { copyPatienceMs } from '../../../../../config/ha/ha-settings.ts';
+import { isDisarmedForShutdown } from '../../../../../config/ha/planned-shutdown.ts';
 import type { Node } from '../../../../../config/model.ts';
 import { hasPoolsOf } from '../../../../../config/storage/pools.ts';
 import { lastingProblem } from '../../../../../ops/opcodes/disk/disk-problems.ts';
 import { whyUnusable } from '../../../../../ops/planning/pick-node.ts';
-import { evidenceFor, isHealthy, silentMs } from '../../evidence.ts';
+import { evidenceFor, isHealthy, isSuspect, silentMs } from '../../evidence.ts';
 import type { Hindrance, Subject, Symptom } from '../symptom.ts';
 
 const secondaryOf = ({ world, owner, disks }: Subject): Node | undefined =>
@@ -44,9 +45,12 @@ function whyNeeded(subject: Subject): string | null {
   const node = secondaryOf(subject);
   if (node === undefined) return 'it has no secondary replica';
   // A reboot must not cause a replacement.
+  if (silentMs(world, node.uuid) < copyPatienceMs(world.ha)) return null;
   const evidence = evidenceFor(world, node.uuid);
-  if (evidence === null || silentMs(world, node.uuid) < copyPatienceMs(world.ha)) return null;
-  return `the node of its secondary replica is lost: ${evidence.text}`;
+  if (evidence !== null) return `the node of its secondary replica is lost: ${evidence.text}`;
+  // Such a host is never proven to be down, but only a failover needs that proof.
+  const stays_off = isDisarmedForShutdown(node) && isSuspect(world, node.uuid);
+  return stays_off ? `${node.name}, which has its secondary replica, has not returned from a shutdown` : null;
 }
 
 function whyNotReplaced({ world, instance, owner, disks }: Subject): Hindrance | null {
