@@ -10,6 +10,7 @@ import { cutOff } from './symptoms/cut-off.ts';
 import { degradedHost } from './symptoms/degraded-host.ts';
 import { guestDown, shutDownByUser } from './symptoms/down.ts';
 import { failedPrimary } from './symptoms/failed-primary.ts';
+import { failedStateDisk } from './symptoms/failed-state-disk.ts';
 import { lostSecondary } from './symptoms/lost-secondary.ts';
 import { stalledPrimary } from './symptoms/stalled-primary.ts';
 
@@ -23,6 +24,7 @@ const finders: readonly ((subject: Subject) => Symptom | null)[] = [
   stalledPrimary,
   guestDown,
   cutOff,
+  failedStateDisk,
   degradedHost,
   lostSecondary,
 ];

@@ -16,6 +16,7 @@ import { hasLostNetwork } from '../../../../ops/planning/cut-off.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { type EvidenceView, evidenceFor, isHealthy } from '../evidence.ts';
 import type { HaView } from '../ha-types.ts';
+import { hasFailedStateDisk } from '../planner/symptoms/failed-state-disk.ts';
 import type { HaWorld } from '../world.ts';
 import { isReportedDown } from './attempts.ts';
 
@@ -90,6 +91,7 @@ function isAtRest(
   // candidate.
   if (isReportedDown(instance, live, 0, undefined)) return false;
   if (primaryStall(instance, live) !== undefined) return false;
+  if (hasFailedStateDisk(instance, live)) return false;
   return disks.every(
     ({ mirror }) =>
       mirror === undefined ||
