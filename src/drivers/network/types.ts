@@ -179,7 +179,7 @@ export interface BridgeState {
   /** The ports that do not lead to a guest, and whether any of them has a carrier. */
   readonly uplinks: readonly string[];
   readonly has_carrier: boolean;
-  /** For each uplink that has a carrier, how often that has come or gone. Release 0.3.0 does not report it. */
+  /** For each uplink that has a carrier, how often that has come or gone. Release 0.3.0 omits it. */
   readonly carrier_changes?: Readonly<Record<string, number>>;
   /** The smallest MTU among the bridge and its uplinks. */
   readonly mtu: number;

@@ -115,7 +115,7 @@ export class SecondaryFailures {
       });
   }
 
-  /** Forgets the timeouts, because they have another explanation, such as a reboot of the secondary's host. */
+  /** Forgets timeouts that have another explanation, such as a reboot of the secondary's host. */
   excuseTimeouts(): void {
     this.#timeouts = null;
     this.#fault = null;

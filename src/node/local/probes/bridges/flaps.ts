@@ -12,7 +12,7 @@ const window_ms = 600_000;
 /** A restart of the host's networking drops the carrier several times within seconds, which is one outage. */
 const same_outage_ms = 20_000;
 const steady_after_ms = 300_000;
-/** This is shorter than repair's wait before a restart, so no guest is restarted for flaps that have ended. */
+/** This is shorter than repair's wait before a restart, so flaps that have ended restart no guest. */
 const certain_for_ms = 30_000;
 
 export class FlapWatch {
