@@ -111,6 +111,10 @@ test('a failed migration is followed by a restart only if the policy allows it a
   assert.equal(step(60, half_cut_off, cannot_migrate), 'unsupported');
 });
 
+test('a guest whose migration failed long ago tries to migrate again before it is restarted', () => {
+  assert.equal(step(600, cut_off, tried('MIGRATE', 300)), 'migrate');
+});
+
 test('a migration is given up only on a host that has lost the primary network', () => {
   const migrating = job(aJob('MIGRATE', 'cut-off'), 'power');
   assert.equal(step(0, urgent), 'migrate');

@@ -32,6 +32,16 @@ export type Plan = { readonly symptom: Symptom } & (
  */
 const leases_for_other_job = 3;
 
+/**
+ * For this long, a failed remedy is followed by the next one. Later, the cause of the failure may be gone, and
+ * a restart would be needless.
+ */
+const escalation_ms: Readonly<Record<Symptom['harm'], number>> = {
+  down: Infinity,
+  stalled: 45_000,
+  'at-risk': 5_000,
+};
+
 const isMigration = (job: Job): boolean => opcodeOf(job) === 'OP_INSTANCE_MIGRATE';
 
 /** Returns null if there is no symptom. */
@@ -89,11 +99,12 @@ function choose(
   const [mildest] = allowed;
   if (mildest === undefined) return null;
   const untilDue = ({ after_ms = 0 }: Remedy): number => after_ms - lasted_ms;
+  const has_just_failed =
+    attempt?.state === 'failed' && now_ms - attempt.at_ms <= escalation_ms[symptom.harm];
   const given_up = allowed.findIndex(({ op, limit_ms = Infinity }) =>
-    attempt === undefined ? lasted_ms >= limit_ms : attempt.state === 'failed' && op.OP_ID === attempt.opcode,
+    attempt === undefined ? lasted_ms >= limit_ms : has_just_failed && op.OP_ID === attempt.opcode,
   );
   const next = given_up < 0 ? undefined : allowed[given_up + 1];
-  // There is no delay here. After one, the milder remedy might work again, and this one would be needless.
   if (next !== undefined && untilDue(next) <= 0) return { remedy: next, wait_ms: 0, is_retry: false };
   const retry_ms = attempt === undefined ? 0 : attempt.at_ms + delayAfter(attempt, symptom) - now_ms;
   return { remedy: mildest, wait_ms: Math.max(retry_ms, untilDue(mildest)), is_retry: retry_ms > 0 };
