@@ -2,6 +2,7 @@
  * What the kernel shows of QEMU's requests to a hung block device, for volumes and files and each kind of
  * I/O.
  */
+
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,6 +14,7 @@ import { createOrphanCheck } from '../../src/drivers/hypervisor/kvm/hung-storage
 import { pendingRequests } from '../../src/drivers/hypervisor/kvm/hung-storage/pending-requests.ts';
 import { awaitDirectWrites } from '../../src/drivers/mirror/direct-writes.ts';
 import { isStuck, readThreads } from '../../src/drivers/process/threads.ts';
+import { createLvm } from '../../src/drivers/storage/lvm/lvm-command.ts';
 import { waitUntil } from '../cluster/support.ts';
 import { LoopDisk } from './support/loop-disk.ts';
 
@@ -20,7 +22,7 @@ const run = (program: string, ...args: string[]): string =>
   execFileSync(program, args, { encoding: 'utf8' }).trim();
 
 /** A loop device hangs while the file system below it is frozen. */
-function hangingReplica(t: TestContext, kind: 'volume' | 'file') {
+function hangingReplica(t: TestContext, kind: 'volume' | 'file', prepare?: (device: string) => void) {
   const dir = mkdtempSync(join(tmpdir(), 'skein-hung-'));
   const undo: (() => unknown)[] = [() => rmSync(dir, { recursive: true })];
   t.after(() => {
@@ -39,6 +41,7 @@ function hangingReplica(t: TestContext, kind: 'volume' | 'file') {
     undo.push(() => run('umount', '--lazy', join(dir, 'above')));
     writeFileSync(path, Buffer.alloc(1 << 20), { flush: true });
   }
+  prepare?.(device);
   const here = { mounted: (point: string) => point };
   below.setFrozen(here, true);
   undo.push(() => below.setFrozen(here, false));
@@ -82,3 +85,45 @@ for (const kind of ['volume', 'file'] as const)
       await awaitDirectWrites(path);
       assert.equal(await createOrphanCheck()(log), false);
     });
+
+test('a hung physical volume blocks only its own volume group', {
+  skip: process.getuid?.() !== 0 && 'needs root',
+}, async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'skein-lvm-'));
+  const [sound = '', other_half = ''] = ['a', 'b'].map((name) => {
+    run('truncate', '--size=32M', join(dir, name));
+    return run('losetup', '--find', '--show', join(dir, name));
+  });
+  const { path, hasWrites, thaw } = hangingReplica(t, 'volume', (device) => {
+    // LVM sees only the devices of this test.
+    const filter = [sound, other_half, device].map((each) => `"a|^${each}$|"`).join();
+    const settings = [
+      `devices { global_filter=[${filter},"r|.*|"] hints="none" }`,
+      'global { activation=0 }',
+      'backup { backup=0 archive=0 }',
+    ];
+    writeFileSync(join(dir, 'lvm.conf'), settings.join('\n'));
+    const wrapper = `#!/bin/sh\nLVM_SYSTEM_DIR=${dir} exec ${run('which', 'lvm')} "$@"\n`;
+    writeFileSync(join(dir, 'lvm'), wrapper, { mode: 0o755 });
+    process.env['PATH'] = `${dir}:${process.env['PATH']}`;
+    run('lvm', 'vgcreate', '--yes', 'sound', sound);
+    run('lvm', 'vgcreate', '--yes', 'hanging', other_half, device);
+  });
+  t.after(() => {
+    run('losetup', '--detach', sound, other_half);
+    rmSync(dir, { recursive: true });
+  });
+  // The reads of a loop device wait behind a write that hangs.
+  spawn('qemu-io', ['-f', 'raw', '-t', 'none', '-c', 'write 16M 4k', path], { stdio: 'ignore' });
+  await waitUntil(hasWrites, 'the device to hang');
+  const lvm = createLvm(3_000);
+  assert.deepEqual(await lvm.report('vgs', 'sound', ['vg_tags']), [{ vg_tags: '' }]);
+  await lvm.change('vgchange', '--addtag', 'changed', 'sound');
+  for (const group of ['hanging', 'unknown', null])
+    await assert.rejects(lvm.report('vgs', group, ['vg_name']), { code: 'timeout' });
+  thaw();
+  assert.deepEqual(await createLvm().report('vgs', null, ['vg_tags', 'vg_missing_pv_count']), [
+    { vg_tags: '', vg_missing_pv_count: '0' },
+    { vg_tags: 'changed', vg_missing_pv_count: '0' },
+  ]);
+});
