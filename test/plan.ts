@@ -41,6 +41,7 @@ export const needs = {
   kernel: { packages: ['kmod', 'systemd'] },
   /** These have no system services. The tests start their own libvirtd. */
   libvirt: { packages: ['libvirt-daemon', 'libvirt-daemon-driver-qemu', 'libvirt-clients'] },
+  lvm: { packages: ['lvm2'] },
   pebble: { packages: ['pebble', 'curl'] },
   postgresql: { packages: ['postgresql-client', 'debian-archive-keyring'] },
   prometheus: { packages: ['prometheus', 'curl'] },
@@ -508,7 +509,8 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/lvm-thin-restore.test.ts': { covers: ['lvm'], needs: ['uml'], alone: true },
   'test/hosts/mirror-space.test.ts': { covers: ['mirror'], needs: ['gcc'] },
   'test/hosts/mirror-space-qemu10.test.ts': { covers: ['mirror'], needs: ['gcc', 'qemu10'] },
-  'test/hosts/hung-storage.test.ts': { covers: ['mirror'] },
+  'test/hosts/hung-guest.test.ts': { covers: ['kvm'] },
+  'test/hosts/hung-storage.test.ts': { covers: ['mirror', 'lvm'], needs: ['lvm'] },
   'test/hosts/lvm-upgrade.test.ts': { covers: ['lvm'], needs: ['uml'], alone: true },
   'test/hosts/mirror-lvm.test.ts': { covers: ['lvm', 'mirror'], needs: ['uml'], alone: true },
   'test/hosts/mistakes/bridges.test.ts': { covers: ['health'] },

@@ -13,6 +13,7 @@ import { known_levels } from '../../src/config/levels.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
 import { readd, renumber } from './faults/host-changes.ts';
+import type { CephCut } from './host/ceph-paths.ts';
 import type { CopyFault } from './host/mirror.ts';
 import type { AbsenceCause } from './host/missing-agent.ts';
 import type { PartialFault } from './host/partial-faults.ts';
@@ -113,6 +114,8 @@ export type Act =
   /** While `on` is true, the host's unreplicated local volumes, or that of `disk`, cannot be found. */
   | { readonly do: 'volumes-vanish'; readonly host: string; readonly on: boolean; readonly disk?: string }
   /** The storage of the host's mirrored replicas hangs or is full. Null ends the fault. */
+  | { readonly do: 'ceph-path'; readonly host: string; readonly fault: CephCut | null }
+  | { readonly do: 'dead-osd'; readonly on: boolean }
   | { readonly do: 'stall-storage'; readonly host: string; readonly fault: StorageFault | null }
   /** While `on` is true, guest starts on the host report an error but leave the guest running. */
   | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
@@ -307,6 +310,7 @@ export class Acts {
     links.healAll();
     this.#cluster.failing_copies.clear();
     this.#cluster.stalled_storage.healAll();
+    this.#cluster.ceph_paths.healAll();
     this.#cluster.data.bringAllBack();
     this.#cluster.failing_starts.clear();
     this.#cluster.partial.faults.clear();
@@ -376,6 +380,10 @@ export class Acts {
       case 'slow-steps':
         cluster.note('steps', `[${act.verbs.join(' ')}] take ${act.ms} ms longer`);
         cluster.slow_steps.set(act.verbs, act.ms);
+        return true;
+      case 'dead-osd':
+        cluster.note('ceph', act.on ? 'an OSD dies' : 'the OSD returns');
+        cluster.ceph_paths.setDeadOsd(act.on);
         return true;
       case 'hooks':
         cluster.hooks = act.hooks;
@@ -512,6 +520,10 @@ export class Acts {
         cluster.note(host.name, act.on ? 'copies fail' : 'copies fail no more');
         if (act.on) cluster.failing_copies.set(host.name, { keeps: false, ...act });
         else cluster.failing_copies.delete(host.name);
+        return true;
+      case 'ceph-path':
+        cluster.note(host.name, `path to Ceph: ${act.fault ?? 'works again'}`);
+        cluster.ceph_paths.setCut(host.name, act.fault);
         return true;
       case 'stall-storage':
         cluster.note(host.name, `storage: ${act.fault ?? 'works again'}`);

@@ -198,7 +198,7 @@ export class SimCluster {
       backups: this.backups,
       hooks: () => this.hooks,
       watcher: this.oracles,
-      ceph: new SimCeph({ time, fail: (what) => this.fail(what) }),
+      ceph: new SimCeph(() => this.#world),
       shared_files: new Map(),
       doors: new Map(),
       failing_starts: new Set(),
@@ -224,7 +224,10 @@ export class SimCluster {
     const mirrors = new MirrorNet(this.#world);
     this.mirrors = new MirrorOracle({
       members: () => this.members(),
-      checkStuckGuests: (state) => mirrors.stalled.applied(state),
+      checkStuckGuests: (state) => {
+        mirrors.stalled.applied(state);
+        this.ceph_paths.applied(state);
+      },
       copyOf: (host, disk) => mirrors.copyOf(host, disk),
       fail: (what) => this.fail(what),
     });
@@ -250,6 +253,10 @@ export class SimCluster {
 
   get moved_data(): MirrorNet['moved'] {
     return this.#world.mirrors.moved;
+  }
+
+  get ceph_paths(): SimCeph['paths'] {
+    return this.#world.ceph.paths;
   }
 
   get stalled_storage(): MirrorNet['stalled'] {

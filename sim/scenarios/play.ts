@@ -197,6 +197,7 @@ class Player {
       case 'join':
       case 'renumber':
       case 'mend':
+      case 'dead-osd':
         return act;
       case 'submit': {
         const { by, ...rest } = act;

@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { ceph_cuts } from '../cluster/host/ceph-paths.ts';
 import { absence_causes } from '../cluster/host/missing-agent.ts';
 import { partial_faults } from '../cluster/host/partial-faults.ts';
 import { replica_changes } from '../cluster/host/replica-ages.ts';
@@ -75,6 +76,8 @@ const act = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('replicas'), host, change: z.enum(replica_changes), disk }),
   z.strictObject({ do: z.literal('damage-replica'), host, instance: z.string() }),
   z.strictObject({ do: z.literal('volumes-vanish'), host, on: z.boolean(), disk }),
+  z.strictObject({ do: z.literal('ceph-path'), host, fault: z.enum(ceph_cuts).nullable() }),
+  z.strictObject({ do: z.literal('dead-osd'), on: z.boolean() }),
   z.strictObject({ do: z.literal('stall-storage'), host, fault: z.enum(storage_faults).nullable() }),
   z.strictObject({ do: z.literal('disk-room'), host, bytes: z.number().min(0).nullable() }),
   z.strictObject({ do: z.literal('disk-rot'), host, at: z.number().min(0).max(1) }),

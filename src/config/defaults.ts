@@ -77,7 +77,7 @@ export const default_load_balancing: Required<Pick<Balancing, 'measured_load' | 
 };
 
 export const default_ha: HaParams = Object.fromEntries(
-  ha_parameter_list.map(([name, row]) => [name, row.default]),
+  ha_parameter_list.filter(([, row]) => row.level === undefined).map(([name, row]) => [name, row.default]),
 ) as HaValues;
 
 /** The default HA parameters with shorter times, for tests and labs on a single, lightly loaded machine. */

@@ -156,6 +156,7 @@ export const reasons = {
     runbook: 'disk-full',
   }),
   'share-hangs': row({ meaning: 'The shared storage directory does not answer.', runbook: 'share-hangs' }),
+  'ceph-fails': row({ meaning: 'Ceph does not answer, or an OSD is down.', runbook: 'ceph-hangs' }),
   'storage-unavailable': row({ meaning: 'A node cannot use the storage of a disk template.' }),
   'replica-out-of-sync': row({
     meaning: 'The replicas of a disk are out of sync, or one of them has failed.',

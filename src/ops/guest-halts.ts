@@ -40,6 +40,12 @@ const halts: Readonly<Record<GuestHalt, HaltTraits>> = {
   migration: { text: 'is paused by a migration', remedy: 'reboot' },
   'state-transfer': { text: 'is paused while QEMU saves or loads its state', remedy: 'reboot' },
   'no-answer': { text: "may be hung, because QEMU's monitor is busy or does not answer", remedy: 'reboot' },
+  // The node cannot resume this guest, so it ends the process instead.
+  deadlock: {
+    text: 'is hung, because QEMU neither answers nor runs its CPUs',
+    resume_after_s: 10,
+    remedy: 'reboot',
+  },
   unknown: { text: 'is paused for a reason that this release does not know', remedy: 'reboot' },
 };
 

@@ -19,6 +19,7 @@ import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/sites/standby-check.ts';
 import type { StorageHang } from '../drivers/hypervisor/storage-hangs.ts';
 import type { BrokenNic } from '../drivers/network/types.ts';
+import type { StorageVerdict } from '../drivers/storage/types.ts';
 import { type ErrorInfo, withInfo } from '../errors/error-info.ts';
 import type { PeriodLoads } from '../placement/balance/by-load.ts';
 import type { TaskEnv } from '../runtime/task.ts';
@@ -296,6 +297,11 @@ export interface LiveNode extends DiskSpace {
     readonly storage_hang?: StorageHang;
     readonly halt?: import('../drivers/hypervisor/types.ts').GuestHalt;
   }[];
+  /**
+   * The latest test of Ceph and of each shared directory (see shared-storage.ts). `is_lasting` means that the
+   * tests have all passed, or all failed, for a minute. Releases up to 0.3.0 do not report it.
+   */
+  readonly shared_storage?: Readonly<Record<string, StorageVerdict & { readonly is_lasting?: true }>>;
   /** The UUIDs of the instances whose killed processes cannot exit. They are not among `guests`. */
   readonly stuck_guests?: readonly string[];
   /**

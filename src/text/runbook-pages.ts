@@ -18,6 +18,7 @@ export const runbooks = {
   'kept-replica': { title: 'Recover from a kept replica', kinds: ['former-disks-kept'] },
   'replace-host': { title: 'Replace a host', kinds: [] },
   'share-hangs': { title: 'The share hangs', kinds: [] },
+  'ceph-hangs': { title: 'Ceph hangs', kinds: [] },
   'disk-full': {
     title: 'A disk is full',
     kinds: ['directory-nearly-full', 'pool-nearly-full', 'instance-disk-full'],

@@ -6,12 +6,16 @@
  * It also checks oracle O2 for RBD: no guest runs while an earlier client can still write. A guest that did
  * not close its image may have a write in flight for any length of time.
  */
+
 import type { RunCeph } from '../../../src/drivers/storage/rbd/ceph-command.ts';
+import { probeCeph } from '../../../src/drivers/storage/rbd/ceph-probe.ts';
 import { createImageClients } from '../../../src/drivers/storage/rbd/image-clients.ts';
-import { imageOf, imageUri } from '../../../src/drivers/storage/rbd/image-name.ts';
+import { imageOf, imageUri, poolIn } from '../../../src/drivers/storage/rbd/image-name.ts';
 import type { DiskSpec, StorageDriver, StorageHost } from '../../../src/drivers/storage/types.ts';
+import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
+import { CephPaths } from './ceph-paths.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import type { SimProcess } from './sim-process.ts';
 
@@ -37,12 +41,18 @@ const isSent = ({ sending }: SimGuest): boolean =>
   sending?.state === 'completed' || sending?.state === 'following';
 
 export class SimCeph {
-  readonly #world: Pick<World, 'time' | 'fail'>;
+  readonly paths: CephPaths;
+  readonly #worldOf: () => World;
   readonly #clients: Client[] = [];
   readonly #objects = new Map<string, Set<string>>();
 
-  constructor(world: Pick<World, 'time' | 'fail'>) {
-    this.#world = world;
+  constructor(worldOf: () => World) {
+    this.#worldOf = worldOf;
+    this.paths = new CephPaths(worldOf);
+  }
+
+  get #world(): World {
+    return this.#worldOf();
   }
 
   opened({ host }: Kernel, guest: SimGuest): void {
@@ -153,8 +163,27 @@ export function createSimRbd(
   { ceph, host_name, host, proc, knobs }: RbdDeps & { host: StorageHost; proc: SimProcess; knobs: Knobs },
   images: StorageDriver,
 ): StorageDriver {
+  const { paths } = ceph;
+  async function timeOut(): Promise<never> {
+    await proc.sleep(10_000);
+    throw new DriverError('timeout', 'Ceph did not answer');
+  }
   const run: RunCeph = (program, _where, args) =>
-    proc.answer(knobs.range(100, 300), () => ceph.answer(program, args));
+    paths.cutOf(host_name) ? timeOut() : proc.answer(knobs.range(100, 300), () => ceph.answer(program, args));
+  const askMonitor: RunCeph = async () => {
+    if ((paths.cutOf(host_name) ?? 'cut-osd') !== 'cut-osd') return await timeOut();
+    await proc.sleep(200);
+    const osds = [true, !paths.has_dead_osd].map((up, osd) => ({
+      osd,
+      up,
+      in: 1,
+      public_addrs: { addrvec: [{ addr: `osd${osd}` }] },
+    }));
+    const state_name = paths.has_dead_osd ? 'stale+active+clean' : 'active+clean';
+    return JSON.stringify({ osds, pgmap: { pgs_by_state: [{ state_name }] } });
+  };
+  const greets = async (address: string): Promise<boolean> =>
+    address !== 'osd0' || !paths.cutOf(host_name) || (await proc.answer(5_000, () => false));
   const clients = createImageClients(run, {
     nodeUuid: () => host.nodeUuid() ?? '',
     isOwnClient: async (address) => address.startsWith(`${host_name}:`),
@@ -163,8 +192,10 @@ export function createSimRbd(
   return {
     ...images,
     activate: async (disk) => ({ kind: 'uri', uri: imageUri(imageFor(disk)) }),
-    deactivate: (disk) => clients.forgetClosed(imageFor(disk)),
+    // The real driver does not wait for Ceph here.
+    deactivate: (disk) => (paths.cutOf(host_name) ? Promise.resolve() : clients.forgetClosed(imageFor(disk))),
     clients: {
+      probe: () => probeCeph(askMonitor, greets, poolIn(host.diskParams('rbd'))),
       record: (disk) => clients.record(imageFor(disk)),
       evict: (disk, confirm) => clients.evict(imageFor(disk), confirm),
     },

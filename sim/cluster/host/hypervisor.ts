@@ -207,6 +207,7 @@ function createStop(control: Control): HypervisorDriver['stop'] {
 
   return async (name, timeout_ms, pause_first = timeout_ms > 0) => {
     const before = await kept(name);
+    world.ceph.paths.stopping(kernel, kernel.guests.get(`${prefix}${name}`));
     if (before !== undefined && timeout_ms > 0) await powerDown(name, timeout_ms);
     const left = kernel.guests.get(`${prefix}${name}`);
     if (left?.pid === before?.pid) world.mirrors.stalled.kill(left);
@@ -377,6 +378,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
             pid: row.pid,
             held: row.held ?? false,
             ...(guest && world.mirrors.errorsOf(guest)),
+            ...(guest && world.ceph.paths.observe(kernel, guest)),
             ...(guest && world.mirrors.stalled.observe(guest, keeper, (ms) => proc.sleep(ms))),
             ...(failed.length > 0 && { failed_disks: failed.map(({ disk }) => disk) }),
           };

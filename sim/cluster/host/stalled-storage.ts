@@ -47,8 +47,17 @@ export class StalledStorage {
   set(host: string, fault: StorageFault | null): void {
     if (fault === null) this.#faults.delete(host);
     else this.#faults.set(host, fault);
+    if (fault !== 'hangs') this.release(host, ({ guest }) => !guest.disks[0]?.path.startsWith('rbd:'));
+  }
+
+  /** Lets the guest wait in the kernel until {@link release}. */
+  hang(kernel: Kernel, guest: SimGuest): void {
+    if (!this.hangs(guest)) this.#hung.set(guest, { kernel, since_ms: this.#world.time.now_ms });
+  }
+
+  release(host: string, concerns: (guest: SimGuest) => boolean): void {
     for (const [guest, { kernel, exit }] of this.#hung) {
-      if (kernel.host !== host || fault === 'hangs') continue;
+      if (kernel.host !== host || !concerns(guest)) continue;
       this.#hung.delete(guest);
       exit?.();
     }
@@ -63,7 +72,7 @@ export class StalledStorage {
     const fault = this.faultOn(kernel.host);
     if (fault === undefined) this.#without_space.delete(guest);
     else if (fault !== 'hangs') this.#without_space.add(guest);
-    else if (!this.hangs(guest)) this.#hung.set(guest, { kernel, since_ms: this.#world.time.now_ms });
+    else this.hang(kernel, guest);
     return fault !== undefined;
   }
 

@@ -67,7 +67,7 @@ for (const template of templatesWhere((name) => hasDisks(name) && templateOf(nam
         new Map(),
         { mirrors: newMirrorStore(), host: 'n1', data, now_ms: () => 0, takeDelayMs: () => 0 },
         drbd,
-        { ceph: new SimCeph({} as World), host_name: 'n1' },
+        { ceph: new SimCeph(() => ({}) as World), host_name: 'n1' },
       );
       const driver = drivers.get(template)!;
       return { cluster, driver: isDrbd(template) ? withoutPeer(driver, drbd) : driver };

@@ -7,6 +7,7 @@ import { detachedInTheWay } from '../disks/apply-detached.ts';
 import { checkDrbdEnabled } from '../disks/apply-drbd.ts';
 import * as is from '../field-schemas.ts';
 import { checkFilterSupport, checkInheritedParams } from '../firewall/check-filters.ts';
+import { ha_parameter_list } from '../ha/ha-parameters.ts';
 import { cluster_key, meta_key } from '../keys.ts';
 import {
   checkHypervisorLevels,
@@ -50,6 +51,7 @@ export const cluster_commands = {
         );
       }
       checkTemplateLevels(cluster);
+      checkHaLevels(cluster.ha, cluster.feature_level);
       if (hasLoadSettings(cluster.balancing)) checkLevel('balancing by load', cluster.feature_level);
       checkHypervisorLevels(hypervisorUses(cluster), cluster.feature_level);
       checkDrbdEnabled(cluster);
@@ -96,6 +98,7 @@ export const cluster_commands = {
       );
       for (const [name, { level }] of cluster_parameter_list)
         if (level !== undefined && name in changes) requireLevel(name, level, after.feature_level);
+      checkHaLevels(ha ?? {}, after.feature_level);
       if (hasLoadSettings(changes.balancing)) checkLevel('balancing by load', after.feature_level);
       const network = after.instance_communication_network ?? '';
       if (network !== '' && ![...draft.values('networks')].some(({ name }) => name === network))
@@ -203,7 +206,14 @@ function withoutUnset(cluster: Cluster): Cluster {
     delete kept[name];
     if (cluster[name] !== undefined && !sameData(cluster[name], unset)) kept[name] = cluster[name];
   }
-  return kept as Cluster;
+  const ha = { ...cluster.ha };
+  for (const [name, row] of ha_parameter_list) if (row.level && ha[name] === row.default) delete ha[name];
+  return { ...kept, ha } as Cluster;
+}
+
+function checkHaLevels(ha: object, feature_level: number): void {
+  for (const [name, { level }] of ha_parameter_list)
+    if (level !== undefined && name in ha) requireLevel(`HA parameter ${name}`, level, feature_level);
 }
 
 /**

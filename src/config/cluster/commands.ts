@@ -3,6 +3,7 @@
  * feature level.
  */
 
+import { ha_parameter_list } from '../ha/ha-parameters.ts';
 import { levelHas } from '../levels.ts';
 import type { Obstacle } from '../store/declare-command.ts';
 import type { Draft } from '../store/draft.ts';
@@ -18,6 +19,9 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
   for (const [name, { level: needed = 1 }] of cluster_parameter_list)
     if (needed > 1 && level < needed && name in draft.cluster())
       yield [11, `the cluster parameter ${name}; reset it first`];
+  for (const [name, row] of ha_parameter_list)
+    if (row.level !== undefined && level < row.level && name in draft.cluster().ha)
+      yield [11, `the HA parameter ${name}; run skein cluster modify --ha ${name}=${row.default}`];
   if (!levelHas(level, 'balancing by load') && hasLoadSettings(draft.cluster().balancing))
     yield [11, 'balancing by load; run skein cluster modify --balancing measured-load=no'];
   if (level < 2 && 'rapi_pem' in draft.cluster())

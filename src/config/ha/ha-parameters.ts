@@ -11,6 +11,8 @@ export interface HaParameter {
   readonly default: number | string;
   /** If true, a cluster that an early version created may lack the parameter. */
   readonly optional?: true;
+  /** The feature level that it needs. Such a parameter is stored only while it differs from its default. */
+  readonly level?: number;
   readonly help: string;
 }
 
@@ -76,6 +78,13 @@ export const ha_parameters = {
     default: 0,
     optional: true,
     help: 'How long a node must be unreachable before it is powered off. The cluster always waits at least the failover timeout.',
+  },
+  power_off_hung: {
+    type: choice('no', 'yes'),
+    default: 'no',
+    optional: true,
+    level: 7,
+    help: 'Power off a reachable node if all of its instances hang on a share that other nodes can use, so that they fail over. The node stays on if it has a last current replica or a needed vote.',
   },
   max_repairs: {
     type: integer(1, 1_000),

@@ -1,10 +1,10 @@
 /**
- * The rules for a mirrored guest whose own host's storage does not answer (docs/internals/hung-primary.md).
+ * The rules for a guest whose storage does not answer (docs/internals/hung-storage.md).
  */
 
 /**
- * `stalled` means that a request has waited long enough for the guest to be reported. `hung` means that the
- * guest is restarted on another node.
+ * `stalled` means that a request has waited long enough for the guest to be reported. `hung` means that a
+ * mirrored guest is restarted on another node.
  */
 export type StorageHang = 'stalled' | 'hung';
 

@@ -259,6 +259,7 @@ export type GuestHalt =
   | 'migration'
   | 'state-transfer'
   | 'no-answer'
+  | 'deadlock'
   | 'unknown';
 
 export interface GuestInfo {
@@ -266,8 +267,8 @@ export interface GuestInfo {
   readonly uuid: string;
   readonly epoch: number;
   /**
-   * `killed` applies only to mirrored guests. Such a guest can never run again, but its process cannot exit
-   * and may still write to its replicas.
+   * `killed` applies only to guests on mirrors or Ceph. Such a guest can never run again, but its process
+   * cannot exit and may still write to its disks.
    */
   readonly state: 'running' | 'paused' | 'starting' | 'shutdown' | 'killed';
   /** Set if the guest has crashed. Its `state` is then `shutdown`, although it has not powered off. */
@@ -279,7 +280,7 @@ export interface GuestInfo {
   readonly halt?: GuestHalt;
   /** True if the guest is `killed` and its network interfaces have been removed. */
   readonly is_isolated?: true;
-  /** Set if a request to one of the guest's mirrored replicas on this host makes no progress. */
+  /** Set if a request to one of the guest's disks makes no progress. A secondary replica does not count. */
   readonly storage_hang?: StorageHang;
   /**
    * True if the guest's process is blocked. It may have stopped in the middle of a request to the secondary,

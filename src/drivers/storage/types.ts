@@ -323,7 +323,17 @@ export interface ProviderReport {
   readonly space_problem?: string;
 }
 
+/** The result of one host's test of shared storage. Both texts are clauses. */
+export interface StorageVerdict {
+  /** Why requests of this host may hang. */
+  readonly problem?: string;
+  /** A fault that the storage tolerates. */
+  readonly warning?: string;
+}
+
 export interface VolumeClients {
+  /** Tests now whether a client on this host would reach all of the storage. Never rejects. */
+  probe(): Promise<StorageVerdict>;
   /**
    * Durably records the clients that have the volume open on this host. None of them may write before this
    * resolves.

@@ -3,11 +3,13 @@
  * particular guest could not start on a node or would have no network there. Placement takes them into
  * account.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { templateOf, templatesWhere } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
 import type { Obstacle, Obstacles } from '../../placement/model/cluster.ts';
 import { type HostProblem, start_checks } from '../host-problems.ts';
+import { ceph_key, keepsWorking } from '../opcodes/disk/shared-storage.ts';
 import type { LiveNode } from '../types.ts';
 import { networkKey, requirementsOf, storageKey, uplinkKey } from './requirements.ts';
 
@@ -35,22 +37,42 @@ function unmetShares(report: LiveNode | undefined): readonly Omit<Unmet, 'node'>
   return templates.map((template) => ({ key: storageKey(template), reason }));
 }
 
+/**
+ * Returns the requirements that nodes lack because only they fail the probe of Ceph. The start checks can
+ * pass there, because they need only some of the OSDs.
+ */
+function unmetCeph(state: StateView, live: (node_uuid: string) => LiveNode | undefined): readonly Unmet[] {
+  const nodes = state.list('nodes');
+  if (!nodes.some(({ uuid }) => keepsWorking(live(uuid), ceph_key))) return [];
+  const pools = state.get('cluster', 'cluster')?.storage_pools ?? [];
+  const keys = templatesWhere((name) => templateOf(name).evicts_clients === true)
+    .map(storageKey)
+    .flatMap((key) => [key, ...pools.map(({ name }) => `${key}/${name}`)]);
+  return nodes.flatMap(({ uuid: node }) => {
+    const reason = live(node)?.shared_storage?.[ceph_key]?.problem;
+    return reason === undefined ? [] : keys.map((key) => ({ node, key, reason }));
+  });
+}
+
 export function unmetRequirements(
   state: StateView,
   live: (node_uuid: string) => LiveNode | undefined,
 ): readonly Unmet[] {
-  return state.list('nodes').flatMap(({ uuid: node }) => [
-    ...currentProblems(state, live(node)).flatMap(({ unmet, cuts_off = [], text }) => [
-      ...(unmet ? [{ node, ...unmet }] : []),
-      ...cuts_off.map((network) => ({ node, key: networkKey(network), reason: `the node ${text}` })),
-    ]),
-    ...(live(node)?.probes?.guest_networks?.lost ?? []).map(({ bridge, reason }) => ({
-      node,
-      key: uplinkKey(bridge),
-      reason,
-    })),
-    ...unmetShares(live(node)).map((unmet) => ({ node, ...unmet })),
-  ]);
+  return state
+    .list('nodes')
+    .flatMap(({ uuid: node }) => [
+      ...currentProblems(state, live(node)).flatMap(({ unmet, cuts_off = [], text }) => [
+        ...(unmet ? [{ node, ...unmet }] : []),
+        ...cuts_off.map((network) => ({ node, key: networkKey(network), reason: `the node ${text}` })),
+      ]),
+      ...(live(node)?.probes?.guest_networks?.lost ?? []).map(({ bridge, reason }) => ({
+        node,
+        key: uplinkKey(bridge),
+        reason,
+      })),
+      ...unmetShares(live(node)).map((unmet) => ({ node, ...unmet })),
+    ])
+    .concat(unmetCeph(state, live));
 }
 
 export type ObstacleFinder = (instance: Instance) => Obstacles | undefined;

@@ -145,7 +145,7 @@ export const guest_verbs = {
        */
       stop_token?: string;
       /**
-       * The guest is to restart on its secondary node `to`, so its process may stay `stuck` in the kernel.
+       * The guest is to restart on the node `to`, so its process may stay `stuck` in the kernel.
        * With `if_hung`, it is stopped only if its storage still hangs.
        */
       failover?: { to: string; if_hung: boolean };

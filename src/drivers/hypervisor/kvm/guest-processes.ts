@@ -3,16 +3,17 @@
  * process list decides which guests exist. A guest's record only says what its process was started with.
  * Operations on one guest are queued (they take "turns"), because its monitor serves one client at a time.
  */
-import { hasReason } from '../../../errors/error-info.ts';
 
+import { hasReason } from '../../../errors/error-info.ts';
 import { createTurns, type Turns } from '../../../runtime/turns.ts';
 import { isBlocked } from '../../process/is-blocked.ts';
 import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../../process/types.ts';
 import { notRunning } from '../errors.ts';
 import { type GuestFiles, type GuestRecord, guestFiles, readGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, type Talk, withMonitor } from './guest-monitor.ts';
-import type { HangWatch } from './hung-storage/hang-watch.ts';
+import { type HangWatch, mayStayBehind } from './hung-storage/hang-watch.ts';
 import type { QmpClient } from './qmp.ts';
+import { StatsMonitors } from './resources/block-stats.ts';
 
 const name_prefix = 'guest/';
 const kill_timeout_ms = 10_000;
@@ -32,6 +33,7 @@ export function guestIdentity({ tag }: KeptProcess): { readonly uuid: string; re
 
 export class GuestProcesses {
   readonly turns: Turns = createTurns();
+  readonly stats: StatsMonitors = new StatsMonitors();
   readonly hangs: HangWatch | undefined;
   readonly #run_dir: string;
   readonly #keeper: ProcessKeeper;
@@ -80,7 +82,7 @@ export class GuestProcesses {
    */
   async kill(name: string): Promise<void> {
     const guest = this.hangs && (await this.record(name))?.guest;
-    const kept = guest?.disks.some(({ mirror }) => mirror) && (await this.find(name));
+    const kept = guest && mayStayBehind(guest) && (await this.find(name));
     if (kept && (await this.hangs?.kill(kept, guest))) return;
     let pid: number | undefined;
     for (let waits = 1; ; waits += 1) {

@@ -206,10 +206,11 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const timeout_ms = options.start_timeout_ms ?? default_start_timeout_ms;
   const hangs: HangWatch = new HangWatch({
     keeper: options.keeper,
+    statsOf: (kept) => guests.stats.of(kept.pid, guests.files(guestName(kept)).stats_qmp),
     disconnect: (guest) => nicsDown(networks, guest),
     onWarning,
   });
-  const guests = new GuestProcesses(run_dir, options.keeper, hangs);
+  const guests: GuestProcesses = new GuestProcesses(run_dir, options.keeper, hangs);
   const choice = createQemuChoice(run_dir, options.accel ?? 'auto', options.emulation_allowed);
   const models = createCpuModels(run_dir, choice, onWarning);
   const hardware = createHardwareChoice(run_dir, onWarning);
@@ -284,6 +285,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
       const processes = await guests.all();
       cpus.follow(processes);
       hangs.forgetAllBut(processes);
+      guests.stats.closeAllBut(processes);
       status.forgetAllBut(processes);
       await agents.forgetAllBut(processes);
       return await Promise.all(

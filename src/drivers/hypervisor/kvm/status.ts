@@ -201,12 +201,21 @@ export class GuestStatus {
   }
 
   /** Returns why a guest in this state is not running: its crash or its halt. */
-  #cause(process: KeptProcess, state: GuestInfo['state']): Pick<GuestInfo, 'crash' | 'halt'> {
+  #cause(
+    process: KeptProcess,
+    state: GuestInfo['state'],
+    record: GuestRecord | null,
+  ): Pick<GuestInfo, 'crash' | 'halt'> {
     const { meaning, silent_since_ms, paused_by_disks } = this.#observed.get(guestName(process)) ?? {};
     if (process.frozen) return { halt: 'skein' };
     if (state === 'shutdown') return meaning?.crash ? { crash: meaning.crash } : {};
     if (silent_since_ms !== undefined && isStoppedBySignal(process.pid)) return { halt: 'signal' };
-    if (steadyMs() - (silent_since_ms ?? Infinity) >= no_answer_ms) return { halt: 'no-answer' };
+    if (steadyMs() - (silent_since_ms ?? Infinity) >= no_answer_ms) {
+      // A guest that uses only its secondary replica may be waiting for that, which the kernel does not show.
+      const guest = state === 'running' && record?.switched_to === undefined && record?.guest;
+      const is_deadlocked = guest && this.#guests.hangs?.isDeadlocked(process, guest);
+      return { halt: is_deadlocked ? 'deadlock' : 'no-answer' };
+    }
     if (state !== 'paused') return {};
     return { halt: paused_by_disks ? 'disk' : (meaning?.halt ?? 'skein') };
   }
@@ -230,7 +239,7 @@ export class GuestStatus {
     // (src/keeper/start-guard) may have paused it without this driver's knowledge.
     this.#note(name, process.frozen ? { is_state_known: false, silent_since_ms: undefined } : { state });
     // A storage hang is reported in its own field, so it is not also reported as a halt.
-    const cause = known && state !== 'shutdown' ? {} : this.#cause(process, state);
+    const cause = known && state !== 'shutdown' ? {} : this.#cause(process, state, record);
     if (process.frozen || cause.halt === 'signal') await this.#noteFreeze(name, record?.guest);
     const is_state_assumed = !process.frozen && !this.#observed.get(name)?.is_state_known;
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
@@ -382,6 +391,12 @@ export class GuestStatus {
     const process = await this.#guests.find(name);
     if (process === undefined || process.frozen) return false;
     if (isStoppedBySignal(process.pid)) return isAllowed() && continueProcess(process.pid);
+    const { state = 'running' } = this.#observed.get(name) ?? {};
+    if (this.#cause(process, state, await this.#guests.record(name)).halt === 'deadlock') {
+      // Nothing can make it continue. Repair starts it again, as after a crash.
+      if (isAllowed()) await this.#guests.kill(name);
+      return false;
+    }
     return await this.#guests.monitor(name, (client) => this.endHaltInTurn(name, client, isAllowed));
   }
 

@@ -135,7 +135,7 @@ async function powerDown(
       const left_ms = deadline_ms - steadyMs();
       if (process === undefined || process.pid !== pid || left_ms <= 0) return;
       const hang = guests.hangs?.observe(process, guest);
-      if (hang?.state === 'killed' || hang?.storage_hang === 'hung') return;
+      if (hang?.state === 'killed' || (hang?.is_blocked && hang.storage_hang === 'hung')) return;
       if (steadyMs() >= ask_at_ms) {
         ask_at_ms = steadyMs() + powerdown_interval_ms;
         const request = { name, pid, left_ms, keep_qemu, is_first, signal: waiting.signal };

@@ -4,6 +4,7 @@
  * other mappings are ignored.
  */
 
+import { readFileSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { DriverError } from '../../types.ts';
@@ -79,4 +80,15 @@ export async function isOwnClient(address: string): Promise<boolean> {
     list?.some((each) => each.address === ip),
   );
   return is_local && !(await mappings()).some((each) => each.is_shared && address.endsWith(each.address));
+}
+
+/** Whether the device maps a disk of the template `rbd`. A storage provider's images have other names. */
+export function isOwnMapping(device: string): boolean {
+  const [, id] = /^\/dev\/rbd(\d+)$/.exec(device) ?? [];
+  try {
+    return id !== undefined && /\.rbd\.disk\d+$/m.test(readFileSync(`${sysfs}/${id}/name`, 'utf8'));
+  } catch {
+    // The device has been unmapped.
+    return false;
+  }
 }

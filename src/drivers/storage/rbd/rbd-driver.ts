@@ -9,6 +9,7 @@ import { type Capabilities, DriverError } from '../../types.ts';
 import type { DiskSpec, StorageDriver, StorageHost } from '../types.ts';
 import { copyToUri, createUriIo, withFencedUriWrites } from '../uri/uri-io.ts';
 import { runCeph } from './ceph-command.ts';
+import { osdGreets, probeCeph } from './ceph-probe.ts';
 import { createImageClients } from './image-clients.ts';
 import { type CephPool, type Image, imageOf, imageSpec, imageUri, poolIn } from './image-name.ts';
 import { createImageSnapshots } from './image-snapshots.ts';
@@ -115,6 +116,7 @@ export function createRbdDriver(host: StorageHost): StorageDriver {
 
     clients: {
       record,
+      probe: () => probeCeph(runCeph, osdGreets, defaultPool()),
       evict: (disk, confirm) =>
         inTurn(disk, (image) =>
           clients.evict(image, async () => {

@@ -62,8 +62,10 @@ export const infoOfDisk: Actions['disk.info'] = async (world, args) => {
     if (!outdated) throw error;
     return { exists: false, path: volumePath(template, spec.logical_id), size: 0 };
   });
+  const verdict = args.test_writes && storage.clients ? await storage.clients.probe() : {};
+  if (verdict.problem) throw new Error(verdict.problem);
   // A block device is not tested here, because LVM has just read the volume's physical disks.
-  const is_tested = args.test_writes && exists && !path.startsWith('/dev/');
+  const is_tested = args.test_writes && exists && !storage.clients && !path.startsWith('/dev/');
   const problem = is_tested && (await world.measures.storage?.problemOf(dirname(path)));
   if (problem) throw new Error(`${dirname(path)} ${problem.text}`);
   return { exists, path, size_mib: size, ...(outdated && { outdated }) };

@@ -32,6 +32,7 @@ import { createHealthWatch } from './health-watch.ts';
 import { defaultHypervisor } from './host-resources.ts';
 import { followSwitch } from './host-switch.ts';
 import { spaceOfPool } from './pools.ts';
+import { watchSharedStorage } from './shared-storage-watch.ts';
 import { createStorageWatch, type StorageProblem } from './storage-watch.ts';
 
 export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'endProcess'> {
@@ -103,11 +104,13 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
   });
   const noteStorage = (text: string): void =>
     void events.note(state.index, env.wall_s(), 'storage', name(), text);
+  const shared = watchSharedStorage(deps);
   const storage = createStorageWatch({
     env,
     probe: measures.storage,
     directories: () => storageDirsOf(state, node_uuid),
     onChange: noteStorage,
+    onShare: shared.note,
   });
   const markStalled = createStallWatch(env.now_ms, (disk) => deps.pacer?.pauseMs(disk) ?? 0);
   const addTimeLeft = createTimeLeft(env.now_ms, (disk) => deps.pacer?.dataLeft(disk));
@@ -194,8 +197,10 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       reported_faults = faults;
       const probes = deps.probes();
       const copies = deps.copies();
+      const shared_storage = shared.report(found.guests);
       return {
         ...found,
+        ...(shared_storage && { shared_storage }),
         ...(probes && { probes }),
         ...(copies.length > 0 && { copies }),
         ...deps.memory.report(found.guests),

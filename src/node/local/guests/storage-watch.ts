@@ -6,6 +6,7 @@
 
 import type { StorageDir } from '../../../config/cluster/storage-dirs.ts';
 import type { StorageProbe } from '../../../drivers/health/types.ts';
+import type { StorageVerdict } from '../../../drivers/storage/types.ts';
 import { because, type ErrorInfo } from '../../../errors/error-info.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { startTask } from '../../../runtime/task.ts';
@@ -25,6 +26,8 @@ export interface StorageWatchDeps {
   readonly probe: Pick<StorageProbe, 'problemOf' | 'keepMounted'> | undefined;
   directories(): readonly StorageDir[];
   onChange(text: string): void;
+  /** Gets each test of a shared directory that works or hangs. */
+  onShare?(path: string, verdict: StorageVerdict): void;
 }
 
 /**
@@ -33,13 +36,21 @@ export interface StorageWatchDeps {
  */
 const every_ms = 15_000;
 
-export function createStorageWatch({ env, probe, directories, onChange }: StorageWatchDeps): StorageWatch {
+export function createStorageWatch({
+  env,
+  probe,
+  directories,
+  onChange,
+  onShare,
+}: StorageWatchDeps): StorageWatch {
   const problems = new Map<string, StorageProblem>();
   let kept_mounted = '';
 
   async function test({ path, label, needed, shared }: StorageDir): Promise<void> {
     const problem = await probe?.problemOf(path);
     const text = problem && (needed || problem.kind === 'hangs') ? `${label} ${problem.text}` : undefined;
+    if (shared && needed && (!problem || problem.kind === 'hangs'))
+      onShare?.(path, text ? { problem: text } : {});
     if (task.signal.aborted || text === problems.get(path)?.text) return;
     if (text === undefined) problems.delete(path);
     else

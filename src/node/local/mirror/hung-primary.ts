@@ -1,14 +1,17 @@
 /**
- * Stops a guest with mirrored disks for a failover, even if this host's storage hangs and the process
+ * Stops a guest on a mirror or on Ceph for a failover, even if its storage hangs and the process
  * therefore cannot exit (docs/internals/fencing.md, "A killed process that cannot exit"). Every other kind of
  * stop succeeds only when the process is gone.
  */
+
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { GuestInfo, HypervisorDriver } from '../../../drivers/hypervisor/types.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { startTask } from '../../../runtime/task.ts';
+import { storageOf } from '../../base/host/drivers.ts';
 import { type ActionWorld, instanceOf } from '../../base/steps/types.ts';
+import { hasClients } from '../disks/disk-clients.ts';
 import { mirroredDisks, mirrorSpec } from './disks.ts';
 
 type Stop = NodeVerbs['instance.stop'];
@@ -21,15 +24,16 @@ const shutdown_check_ms = 20_000;
 export async function stopForFailover(
   world: ActionWorld,
   driver: HypervisorDriver,
-  guest: GuestInfo,
+  listed: GuestInfo,
   { to, if_hung }: NonNullable<Stop['args']['failover']>,
   stop: () => Promise<Stop['result']>,
 ): Promise<Stop['result']> {
+  const guest = if_hung ? await afterFailedProbe(world, driver, listed) : listed;
   const { name, uuid, state, storage_hang } = guest;
   const hangs = storage_hang !== undefined || state === 'killed';
   if (if_hung && !hangs) throw new Error(`${name} was not stopped, because its storage answers again`);
   // The secondary replicas may have gone out of sync since the job was planned.
-  if (hangs && !nodesInSync(mirroredDisks(world.state, instanceOf(world, uuid)))?.has(to))
+  if (hangs && !hasAllWrites(world, uuid, to))
     throw new Error(`${name} was not stopped, because its secondary replicas are no longer in sync`);
   try {
     if (!hangs) return await stop().finally(killIfItHangs(world, driver, guest, to));
@@ -45,6 +49,30 @@ export async function stopForFailover(
   }
 }
 
+function hasAllWrites(world: ActionWorld, uuid: string, node: string): boolean {
+  const instance = instanceOf(world, uuid);
+  return hasClients(instance) || nodesInSync(mirroredDisks(world.state, instance))?.has(node) === true;
+}
+
+/**
+ * Probes Ceph for a guest that uses it, and returns the guest as it is afterwards.
+ * @throws Error if this host reaches Ceph, so that another host would be no better.
+ */
+async function afterFailedProbe(
+  world: ActionWorld,
+  driver: HypervisorDriver,
+  guest: GuestInfo,
+): Promise<GuestInfo> {
+  const instance = instanceOf(world, guest.uuid);
+  if (!hasClients(instance) || guest.state === 'killed') return guest;
+  const verdict = await storageOf(world.drivers, instance.disk_template).clients?.probe();
+  if (!verdict?.problem)
+    throw new Error(`${guest.name} was not stopped, because its node reaches Ceph again`);
+  const now = (await driver.list()).find(({ pid }) => pid === guest.pid);
+  if (now === undefined) throw new Error(`${guest.name} has ended in the meantime`);
+  return now;
+}
+
 /**
  * Kills the guest if its storage turns out to hang during a shutdown. A hang takes a while to be noticed, so
  * a shutdown may begin that can never finish. The returned function ends the monitoring.
@@ -55,12 +83,11 @@ function killIfItHangs(
   { name, uuid, pid }: GuestInfo,
   to: string,
 ): () => void {
-  const { env, state } = world;
+  const { env } = world;
   async function check(signal: AbortSignal): Promise<number | null> {
     const now = (await driver.list()).find((one) => one.uuid === uuid && one.pid === pid);
     if (signal.aborted) return null;
-    if (!now?.storage_hang || !nodesInSync(mirroredDisks(state, instanceOf(world, uuid)))?.has(to))
-      return shutdown_check_ms;
+    if (!now?.storage_hang || !hasAllWrites(world, uuid, to)) return shutdown_check_ms;
     await driver.stop(name, 0, false);
     return null;
   }

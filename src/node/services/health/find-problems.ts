@@ -20,6 +20,7 @@ import { moveProblems } from './move-problems.ts';
 import { nodeProblems } from './node-problems.ts';
 import { probeProblems } from './probe-problems.ts';
 import { protectionProblems } from './protection-problems.ts';
+import { withSharedStorage } from './shared-storage-problems.ts';
 import { siteProblems } from './site-problems.ts';
 import { storageProblems } from './storage-problems.ts';
 
@@ -51,9 +52,10 @@ const scope = ({ subject }: Finding): number => ['cluster', 'node', 'instance'].
  */
 export function findProblems(facts: Facts): readonly Finding[] {
   const began = ({ since }: Finding): number => since ?? facts.wall_s;
-  return finders
-    .flatMap((find) => find(facts))
-    .sort((a, b) => rank(a) - rank(b) || scope(a) - scope(b) || began(a) - began(b));
+  const findings = finders.flatMap((find) => find(facts));
+  return withSharedStorage(facts, findings).toSorted(
+    (a, b) => rank(a) - rank(b) || scope(a) - scope(b) || began(a) - began(b),
+  );
 }
 
 /** @param with_detail whether the reader may learn about every node and instance */

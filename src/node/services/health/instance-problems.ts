@@ -76,7 +76,9 @@ function down(facts: Facts, instance: Instance): Finding | null {
         ? 'Wait for that job, or cancel it.'
         : turn !== null
           ? 'Wait for its turn.'
-          : 'Find out why it was not restarted.',
+          : hang !== null
+            ? 'Repair its storage.'
+            : 'Find out why it was not restarted.',
     since: isLost(node) ? node.health_since : null,
     causes: [...causesOn(facts, node, instance), ...(is_repaired ? formerCauses(facts, instance) : [])],
     alert_after_s: planned ? maintenance_s : unplanned_s,

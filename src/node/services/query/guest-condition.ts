@@ -24,6 +24,6 @@ export function guestCondition(
 ): 'starting' | 'running' | 'paused' | 'unresponsive' | 'stopped' {
   if (isStarting(instance, guest, jobs)) return 'starting';
   if (guest === undefined || guest.state === 'shutdown') return 'stopped';
-  if (guest.halt === 'no-answer' || guest.storage_hang) return 'unresponsive';
+  if (guest.halt === 'no-answer' || guest.halt === 'deadlock' || guest.storage_hang) return 'unresponsive';
   return guest.state === 'paused' || guest.halt !== undefined ? 'paused' : 'running';
 }

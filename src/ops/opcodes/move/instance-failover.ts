@@ -15,7 +15,7 @@
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import type { JobCommand } from '../../../config/copies/permitted.ts';
-import { isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
+import { isReplicated, templateOf, usesDiskGate } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
@@ -127,8 +127,8 @@ export interface Plan {
   /** Whether another node may be chosen if the target fails its check. */
   readonly may_choose?: boolean;
   /**
-   * Set if a mirrored guest moves to a secondary that is in sync. `if_hung` means that hung storage is the
-   * only reason for the move.
+   * Set if a mirrored guest moves to a secondary that is in sync, or a guest on Ceph to another node.
+   * `if_hung` means that hung storage is the only reason for the move.
    */
   readonly to_secondary?: { readonly if_hung: boolean };
 }
@@ -257,6 +257,7 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   // If the guest is already down, the target's memory check is skipped, so that a stricter count than
   // placement's does not keep it down.
   const held_mib = source === 'ask' && !did_not_start ? 0 : Number.POSITIVE_INFINITY;
+  const has_lost_storage = given.skein_cause === 'storage-lost';
   // The age of a replica that the administrator has chosen does not matter, and prepareKeptDisks checks that
   // it exists.
   const needs = {
@@ -264,11 +265,14 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
     ...(kept && { disks: [] }),
     ...(did_not_start && { dry_start: dryStartArgs(instance) }),
     // A guest is not stopped for a replica that takes no writes. The test comes before the downtime.
-    ...(usesDiskGate(facts.disk_template) && source === 'ask' && { test_writes: true }),
+    ...((usesDiskGate(facts.disk_template) || has_lost_storage) && source === 'ask' && { test_writes: true }),
   };
+  const { disk_gate, evicts_clients } = templateOf(facts.disk_template);
   const to_secondary =
-    usesDiskGate(facts.disk_template) && !holder && !given.heir && target.uuid !== facts.owner.node;
-  const if_hung = given.skein_repair && named !== null && soundNodeIn(state, instance) === null;
+    (disk_gate || evicts_clients) && !holder && !given.heir && target.uuid !== facts.owner.node;
+  const if_hung = evicts_clients
+    ? has_lost_storage
+    : given.skein_repair && named !== null && soundNodeIn(state, instance) === null;
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
@@ -421,7 +425,7 @@ export async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverPa
     const stopped = await stopStep(ctx, facts, given.shutdown_timeout, restart_epoch, options);
     if (stopped !== null) {
       const how = stopped.stuck
-        ? '; its killed process still waits for the storage, but runs no code and is disconnected from the network and the secondary'
+        ? `; its killed process still waits for the storage, but runs no code and is disconnected from the network${usesDiskGate(facts.disk_template) ? ' and the secondary' : ''}`
         : '';
       await needTarget();
       const [owner] = await ctx.commit('owner', [

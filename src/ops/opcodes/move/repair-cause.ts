@@ -2,27 +2,29 @@
  * The checks for a repair that moves a guest off a node that is still alive. The job may have waited in the
  * queue, so they verify that the cause still applies, and that the guest would be better off on its target.
  */
+
 import type { RunContext } from '../../engine/op-context.ts';
 import { nullable, oneOf } from '../../params.ts';
 import { cutOffOn, noRefugeFinder } from '../../planning/cut-off.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
+import { whyNoBetter } from '../disk/shared-storage.ts';
 import type { PassedOver } from './target-check.ts';
 
 /**
  * The parameter `skein_cause`, which says why the guest is moved: it does not start on its node, or it has
  * lost its network there. It may be used only from cluster feature level 6, because earlier releases refuse
- * it.
+ * it. From level 7, `storage-lost` means that its node has lost Ceph or a share.
  */
-export const repair_cause = nullable(oneOf('does-not-start', 'cut-off'));
+export const repair_cause = nullable(oneOf('does-not-start', 'cut-off', 'storage-lost'));
 
-export type RepairCause = 'does-not-start' | 'cut-off';
+export type RepairCause = 'does-not-start' | 'cut-off' | 'storage-lost';
 
 const notNeeded = (text: string): OpError =>
   new OpError('OpPrereqError', `${text}, so it stays there`, 'wrong_state');
 
 /**
- * Returns the nodes that the repair must not choose, because the guest would have no network there either.
+ * Returns the nodes that the repair must not choose, because the guest would be no better off there.
  * Call it inside `ctx.learn`.
  * @param restarts Whether the guest would be restarted instead of migrated.
  * @throws OpError if the guest has its network again.
@@ -33,6 +35,11 @@ export function unfitNodes(
   cause: RepairCause | null | undefined,
   restarts: boolean,
 ): PassedOver {
+  if (cause === 'storage-lost')
+    return state.list('nodes').flatMap((node) => {
+      const reason = whyNoBetter(ports.live(node.uuid), restarts);
+      return reason === null ? [] : [[node.uuid, reason] as const];
+    });
   if (cause !== 'cut-off') return [];
   const instance = needInstance(state, uuid);
   const node = needNode(state, instance.owner.node);

@@ -31,6 +31,7 @@ import { withClockRemedy } from './verify-clocks.ts';
 import { verifyFailures } from './verify-failures.ts';
 import { verifyMigrationTime } from './verify-migration-time.ts';
 import { askNodes, finding_params, node_check_params, reportFindings } from './verify-run.ts';
+import { verifyCeph } from './verify-storage.ts';
 
 const renewal_wait_ms = 2_000;
 
@@ -117,6 +118,7 @@ async function nodeFindings(
     ...verifyCertificates(reports, ctx.wall()),
     ...verifyNodes(ctx.state, reports, ctx.wall()).map(withClockRemedy),
     ...reports.flatMap((node) => verifyMigrationTime(ctx.state, node)),
+    ...verifyCeph(reports, (node) => ctx.ports.live(node)),
     ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node), ctx.wall()),
   ];
   // N+1 is not checked for a single host, because no amount of capacity lets it survive its own failure.

@@ -20,6 +20,7 @@ import type { LiveNode } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
 import { stallText } from '../disk/disk-problems.ts';
+import { ceph_key } from '../disk/shared-storage.ts';
 import { type Finding, withReason } from './finding.ts';
 
 /**
@@ -146,5 +147,19 @@ export function verifyMirrors(
     return [disk, instance].some(({ mtime }) => Math.abs(now_s - mtime) < copy_begins_s)
       ? say('WARNING', ' and has not begun to catch up yet')
       : say('ERROR', ` and is not catching up${next}`);
+  });
+}
+
+/** Reports the result of each node's latest probe of Ceph. */
+export function verifyCeph(
+  nodes: readonly { readonly uuid: string; readonly name: string }[],
+  live: (node_uuid: string) => LiveNode | undefined,
+): readonly Finding[] {
+  return nodes.flatMap(({ uuid, name }): Finding[] => {
+    const { problem, warning } = live(uuid)?.shared_storage?.[ceph_key] ?? {};
+    const text = problem ?? warning;
+    return text
+      ? [withReason('ceph-fails', [problem ? 'ERROR' : 'WARNING', 'ENODESETUP', 'node', name, text])]
+      : [];
   });
 }

@@ -1,22 +1,29 @@
 /**
- * Detects that the local storage of a guest with mirrored disks hangs, and kills such a guest even though its
- * process cannot exit (docs/internals/fencing.md, "A killed process that cannot exit"). A killed process that
- * is stuck is "isolated": its NICs are disconnected, and the keeper (the host's supervisor process) freezes
- * it where that is possible. All state is derived from observing the processes, so a restarted agent reaches
+ * Detects that the storage of a guest hangs, and kills such a guest even though its process cannot exit
+ * (docs/internals/fencing.md, "A killed process that cannot exit"). A killed process that is stuck is
+ * "isolated": its NICs are disconnected, and the keeper (the host's supervisor process) freezes it where
+ * that is possible. All state is derived from observing the processes, so a restarted agent reaches
  * the same conclusions.
  */
 
 import { readFile } from 'node:fs/promises';
 import { because } from '../../../../errors/error-info.ts';
 import { backoffDelay } from '../../../../runtime/backoff.ts';
+import { readProc } from '../../../host/host-counters.ts';
 import { steadyMs } from '../../../process/steady-clock.ts';
-import { isStuck, readThread, readThreads } from '../../../process/threads.ts';
+import { isStuck, readThread, readThreads, type Thread } from '../../../process/threads.ts';
 import type { KeptProcess, ProcessKeeper } from '../../../process/types.ts';
+import { isOwnMapping } from '../../../storage/rbd/kernel-mapping.ts';
+import { isDiskUri } from '../../../storage/uri/disk-uri.ts';
 import { DriverError } from '../../../types.ts';
-import { isolate, storageHang } from '../../storage-hangs.ts';
+import { hung_ms, isolate, storageHang } from '../../storage-hangs.ts';
 import type { GuestInfo, GuestSpec } from '../../types.ts';
 import { pause } from '../guest-monitor.ts';
+import { aioOf } from '../hardware/guest-devices.ts';
+import type { StatsMonitor } from '../resources/block-stats.ts';
+import { vcpuThreads } from '../resources/vcpu-threads.ts';
 import { pendingRequests } from './pending-requests.ts';
+import { QueueWatch } from './queue-watch.ts';
 import { RequestAges } from './request-ages.ts';
 
 const sample_ms = 5_000;
@@ -30,6 +37,7 @@ const retry_ms = 5_000;
 
 export interface HangWatchDeps {
   readonly keeper: ProcessKeeper;
+  statsOf(kept: KeptProcess): StatsMonitor | undefined;
   disconnect(guest: GuestSpec): Promise<void>;
   onWarning(text: string): void;
 }
@@ -38,14 +46,30 @@ export type HangInfo = Partial<Pick<GuestInfo, 'state' | 'storage_hang' | 'is_bl
 
 interface Watched {
   readonly ages: RequestAges;
+  queues?: QueueWatch | undefined;
+  standstill?: RequestAges;
   stuck_since_ms?: number | undefined;
   is_killed?: boolean;
   is_isolated?: boolean;
   isolate_at_ms: number;
 }
 
-const replicaPaths = (guest: GuestSpec | undefined): readonly string[] =>
-  (guest?.disks ?? []).filter(({ mirror }) => mirror).map(({ path }) => path);
+/**
+ * Whether a killed process that cannot exit may be left behind, because the guest's next host shuts its
+ * writes out. On any other shared storage, they could still overwrite newer data.
+ */
+export const mayStayBehind = ({ disks }: GuestSpec): boolean =>
+  disks.some(({ mirror }) => mirror) || (disks.length > 0 && disks.every(({ path }) => isOwnMapping(path)));
+
+/** Whether the kernel may not show the guest's requests. A network file system has no block device. */
+const hidesRequests = ({ disks, hvparams }: GuestSpec): boolean =>
+  disks.some((disk) => isDiskUri(disk.path) || (disk.shared && aioOf(hvparams, disk) !== 'threads'));
+
+function requestsInKernel(pid: number, { disks, hvparams }: GuestSpec): readonly string[] {
+  const paths = disks.map(({ path }) => path).filter((path) => !isDiskUri(path));
+  const is_async = disks.some((disk) => aioOf(hvparams, disk) !== 'threads');
+  return paths.length === 0 ? [] : pendingRequests(pid, paths, is_async);
+}
 
 export class HangWatch {
   readonly #deps: HangWatchDeps;
@@ -65,14 +89,13 @@ export class HangWatch {
    * but is stuck is isolated in the background, no matter who killed it.
    */
   observe(kept: KeptProcess, guest: GuestSpec | undefined): HangInfo {
-    const paths = replicaPaths(guest);
-    if (guest === undefined || paths.length === 0) return {};
+    if (guest === undefined) return {};
     const { pid } = kept;
     const now_ms = steadyMs();
     const watched: Watched = this.#watched.get(pid) ?? { ages: new RequestAges(), isolate_at_ms: 0 };
     this.#watched.set(pid, watched);
     const main = readThread(pid, pid);
-    const is_stuck = main?.is_dying === true && isStuck(readThreads(pid));
+    const is_stuck = main?.is_dying === true && mayStayBehind(guest) && isStuck(readThreads(pid));
     watched.stuck_since_ms = is_stuck ? (watched.stuck_since_ms ?? now_ms) : undefined;
     watched.is_killed ||= now_ms - (watched.stuck_since_ms ?? now_ms) >= stuck_after_ms;
     if (watched.is_killed) {
@@ -80,16 +103,50 @@ export class HangWatch {
         void this.#isolate(kept, guest, watched);
       return { state: 'killed', is_blocked: true, ...(watched.is_isolated && { is_isolated: true }) };
     }
-    const is_frozen = kept.frozen || kept.held === true;
+    // Nothing is sampled while the guest cannot run. A request that is still pending afterwards keeps its age.
+    const is_halted = kept.frozen || kept.held === true;
+    const storage_hang = is_halted ? undefined : storageHang(this.#waitedMs(kept, guest, watched, main));
+    const waits = storage_hang !== undefined || main?.is_dying || (main?.state === 'D' && !is_halted);
+    const is_blocked = waits && guest.disks.some(({ mirror }) => mirror);
+    return { ...(storage_hang && { storage_hang }), ...(is_blocked && { is_blocked }) };
+  }
+
+  #waitedMs(kept: KeptProcess, guest: GuestSpec, watched: Watched, main: Thread | null): number {
+    const { ages } = watched;
     // `sample_ms` only delays the first detection of a hang. While a request is pending, every call takes a
     // sample, so the end of a hang is noticed at once.
-    if (watched.ages.oldest_ms > 0 || now_ms - watched.ages.sampled_ms >= sample_ms) {
-      const is_async = (guest.hvparams['disk_aio'] ?? 'threads') !== 'threads';
-      watched.ages.sample(now_ms, is_frozen ? [] : pendingRequests(pid, paths, is_async));
-    }
-    const storage_hang = storageHang(watched.ages.oldest_ms);
-    const is_blocked = storage_hang !== undefined || main?.is_dying || (main?.state === 'D' && !is_frozen);
-    return { ...(storage_hang && { storage_hang }), ...(is_blocked && { is_blocked }) };
+    if (ages.oldest_ms > 0 || steadyMs() - ages.sampled_ms >= sample_ms)
+      ages.sample(steadyMs(), requestsInKernel(kept.pid, guest));
+    const is_stopped = main?.state.toUpperCase() === 'T';
+    const queues = hidesRequests(guest) && !is_stopped ? this.#queuesOf(kept, watched) : undefined;
+    return Math.max(ages.oldest_ms, queues?.waitedMs() ?? 0);
+  }
+
+  #queuesOf(kept: KeptProcess, watched: Watched): QueueWatch | undefined {
+    const monitor = this.#deps.statsOf(kept);
+    watched.queues ??= monitor && new QueueWatch(monitor);
+    return watched.queues;
+  }
+
+  /**
+   * Call it regularly while the guest's monitor is silent. That alone proves nothing, because somebody else
+   * may be using the monitor, and a guest can work without it. The guest is deadlocked if for two minutes its
+   * second monitor was silent too, none of its CPUs ran, and QEMU neither did nor awaited any I/O.
+   */
+  isDeadlocked(kept: KeptProcess, guest: GuestSpec): boolean {
+    const { pid } = kept;
+    const watched = this.#watched.get(pid);
+    const queues = watched && this.#queuesOf(kept, watched);
+    if (!watched || !queues || hidesRequests(guest)) return false;
+    queues.waitedMs();
+    const cpus = vcpuThreads(pid).map((id) => readProc(`${pid}/task/${id}/schedstat`));
+    const is_known = cpus.length > 0 && cpus.every((text) => /^[1-9]/.test(text));
+    const may_wait =
+      watched.ages.oldest_ms > 0 || readThreads(pid).some(({ state }) => !'RS'.includes(state));
+    const progress = [queues.answers, readProc(`${pid}/task/${pid}/io`), ...cpus].join();
+    watched.standstill ??= new RequestAges();
+    watched.standstill.sample(steadyMs(), is_known && !may_wait && !kept.held ? [progress] : []);
+    return watched.standstill.oldest_ms >= hung_ms;
   }
 
   async #isolate(kept: KeptProcess, guest: GuestSpec, watched: Watched): Promise<void> {
@@ -117,13 +174,13 @@ export class HangWatch {
   }
 
   /**
-   * Kills a mirrored guest directly, and resolves with whether its process is gone. If not, the caller asks
+   * Kills a guest directly, and resolves with whether its process is gone. If not, the caller asks
    * the keeper to kill it. The keeper is not asked first, because once it has killed a process itself, it
    * insists that the process exits and does not accept isolation instead.
    * @throws DriverError if the process is stuck
    */
   async kill(kept: KeptProcess, guest: GuestSpec | undefined): Promise<boolean> {
-    if (guest === undefined || replicaPaths(guest).length === 0 || !(await this.#canHold(kept))) return false;
+    if (guest === undefined || !mayStayBehind(guest) || !(await this.#canHold(kept))) return false;
     const before = this.observe(kept, guest);
     const is_expected = before.storage_hang !== undefined || before.state === 'killed';
     try {
@@ -142,7 +199,7 @@ export class HangWatch {
       throw new DriverError(
         'timeout',
         `${guest.name} still exists after SIGKILL, because the storage of this node does not answer`,
-        `to start it on its secondary node: skein instance failover ${guest.name}`,
+        `to start it on another node: skein instance failover ${guest.name}`,
         because('killed-but-blocked'),
       );
     }

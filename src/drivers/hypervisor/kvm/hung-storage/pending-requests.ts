@@ -1,5 +1,5 @@
 /**
- * Finds the I/O requests that a QEMU has pending on its local replicas. It asks the kernel, because QEMU may
+ * Finds the I/O requests that a QEMU has pending on files and devices. It asks the kernel, because QEMU may
  * not answer, and because QEMU does not report which replica a request waits for. The secondary replica is
  * behind a socket, so its requests never show up here.
  */

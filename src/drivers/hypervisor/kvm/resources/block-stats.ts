@@ -1,8 +1,9 @@
 /**
- * The disk counters of QEMU guests. They come from a monitor socket that nothing else uses, so a query never
- * occupies the monitor that pauses or migrates a guest. The connection stays open, and a guest has at most
+ * The disk counters of QEMU guests. They come from a monitor socket that is only for queries, so they never
+ * occupy the monitor that pauses or migrates a guest. The connection stays open, and each user has at most
  * one query outstanding.
  */
+import { existsSync } from 'node:fs';
 import type { GuestSpec } from '../../types.ts';
 import type { DiskCounters } from '../../usage-types.ts';
 import { deviceId, diskNames } from '../hardware/guest-devices.ts';
@@ -49,9 +50,11 @@ export function diskCounters(answer: unknown, disks: GuestSpec['disks']): readon
   });
 }
 
+export type Execute = (command: string, args?: Readonly<Record<string, unknown>>) => Promise<unknown>;
+
 export class StatsMonitor {
   readonly #path: string;
-  #client: QmpClient | null = null;
+  #client: Promise<QmpClient> | null = null;
   #waiting = false;
   #closed = false;
 
@@ -59,34 +62,58 @@ export class StatsMonitor {
     this.#path = path;
   }
 
-  async #ask(): Promise<unknown> {
-    this.#waiting = true;
+  /** Resolves with null if QEMU does not answer. It never rejects. */
+  async ask<T>(query: (execute: Execute) => Promise<T>): Promise<T | null> {
+    if (this.#closed) return null;
+    this.#client ??= connectQmp(this.#path, { timeout_ms: give_up_ms });
+    const connecting = this.#client;
     try {
-      this.#client ??= await connectQmp(this.#path, { timeout_ms: give_up_ms });
-      if (this.#closed) this.#client.close();
-      return await this.#client.execute('query-blockstats', undefined, give_up_ms);
+      const client = await connecting;
+      return await query((command, args) => client.execute(command, args, give_up_ms));
     } catch {
-      this.#client?.close();
-      this.#client = null;
+      if (this.#client === connecting) this.#disconnect();
       return null;
-    } finally {
-      this.#waiting = false;
     }
+  }
+
+  #disconnect(): void {
+    this.#client?.then((client) => client.close()).catch(() => undefined);
+    this.#client = null;
   }
 
   /** Resolves with null if QEMU does not answer soon. It never rejects. */
   blockStats(): Promise<unknown> {
     if (this.#waiting) return Promise.resolve(null);
+    this.#waiting = true;
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, sample_timeout_ms, null);
-      void this.#ask()
-        .then(resolve)
-        .finally(() => clearTimeout(timer));
+      void this.ask((execute) => execute('query-blockstats')).then((answer) => {
+        this.#waiting = false;
+        clearTimeout(timer);
+        resolve(answer);
+      });
     });
   }
 
   close(): void {
     this.#closed = true;
-    this.#client?.close();
+    this.#disconnect();
+  }
+}
+
+/** The monitor of each QEMU process. Its users share it, because it serves one client at a time. */
+export class StatsMonitors {
+  readonly #by_pid = new Map<number, StatsMonitor>();
+
+  /** Returns undefined while the process has no such socket. One that an older release started never has. */
+  of(pid: number, path: string): StatsMonitor | undefined {
+    if (!this.#by_pid.has(pid) && existsSync(path)) this.#by_pid.set(pid, new StatsMonitor(path));
+    return this.#by_pid.get(pid);
+  }
+
+  closeAllBut(processes: readonly { readonly pid: number }[]): void {
+    const pids = new Set(processes.map(({ pid }) => pid));
+    for (const [pid, monitor] of this.#by_pid)
+      if (!pids.has(pid) && this.#by_pid.delete(pid)) monitor.close();
   }
 }

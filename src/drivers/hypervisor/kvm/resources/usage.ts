@@ -2,7 +2,8 @@
  * Measures the resource usage of QEMU guests, from /proc and from their statistics monitors. It never takes a
  * guest's lock, so it neither delays nor waits for other operations.
  */
-import { existsSync, readdirSync, statSync } from 'node:fs';
+
+import { statSync } from 'node:fs';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { guestTraffic, parseInterfaces, readProc, ticks_per_s } from '../../../host/host-counters.ts';
 import { tapName } from '../../../network/tap.ts';
@@ -11,21 +12,8 @@ import type { DiskCounters, GuestCounters, TrafficCounters } from '../../usage-t
 import { type GuestFiles, type GuestRecord, readGuestRecord } from '../guest-directory.ts';
 import { type GuestProcesses, guestName } from '../guest-processes.ts';
 import { residentMib } from './balloon.ts';
-import { diskCounters, StatsMonitor } from './block-stats.ts';
-
-/**
- * Returns the IDs of the vCPU threads. QEMU names them `CPU 0/KVM`, or `ALL CPUs/TCG` if one thread emulates
- * all vCPUs.
- */
-function vcpuThreads(pid: number): readonly string[] {
-  try {
-    return readdirSync(`/proc/${pid}/task`).filter((id) =>
-      /^(CPU \d+|ALL CPUs)\//.test(readProc(`${pid}/task/${id}/comm`)),
-    );
-  } catch {
-    return [];
-  }
-}
+import { diskCounters, type StatsMonitors } from './block-stats.ts';
+import { vcpuThreads } from './vcpu-threads.ts';
 
 /** Returns the CPU time that the process has used, or null if it has ended. */
 function cpuSeconds(pid: number): number | null {
@@ -62,9 +50,10 @@ class GuestUsage {
   #record: GuestRecord | null = null;
   #record_version = '';
   #threads: readonly string[] = [];
-  #monitor: StatsMonitor | null = null;
+  readonly #monitors: StatsMonitors;
 
-  constructor(pid: number, files: GuestFiles) {
+  constructor(pid: number, files: GuestFiles, monitors: StatsMonitors) {
+    this.#monitors = monitors;
     this.#pid = pid;
     this.#files = files;
   }
@@ -79,11 +68,11 @@ class GuestUsage {
     this.#record = await readGuestRecord(this.#files);
     this.#record_version = version;
     this.#threads = vcpuThreads(this.#pid);
-    if (existsSync(this.#files.stats_qmp)) this.#monitor ??= new StatsMonitor(this.#files.stats_qmp);
   }
 
   async #disks(guest: GuestSpec): Promise<readonly DiskCounters[]> {
-    if (this.#monitor) return diskCounters(await this.#monitor.blockStats(), guest.disks);
+    const monitor = this.#monitors.of(this.#pid, this.#files.stats_qmp);
+    if (monitor) return diskCounters(await monitor.blockStats(), guest.disks);
     // QEMU creates its sockets before its vCPU threads. If the threads exist but the statistics monitor does
     // not, an older release started this guest.
     return this.#threads.length > 0 ? processIo(this.#pid) : [];
@@ -112,10 +101,6 @@ class GuestUsage {
       disks: frozen ? [] : await this.#disks(guest),
     };
   }
-
-  close(): void {
-    this.#monitor?.close();
-  }
 }
 
 export class KvmUsage {
@@ -134,12 +119,13 @@ export class KvmUsage {
     this.#followed = new Map();
     const readings = processes.map((process) => {
       const key = `${process.pid} ${process.name}`;
-      const usage = earlier.get(key) ?? new GuestUsage(process.pid, this.#guests.files(guestName(process)));
-      earlier.delete(key);
+      const usage =
+        earlier.get(key) ??
+        new GuestUsage(process.pid, this.#guests.files(guestName(process)), this.#guests.stats);
       this.#followed.set(key, usage);
       return usage.read(process.frozen, taps);
     });
-    for (const ended of earlier.values()) ended.close();
+    this.#guests.stats.closeAllBut(processes);
     return (await Promise.all(readings)).filter((counters) => counters !== null);
   }
 }

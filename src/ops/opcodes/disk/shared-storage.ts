@@ -1,0 +1,54 @@
+/**
+ * Pure functions that compare what the nodes report about Ceph and shared directories
+ * (docs/internals/hung-storage.md).
+ */
+import { templateOf } from '../../../config/disk-templates.ts';
+import type { Cluster, Disk } from '../../../config/model.ts';
+import { poolOfDisk } from '../../../config/storage/pools.ts';
+import type { LiveNode } from '../../types.ts';
+
+type Report = Pick<LiveNode, 'shared_storage'> | undefined;
+
+/** The key of Ceph in `shared_storage`. That of a shared directory is its path. */
+export const ceph_key = 'ceph';
+
+/** Returns the keys of the shared storage that holds these disks. */
+export function sharedKeys(cluster: Cluster, disks: readonly Disk[]): readonly string[] {
+  return disks.flatMap((disk) => {
+    const { evicts_clients, pool } = templateOf(disk.dev_type);
+    if (evicts_clients) return ceph_key;
+    return pool === 'shared-dir' ? (poolOfDisk(cluster, disk)?.location ?? []) : [];
+  });
+}
+
+/** Returns the node's problem with the storage, if it has had one for a minute. */
+export function lastingFailure(report: Report, key: string): string | undefined {
+  const { problem, is_lasting } = report?.shared_storage?.[key] ?? {};
+  return is_lasting ? problem : undefined;
+}
+
+/**
+ * Whether the storage has worked on the node for a minute. One good result would not show that another node
+ * is at fault, because storage that has failed for all nodes returns to one of them first.
+ */
+export function keepsWorking(report: Report, key: string): boolean {
+  const result = report?.shared_storage?.[key];
+  return result?.is_lasting === true && result.problem === undefined;
+}
+
+/** Returns the shared directories that have been hanging on the node for a minute. */
+export function hungShares(report: Report): readonly string[] {
+  return Object.keys(report?.shared_storage ?? {}).filter(
+    (key) => key !== ceph_key && lastingFailure(report, key),
+  );
+}
+
+/**
+ * Returns why a node is no place for a guest that leaves a host with lost storage, worded to follow the
+ * node's name, or null.
+ */
+export function whyNoBetter(report: Report, needs_ceph: boolean): string | null {
+  if (needs_ceph)
+    return keepsWorking(report, ceph_key) ? null : 'has not reached Ceph throughout the last minute';
+  return hungShares(report).length > 0 ? 'has a share that hangs' : null;
+}
