@@ -1,6 +1,6 @@
 /**
  * Mutants (deliberate bugs that a simulator must detect) in the fencing of Ceph clients
- * (docs/internals/fencing.md, "Ceph RBD").
+ * (docs/internals/fencing.md, "Ceph RBD"), and in the repair of guests that hang on Ceph.
  */
 import type { Mutant } from './mutant.ts';
 
@@ -34,5 +34,60 @@ export const ceph_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     scenario: 'rbd-stale-start',
     edits: [{ file, find: 'await confirm();', replace: '' }],
+  },
+  {
+    name: 'rbd-return-taken-for-broken-path',
+    danger: 'A guest is killed because Ceph returns to another host a moment earlier.',
+    simulator: 'scenarios',
+    scenario: 'rbd-fails-for-all-hosts',
+    edits: [
+      {
+        file: 'src/ops/opcodes/disk/shared-storage.ts',
+        find: 'result?.is_lasting === true',
+        replace: 'result !== undefined',
+      },
+    ],
+  },
+  {
+    name: 'rbd-dead-osd-restarts',
+    danger: 'A guest is killed although its data is unavailable on every host.',
+    simulator: 'scenarios',
+    scenario: 'rbd-dead-osd',
+    edits: [
+      { file: 'src/drivers/storage/rbd/ceph-probe.ts', find: 'down.length === 0 ?', replace: 'true ?' },
+    ],
+  },
+  {
+    name: 'rbd-brief-cut-restarts',
+    danger: 'A guest is killed for a fault that would have passed within a minute.',
+    simulator: 'scenarios',
+    scenario: 'rbd-host-loses-one-osd',
+    edits: [
+      {
+        file: 'src/ops/opcodes/disk/shared-storage.ts',
+        find: 'is_lasting ? problem : undefined',
+        replace: 'problem',
+      },
+    ],
+  },
+  {
+    name: 'rbd-probe-skips-osds',
+    danger: 'A guest stays on a host that reaches the monitors, but not its data.',
+    simulator: 'scenarios',
+    scenario: 'rbd-host-loses-one-osd',
+    edits: [{ file: 'src/drivers/storage/rbd/ceph-probe.ts', find: 'silent.length > 0', replace: 'false' }],
+  },
+  {
+    name: 'rbd-stuck-guest-unproven',
+    danger: 'A guest starts elsewhere while its killed process still reaches the network.',
+    simulator: 'scenarios',
+    scenario: 'rbd-guest-cannot-exit',
+    edits: [
+      {
+        file: 'src/node/local/mirror/hung-primary.ts',
+        find: 'if (guest.is_isolated) return true;',
+        replace: 'if (guest.is_isolated || hasClients(instanceOf(arguments[0], uuid))) return true;',
+      },
+    ],
   },
 ];

@@ -327,6 +327,8 @@ export interface ProviderReport {
 export interface StorageVerdict {
   /** Why requests of this host may hang. */
   readonly problem?: string;
+  /** The storage itself reports the problem, so every host has it. */
+  readonly is_general?: true;
   /** A fault that the storage tolerates. */
   readonly warning?: string;
 }

@@ -66,7 +66,7 @@ export async function probeCeph(
     const groups: readonly { readonly state_name: string }[] =
       down.length === 0 ? [] : ((await ask('status')).pgmap.pgs_by_state ?? []);
     if (groups.some(({ state_name }) => !/\bactive\b/.test(state_name) || /\bstale\b/.test(state_name)))
-      return { problem: `${warning}, and some of its data is unavailable` };
+      return { problem: `${warning}, and some of its data is unavailable`, is_general: true };
     const silent = await silentAmong(
       osds.filter(({ up }) => up),
       greets,

@@ -46,6 +46,7 @@ import {
 import { createNodeNotes } from './node-notes.ts';
 import { noteSightings, subjectOf } from './planner/diagnose.ts';
 import { explainRepair } from './planner/explain.ts';
+import { hungHostsToPowerOff } from './power/hung-hosts.ts';
 import { createPowerOff, nodesToPowerOff } from './power/power-off.ts';
 import { createPowerWatch } from './power/power-watch.ts';
 import { knowsAllNodes, nodesToDisarm, quorumOf } from './quorum-ending.ts';
@@ -179,9 +180,14 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     powerOff: deps.powerOff,
     wanted() {
       const cluster = state.get('cluster', 'cluster');
-      if (signal.aborted || cluster?.ha.power_off !== 'yes') return [];
+      if (signal.aborted || (cluster?.ha.power_off !== 'yes' && cluster?.ha.power_off_hung !== 'yes'))
+        return [];
       const seen = view.world(cluster);
-      return nodesToPowerOff({ ...seen, memory: observe(memory, seen) }, view.silentNodes(cluster));
+      const world = { ...seen, memory: observe(memory, seen) };
+      return [
+        ...nodesToPowerOff(world, view.silentNodes(cluster)),
+        ...hungHostsToPowerOff(world, deps.voters()),
+      ];
     },
     ran: (node_uuid) => power.askSoon(node_uuid),
   });

@@ -37,13 +37,8 @@ function failure(facts: Facts, key: string, problem: string, node?: Node): Findi
 
 /** Returns the IDs of the problems that the failure of this storage causes on these nodes. */
 function effectsOf(facts: Facts, key: string, nodes: readonly Node[]): readonly string[] {
-  const { state, cluster } = facts;
-  const users = state.list('instances').filter(({ disks }) =>
-    sharedKeys(
-      cluster,
-      disks.flatMap((uuid) => state.get('disks', uuid) ?? []),
-    ).includes(key),
-  );
+  const { state } = facts;
+  const users = state.list('instances').filter((instance) => sharedKeys(state, instance).includes(key));
   return nodes.flatMap((node) => [
     `storage-failing/${node.name}`,
     ...(reportOf(facts, node)?.probes?.problems ?? [])
@@ -71,9 +66,10 @@ export function withSharedStorage(facts: Facts, findings: readonly Finding[]): r
   }
   for (const [key, all] of Map.groupBy(results, (result) => result.key)) {
     const failing = all.filter(({ problem }) => problem !== undefined);
-    if (failing.length === all.length)
+    const general = failing.find(({ is_general }) => is_general || failing.length === all.length);
+    if (general !== undefined)
       add(
-        failure(facts, key, failing[0]!.problem!),
+        failure(facts, key, general.problem!),
         key,
         all.map(({ node }) => node),
       );
@@ -83,7 +79,7 @@ export function withSharedStorage(facts: Facts, findings: readonly Finding[]): r
   if (warning !== undefined)
     added.push({
       ...common,
-      id: `storage-failing/cluster/${ceph_key}`,
+      id: 'storage-failing/cluster/osd',
       reason: 'ceph-fails',
       severity: 'warning',
       subject: clusterSubject(facts),

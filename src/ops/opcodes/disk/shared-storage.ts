@@ -2,9 +2,10 @@
  * Pure functions that compare what the nodes report about Ceph and shared directories
  * (docs/internals/hung-storage.md).
  */
+import type { StateView } from '../../../config/api.ts';
 import { templateOf } from '../../../config/disk-templates.ts';
-import type { Cluster, Disk } from '../../../config/model.ts';
-import { poolOfDisk } from '../../../config/storage/pools.ts';
+import type { Instance } from '../../../config/model.ts';
+import { poolOnNode } from '../../../config/storage/pools.ts';
 import type { LiveNode } from '../../types.ts';
 
 type Report = Pick<LiveNode, 'shared_storage'> | undefined;
@@ -12,13 +13,16 @@ type Report = Pick<LiveNode, 'shared_storage'> | undefined;
 /** The key of Ceph in `shared_storage`. That of a shared directory is its path. */
 export const ceph_key = 'ceph';
 
-/** Returns the keys of the shared storage that holds these disks. */
-export function sharedKeys(cluster: Cluster, disks: readonly Disk[]): readonly string[] {
-  return disks.flatMap((disk) => {
-    const { evicts_clients, pool } = templateOf(disk.dev_type);
-    if (evicts_clients) return ceph_key;
-    return pool === 'shared-dir' ? (poolOfDisk(cluster, disk)?.location ?? []) : [];
-  });
+/** Returns the keys of the shared storage that holds the instance's disks. */
+export function sharedKeys(
+  state: Pick<StateView, 'get'>,
+  { disk_template, disks, owner }: Instance,
+): readonly string[] {
+  const { evicts_clients, pool } = templateOf(disk_template);
+  if (pool !== 'shared-dir') return evicts_clients ? [ceph_key] : [];
+  return disks
+    .flatMap((uuid) => state.get('disks', uuid) ?? [])
+    .flatMap((disk) => poolOnNode(state, disk, owner.node)?.location ?? []);
 }
 
 /** Returns the node's problem with the storage, if it has had one for a minute. */

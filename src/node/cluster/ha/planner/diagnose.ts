@@ -1,4 +1,5 @@
 /** Pure functions that find an instance's symptoms, and count how long each has lasted. */
+
 import { byUuid } from '../../../../config/by-uuid.ts';
 import { attemptKey } from '../../../../config/ha/repair-attempts.ts';
 import type { Instance } from '../../../../config/model.ts';
@@ -12,6 +13,7 @@ import { guestDown, shutDownByUser } from './symptoms/down.ts';
 import { failedPrimary } from './symptoms/failed-primary.ts';
 import { failedStateDisk } from './symptoms/failed-state-disk.ts';
 import { lostSecondary } from './symptoms/lost-secondary.ts';
+import { besideHungShare, hangsOnCeph } from './symptoms/lost-storage.ts';
 import { stalledPrimary } from './symptoms/stalled-primary.ts';
 
 /**
@@ -22,10 +24,12 @@ const finders: readonly ((subject: Subject) => Symptom | null)[] = [
   shutDownByUser,
   failedPrimary,
   stalledPrimary,
+  hangsOnCeph,
   guestDown,
   cutOff,
   failedStateDisk,
   degradedHost,
+  besideHungShare,
   lostSecondary,
 ];
 

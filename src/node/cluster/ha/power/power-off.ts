@@ -79,7 +79,7 @@ export interface PowerOffDeps {
   /** Runs `PROGRAM power-off NODE` with a timeout. Rejects if the program fails. */
   powerOff(program: string, node: string): Promise<void>;
   /**
-   * Returns the current result of {@link nodesToPowerOff}, or an empty list once this node is no longer the
+   * Returns the nodes that should be switched off now, or an empty list once this node is no longer the
    * leader.
    */
   wanted(): readonly Wanted[];
@@ -154,16 +154,16 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
     if (!deps.wanted().some((one) => one.uuid === uuid && one.boot === boot)) {
       await record(
         'failed',
-        'power-off skipped: the node is reachable again, or more nodes became unreachable',
+        'power-off skipped: the node is reachable again or has recovered, or more nodes became unreachable',
       );
       return;
     }
-    deps.log('warn', 'powering off an unreachable node', { node: name, boot, reason });
+    deps.log('warn', 'powering off a node', { node: name, boot, reason });
     try {
       await deps.powerOff(program, name);
     } catch (error) {
       const { message } = error as Error;
-      deps.log('warn', 'cannot power off an unreachable node', { node: name, boot, error: message });
+      deps.log('warn', 'cannot power off a node', { node: name, boot, error: message });
       await record('failed', message.slice(0, 1_000));
       return;
     }
@@ -179,7 +179,7 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
       running = true;
       switchOff(one)
         .catch((error: Error) =>
-          deps.log('info', 'cannot record the power-off of an unreachable node', {
+          deps.log('info', 'cannot record the power-off of a node', {
             node: one.name,
             error: error.message,
           }),

@@ -7,11 +7,13 @@
  * If you make one of those functions act on or count an instance that {@link isAtRest} excludes, change that
  * function too.
  */
+
 import type { StateView } from '../../../../config/api.ts';
 import { currentNodes } from '../../../../config/disks/generations.ts';
 import { type Kept, keep } from '../../../../config/memoize.ts';
 import type { Disk, Instance, Node } from '../../../../config/model.ts';
-import { primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
+import { hungShares } from '../../../../ops/opcodes/disk/shared-storage.ts';
+import { diskHang, primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
 import { hasLostNetwork } from '../../../../ops/planning/cut-off.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { type EvidenceView, evidenceFor, isHealthy } from '../evidence.ts';
@@ -59,14 +61,15 @@ export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): 
 }
 
 /**
- * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks, and has sent
- * a report since its last recorded reboot.
+ * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks and shares,
+ * and has sent a report since its last recorded reboot.
  */
 function isInGoodStanding(view: NodeView, node: Node): boolean {
   return (
     isHealthy(view, node) &&
     evidenceFor(view, node.uuid) === null &&
     node.ailing === undefined &&
+    hungShares(view.live.get(node.uuid)).length === 0 &&
     !hasLostNetwork(view.live.get(node.uuid)) &&
     view.live.get(node.uuid)?.boot === node.boot
   );
@@ -90,8 +93,8 @@ function isAtRest(
   // The end times of jobs are not passed. They could only make a report be ignored, so omitting them hides no
   // candidate.
   if (isReportedDown(instance, live, 0, undefined)) return false;
-  if (primaryStall(instance, live) !== undefined) return false;
   if (hasFailedStateDisk(instance, live)) return false;
+  if (diskHang(instance, live) || primaryStall(instance, live)) return false;
   return disks.every(
     ({ mirror }) =>
       mirror === undefined ||
