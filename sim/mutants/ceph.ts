@@ -71,6 +71,13 @@ export const ceph_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'rbd-target-not-probed',
+    danger: 'A guest is killed for a host that has lost Ceph since its last report.',
+    simulator: 'scenarios',
+    scenario: 'rbd-outage-spreads',
+    edits: [{ file: 'src/node/local/disks/disk.ts', find: 'if (verdict.problem)', replace: 'if (false)' }],
+  },
+  {
     name: 'rbd-probe-skips-osds',
     danger: 'A guest stays on a host that reaches the monitors, but not its data.',
     simulator: 'scenarios',

@@ -56,7 +56,7 @@ function hasAllWrites(world: ActionWorld, uuid: string, node: string): boolean {
 
 /**
  * Probes Ceph for a guest that uses it, and returns the guest as it is afterwards.
- * @throws Error if this host reaches Ceph, so that another host would be no better.
+ * @throws Error if another host would be no better.
  */
 async function afterFailedProbe(
   world: ActionWorld,
@@ -68,6 +68,7 @@ async function afterFailedProbe(
   const verdict = await storageOf(world.drivers, instance.disk_template).clients?.probe();
   if (!verdict?.problem)
     throw new Error(`${guest.name} was not stopped, because its node reaches Ceph again`);
+  if (verdict.is_general) throw new Error(`${guest.name} was not stopped, because ${verdict.problem}`);
   const now = (await driver.list()).find(({ pid }) => pid === guest.pid);
   if (now === undefined) throw new Error(`${guest.name} has ended in the meantime`);
   return now;
