@@ -59,6 +59,7 @@ export const mark_names = [
   'fault: host cannot start guests',
   'hung guest killed',
   'stuck guest left behind',
+  'fault: Ceph',
   'guest without Ceph killed',
   'fault: replica outdated',
   'fault: slow step',

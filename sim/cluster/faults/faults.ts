@@ -10,6 +10,7 @@ import type { Acts } from '../acts.ts';
 import type { SimCluster } from '../cluster.ts';
 import type { SimHost } from '../host/sim-host.ts';
 import { Ambushes } from './ambushes.ts';
+import { startCephFaults } from './ceph-faults.ts';
 import { startClockFaults } from './clock-faults.ts';
 import { startCloneFaults } from './clone-faults.ts';
 import { CopyFaults } from './copy-faults.ts';
@@ -105,6 +106,7 @@ export class Faults {
         shutDownHosts(this.#scene, shutdowns),
       );
     startClockFaults(this.#scene, (own, mean_ms, strike) => this.#repeat(own, calm * mean_ms, strike));
+    startCephFaults(this.#scene);
     startHostChanges(this.#scene, this.#settings);
     startCloneFaults(this.#scene, this.#settings);
     if (disaster !== null)

@@ -1,7 +1,7 @@
 /**
  * Models the paths between the hosts and Ceph's two OSDs, and the guests that hang when one of them fails.
  *
- * It also checks oracle O45: repair restarts a guest because of Ceph only if that guest hangs, and its host
+ * It also checks oracle O38: repair restarts a guest because of Ceph only if that guest hangs, and its host
  * has been without Ceph for a while during which another host could use all of it. A dead OSD or an outage
  * for all hosts therefore restarts nothing.
  */
@@ -108,9 +108,9 @@ export class CephPaths {
     this.#count();
     const { time, fail, marks } = this.#world();
     if (this.works(host) && time.now_ms - (this.#hung.get(guest)?.seen_ms ?? -Infinity) > kill_ms)
-      fail(`O45: repair stops ${name} on ${host}, although Ceph works there`);
+      fail(`O38: repair stops ${name} on ${host}, although Ceph works there`);
     if ((this.#alone_ms.get(host) ?? 0) < min_alone_ms)
-      fail(`O45: repair stops ${name} on ${host}, although no other host was better off with Ceph`);
+      fail(`O38: repair stops ${name} on ${host}, although no other host was better off with Ceph`);
     marks.hit('guest without Ceph killed');
   }
 }

@@ -103,7 +103,7 @@ export class HangWatch {
         void this.#isolate(kept, guest, watched);
       return { state: 'killed', is_blocked: true, ...(watched.is_isolated && { is_isolated: true }) };
     }
-    // Nothing is sampled while the guest cannot run. A request that is still pending afterwards keeps its age.
+    // Nothing is sampled while the guest cannot run. A request that outlasts this keeps its age.
     const is_halted = kept.frozen || kept.held === true;
     const storage_hang = is_halted ? undefined : storageHang(this.#waitedMs(kept, guest, watched, main));
     const waits = storage_hang !== undefined || main?.is_dying || (main?.state === 'D' && !is_halted);
