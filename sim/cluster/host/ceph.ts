@@ -195,7 +195,7 @@ export function createSimRbd(
     // The real driver does not wait for Ceph here.
     deactivate: (disk) => (paths.cutOf(host_name) ? Promise.resolve() : clients.forgetClosed(imageFor(disk))),
     clients: {
-      probe: () => probeCeph(askMonitor, greets, poolIn(host.diskParams('rbd'))),
+      probe: () => probeCeph(askMonitor, greets, () => poolIn(host.diskParams('rbd'))),
       record: (disk) => clients.record(imageFor(disk)),
       evict: (disk, confirm) => clients.evict(imageFor(disk), confirm),
     },

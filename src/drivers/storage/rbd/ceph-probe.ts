@@ -55,10 +55,10 @@ async function silentAmong(osds: readonly Osd[], greets: typeof osdGreets): Prom
 export async function probeCeph(
   run: RunCeph,
   greets: typeof osdGreets,
-  where: CephPool,
+  poolOf: () => CephPool,
 ): Promise<StorageVerdict> {
   const ask = async (...command: string[]) =>
-    JSON.parse(await run('ceph', where, [...command, '--format', 'json']));
+    JSON.parse(await run('ceph', poolOf(), [...command, '--format', 'json']));
   try {
     const osds: readonly Osd[] = (await ask('osd', 'dump')).osds;
     const down = osds.filter(({ up }) => !up);
@@ -72,6 +72,7 @@ export async function probeCeph(
       greets,
     );
     if (silent.length > 0) return { problem: `there is no answer from Ceph's ${namesOf(silent)}` };
+    const where = poolOf();
     const read = [
       '--pool',
       where.pool,

@@ -116,7 +116,7 @@ export function createRbdDriver(host: StorageHost): StorageDriver {
 
     clients: {
       record,
-      probe: () => probeCeph(runCeph, osdGreets, defaultPool()),
+      probe: () => probeCeph(runCeph, osdGreets, defaultPool),
       evict: (disk, confirm) =>
         inTurn(disk, (image) =>
           clients.evict(image, async () => {
