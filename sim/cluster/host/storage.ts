@@ -184,14 +184,17 @@ export function createSimStorage(
             hashOf(content, offset + at * block_bytes, block_bytes),
           );
         }),
+      // A single byte is read only to test the volume, and takes no time.
       read: (disk, offset, length) =>
-        proc.answer(5, () => {
-          const [bytes, { write, damage }] = [Buffer.alloc(length), contentOf(disk)];
-          if (offset !== 0 || length !== mib) return bytes;
-          bytes.writeUInt32BE(write);
-          bytes.writeUInt32BE(damage, 4);
-          return bytes;
-        }),
+        length === 1
+          ? Promise.resolve(Buffer.alloc(1))
+          : proc.answer(5, () => {
+              const [bytes, { write, damage }] = [Buffer.alloc(length), contentOf(disk)];
+              if (offset !== 0 || length !== mib) return bytes;
+              bytes.writeUInt32BE(write);
+              bytes.writeUInt32BE(damage, 4);
+              return bytes;
+            }),
       write: (disk, offset, bytes) =>
         proc.answer(5, () => {
           if (offset !== 0 || bytes.byteLength !== mib) return;

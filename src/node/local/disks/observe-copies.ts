@@ -6,8 +6,10 @@
 import { dirname } from 'node:path';
 import type { CopyQuestion } from '../../../config/copies/questions.ts';
 import type { Answer, Place } from '../../../config/copies/rule.ts';
+import { isReplicated, usesProviders } from '../../../config/disk-templates.ts';
 import { recordedGeneration } from '../../../config/disks/generations.ts';
 import { within } from '../../../runtime/within.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 import { exportProblem } from '../exports/export-proof.ts';
@@ -26,12 +28,17 @@ async function lookAtVolume(
   { template, spec }: Extract<Place, { kind: 'volume' }>,
 ): Promise<Finding> {
   const storage = storageOf(drivers, template);
-  const { exists, path } = await storage.info(spec);
+  const { exists, path, size } = await storage.info(spec);
   if (!exists) return unusable(`is missing (${path})`);
+  if (size < spec.size) return unusable(`has only ${Math.floor(size)} of its ${spec.size} MiB (${path})`);
   // The kernel answers for a file from its cache, even if the device or the server is gone.
   const is_file = path.startsWith('/') && !path.startsWith('/dev/');
   const problem = is_file ? await measures.storage?.problemOf(dirname(path)) : null;
   if (problem) return unusable(`is in a directory that ${problem.text}`);
+  // The failure of a replica is recorded in the state. A provider's volume can be read only after it was
+  // opened, which could take it away from a guest.
+  if (!isReplicated(template) && !usesProviders(template))
+    for (const offset of [0, spec.size * bytes_per_mib - 1]) await storage.read(spec, offset, 1);
   const recorded = recordedGeneration(state, spec.uuid, node_uuid);
   const stored = recorded && (await storage.generations?.read(spec));
   const is_own = typeof stored === 'object' && stored?.id === recorded?.id;

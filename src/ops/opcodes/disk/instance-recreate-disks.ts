@@ -4,6 +4,9 @@
  * are created on another node, which becomes the instance's primary node.
  */
 
+import { formerDisksOf } from '../../../config/copies/former-disks.ts';
+import { waysBack } from '../../../config/copies/return-to-former.ts';
+import { nodeName } from '../../../config/copies/survivors.ts';
 import { isReplicated, usesProviders } from '../../../config/disk-templates.ts';
 import { isDataLost } from '../../../config/ha/protected.ts';
 import { counted } from '../../../text/quantities.ts';
@@ -123,6 +126,25 @@ async function recreateElsewhere(ctx: RunContext, ref: string, nodes: readonly s
   return null;
 }
 
+/** An empty disk would pass for the successor of the former disks, so their host would delete them. */
+function refuseWithFormerDisks({ state }: RunContext, facts: InstanceFacts): void {
+  const [record] = formerDisksOf(state.list('former_disks'), facts.uuid);
+  if (record === undefined) return;
+  const places = record.volumes.map(({ disk, node }) => {
+    const { logical_id } = record.disks.find(({ uuid }) => uuid === disk)!;
+    return `${logical_id[1]} on node ${nodeName(state, node ?? facts.owner.node)}`;
+  });
+  const [remedy = `save what you need from these volumes, and delete them: ${places.join(', ')}`] = waysBack(
+    state,
+    needInstance(state, facts.uuid),
+  );
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${facts.name} still has former disks, which may be the last copy of its data; ${remedy}`,
+    'wrong_state',
+  );
+}
+
 function checked(ctx: RunContext, { instance, disks }: RecreateParams): InstanceFacts {
   const facts = instanceFacts(ctx.state, instance);
   refuseUnlessDown(facts);
@@ -132,6 +154,7 @@ function checked(ctx: RunContext, { instance, disks }: RecreateParams): Instance
       `instance ${facts.name} has disk template ${facts.disk_template}, so a lost replica is rebuilt from the other one: skein instance replace-disks`,
       'wrong_state',
     );
+  refuseWithFormerDisks(ctx, facts);
   if (usesProviders(facts.disk_template) && disks.length === 0)
     throw wrongInput(
       `a storage provider does not tell a lost volume from an unreachable one; name the lost disks: skein instance recreate-disks --disk INDEX ${facts.name}`,
