@@ -162,6 +162,7 @@ const bundles = [
   { entry: 'src/drivers/sign-on/main.ts', out: 'sign-on.cjs', ...cjs },
   { entry: 'src/gate/main.ts', out: 'gate.cjs', ...cjs },
   { entry: 'src/drivers/hypervisor/kvm/firmware/tpm-relay.ts', out: 'tpm-relay.cjs', ...cjs },
+  { entry: 'src/drivers/hypervisor/kvm/destinations/relay-main.ts', out: 'destination-relay.cjs', ...cjs },
   {
     entry: 'terraform/main.ts',
     out: 'provider.cjs',

@@ -237,6 +237,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'src/drivers/backup-store/store-driver.test.ts': { covers: ['backups'] },
   'src/drivers/hypervisor/kvm/capture/change-carrier.test.ts': { covers: ['capture'] },
   'src/drivers/hypervisor/kvm/capture/disk-capture.test.ts': { covers: ['capture'] },
+  'src/drivers/hypervisor/kvm/destinations/destinations.test.ts': { covers: ['kvm', 'capture'] },
   'src/drivers/hypervisor/kvm/hardware/parameter-effects.test.ts': { covers: ['kvm'] },
   'src/drivers/hypervisor/kvm/kvm-bridged.test.ts': { covers: ['kvm', 'networks'] },
   'src/drivers/hypervisor/kvm/migration/migration.test.ts': { covers: ['kvm'] },

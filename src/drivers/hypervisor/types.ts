@@ -648,6 +648,11 @@ export interface DiskMoves {
   /** Rejects if a copy has failed. */
   progress(name: string): Promise<DiskMoveProgress>;
   /**
+   * Makes the guest's process open the new volumes without writing to them, if another process has made the
+   * copy. {@link join} includes this.
+   */
+  open?(name: string): Promise<void>;
+  /**
    * Makes the guest write to both the old and the new volumes, and pauses it briefly for that. When it
    * resolves, the new volumes durably have all data, and until {@link settle} a write or flush succeeds only
    * if it succeeds on both volumes.

@@ -105,7 +105,8 @@ export function createDrivers(
     boot_id: keeper.boot_id,
     keeper: guardedKeeper(
       keeper,
-      (spec) => refusal(spec.tag),
+      // Only guests have tags. The relay to a job's destination writes to no disk of an instance.
+      (spec) => (spec.tag === '' ? null : refusal(spec.tag)),
       () => isCatchingUp(),
     ),
     network,

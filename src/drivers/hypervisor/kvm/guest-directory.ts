@@ -82,7 +82,7 @@ export interface GuestRecord {
   readonly unmirrored?: { readonly even: readonly string[] };
   /**
    * Present if QEMU may hold parts of a capture, which is a point-in-time view of the guest's disks, as used
-   * for a backup. It lists the capture's scratch files.
+   * for a backup. It lists the scratch files that QEMU has opened itself, as it did up to release 0.3.0.
    */
   readonly capture?: { readonly scratch: readonly string[] };
   /**

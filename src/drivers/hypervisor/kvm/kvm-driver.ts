@@ -13,6 +13,7 @@ import { linuxResources } from '../linux-resources.ts';
 import type { ConsoleInfo, HypervisorDriver } from '../types.ts';
 import { ChangeCarrier } from './capture/change-carrier.ts';
 import { KvmCapture } from './capture/disk-capture.ts';
+import { Destinations } from './destinations/destinations.ts';
 import { createDiskMoves } from './disks/disk-moves.ts';
 import { growDisk } from './disks/grow-disk.ts';
 import { createMirroring } from './disks/mirroring.ts';
@@ -86,6 +87,8 @@ export interface KvmDriverOptions {
   readonly query_timeout_ms?: number;
   /** How long to wait for a guest to release a disk, NIC or vCPU that is being unplugged. */
   readonly unplug_timeout_ms?: number;
+  /** How long a move's new volume or a scratch file may leave all requests unanswered. */
+  readonly destination_timeout_ms?: number;
   /** For tests: also migrate emulated guests live, instead of pausing them for the migration. */
   readonly live_emulated?: boolean;
   /** Receives background errors, which are retried. */
@@ -237,7 +240,8 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const agents = new GuestAgents(guests, onWarning);
   const stopping: StopDeps = { agents, changes, guests, status, networks };
   const resize = new KvmResize(guests, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
-  const capture = new KvmCapture(guests, options.scratch_dir ?? run_dir, changes);
+  const destinations = new Destinations(run_dir, options.keeper, options.destination_timeout_ms);
+  const capture = new KvmCapture(guests, options.scratch_dir ?? run_dir, changes, destinations);
   const usage = new KvmUsage(guests);
   const sync_watch = new SkippedSyncWatch(guests);
   const live_emulated = options.live_emulated === true;
@@ -355,7 +359,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     hotplug,
     resize,
     balloon: createBalloon(guests),
-    diskMoves: createDiskMoves(guests, status),
+    diskMoves: createDiskMoves(guests, status, destinations),
     mirror: createMirroring(guests, status, timeout_ms, run_dir),
   };
 }

@@ -49,13 +49,20 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, args, ctx) => {
     ctx.signal.throwIfAborted();
     await moves.begin(instance.name, volumes, rates);
     await clientRecorder(world, disks)?.();
-    for (;;) {
+    for (let is_open = moves.open === undefined; ; ) {
       const { done_bytes: done, total_bytes: total, ready } = await moves.progress(instance.name);
       ctx.signal.throwIfAborted();
       failed?.throwIfAborted();
       // Finish only while this node has a valid lease from the leader. Without a lease the job may have been
       // rolled back, and another node may be removing the new volumes.
-      if (ready && world.mayStart() === null) break;
+      if (ready && world.mayStart() === null) {
+        if (is_open) break;
+        await moves.open?.(instance.name);
+        // The guest's process is a new client of the storage, and must be recorded before it writes.
+        await clientRecorder(world, disks)?.();
+        is_open = true;
+        continue;
+      }
       ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null });
       await sleep(world.env, poll_ms);
     }

@@ -8,6 +8,7 @@
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec } from '../../types.ts';
+import { relayedNode } from '../destinations/destinations.ts';
 import { io_timeout_ms } from '../disks/moving-disk.ts';
 import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import { diskName, diskNode, fileName } from '../hardware/guest-devices.ts';
@@ -53,16 +54,10 @@ export function nodeNames({ disks }: GuestSpec, index: number): NodeNames {
  * Creates the copy-before-write filter of a disk and its scratch node. The filter is unused until
  * {@link insertFilters} is called.
  */
-export async function addFilter(
-  client: QmpClient,
-  guest: GuestSpec,
-  index: number,
-  scratch_path: string,
-): Promise<void> {
+export async function addFilter(client: QmpClient, guest: GuestSpec, index: number): Promise<void> {
   const { volume, scratch, filter } = nodeNames(guest, index);
   const { cache, discard } = diskNode(guest, index);
-  const file = { driver: 'file', filename: scratch_path, locking: 'off', cache: { 'no-flush': true } };
-  await client.execute('blockdev-add', { ...file, 'node-name': scratch, discard: 'unmap' }, io_timeout_ms);
+  await client.execute('blockdev-add', relayedNode(client, scratch), io_timeout_ms);
   const errors = { 'on-cbw-error': 'break-snapshot', 'cbw-timeout': scratch_timeout_s };
   const options = { driver: 'copy-before-write', file: volume, target: scratch, cache, discard, ...errors };
   await client.execute('blockdev-add', { ...options, 'node-name': filter }, io_timeout_ms);

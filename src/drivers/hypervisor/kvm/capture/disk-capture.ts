@@ -4,14 +4,12 @@
  * such a note for a capture that it did not begin removes the capture.
  */
 
-import { mkdir, readdir, rm, statfs, truncate, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
 import { isConfined } from '../../../../config/hypervisors/kvm-values.ts';
 import { runCommand } from '../../../process/run-command.ts';
-import { reserveOf } from '../../../storage/reserve-size.ts';
 import { DriverError } from '../../../types.ts';
 import type { CaptureExport, DiskCapture, Instant, ServeOptions, Tracking } from '../../capture-types.ts';
 import type { GuestSpec } from '../../types.ts';
+import type { Destinations } from '../destinations/destinations.ts';
 import { io_timeout_ms } from '../disks/moving-disk.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { majorVersion } from '../guest-monitor.ts';
@@ -31,6 +29,7 @@ import { planTracking } from './change-tracking.ts';
 import { dropUnneeded, type ViewExports } from './drop-unneeded.ts';
 import { removeServerFiles, startServer } from './nbd-server.ts';
 import { removeCapture } from './remove-capture.ts';
+import { needScratchSpace, prepareScratch, removeScratchFiles, withScratchFiles } from './scratch-files.ts';
 
 const space_poll_ms = 250;
 const flush_timeout_ms = 120_000;
@@ -116,37 +115,21 @@ async function beginCapture(
   return { untracked, paused_ms };
 }
 
-async function createScratchFile(path: string, size_bytes: number): Promise<void> {
-  await rm(path, { force: true });
-  await writeFile(path, '', { mode: 0o600, flag: 'wx' });
-  await truncate(path, size_bytes).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EFBIG') throw error;
-    throw new DriverError(
-      'failed',
-      `the file system of ${dirname(path)} cannot hold a sparse file of ${Math.ceil(size_bytes / 2 ** 30)} GiB, which is needed to read a disk of that size while its guest runs`,
-      'mount XFS on that directory, or stop the instance first',
-    );
-  });
-}
-
-/**
- * Removes only the scratch files, which are named after the UUIDs of their disks. The directory may be a
- * mount point that also holds other files.
- */
-async function removeScratchFiles(dir: string): Promise<void> {
-  for (const entry of await readdir(dir, { withFileTypes: true }))
-    if (entry.isFile() && /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(entry.name))
-      await rm(join(dir, entry.name), { force: true });
-}
-
 export class KvmCapture implements DiskCapture {
   readonly carried: ChangeCarrier;
   readonly #guests: GuestProcesses;
   readonly #scratch_dir: string;
+  readonly #destinations: Destinations;
   readonly #own = new Map<string, OwnCapture>();
   #tidied: Promise<void> | undefined;
 
-  constructor(guests: GuestProcesses, scratch_dir: string, carried: ChangeCarrier) {
+  constructor(
+    guests: GuestProcesses,
+    scratch_dir: string,
+    carried: ChangeCarrier,
+    destinations: Destinations,
+  ) {
+    this.#destinations = destinations;
     this.carried = carried;
     this.#guests = guests;
     this.#scratch_dir = scratch_dir;
@@ -176,60 +159,56 @@ export class KvmCapture implements DiskCapture {
         `cannot read the disks of ${name} while it is running: ${problem}`,
       );
     await this.removeLeftovers();
-    await mkdir(this.#scratch_dir, { recursive: true, mode: 0o700 });
-    await this.#needSpace();
-    const watch = setInterval(() => void this.#watchSpace(name), space_poll_ms).unref();
+    await prepareScratch(this.#scratch_dir);
+    const watch = setTimeout(() => void this.#watchSpace(name), space_poll_ms).unref();
     this.#own.set(name, { disks, watch });
-    await this.#guests.monitor(
-      name,
-      (client, files) => this.#addFilters(client, files, disks),
-      io_timeout_ms,
-    );
+    await this.#addFilters(record.guest, disks);
     await this.carried.adopt(name);
     await flushAhead(record.guest);
   }
 
-  async #addFilters(client: QmpClient, files: GuestFiles, disks: readonly string[]): Promise<void> {
-    const record = await needGuestRecord(files);
-    const { guest } = record;
+  async #addFilters(guest: GuestSpec, disks: readonly string[]): Promise<void> {
+    const { name } = guest;
     const indexes = writable(guest, indexesOf(guest, disks));
-    const nodeOf = await volumeNodes(client, guest);
-    const scratch = indexes.map((index) => join(this.#scratch_dir, guest.disks[index]!.uuid));
-    try {
-      for (const [at, path] of scratch.entries()) {
-        await createScratchFile(path, nodeOf(indexes[at]!).image['virtual-size']);
-      }
-      await writeGuestRecord(files, { ...record, capture: { scratch } });
-      for (const [at, path] of scratch.entries()) await addFilter(client, guest, indexes[at]!, path);
-    } finally {
-      // QEMU has them open, so their space is freed however the capture ends.
-      for (const path of scratch) await rm(path, { force: true });
-    }
-    await removeServerFiles(files);
-    await startServer(client, files, guest);
-  }
-
-  async #needSpace(): Promise<void> {
-    const { bavail, blocks, bsize } = await statfs(this.#scratch_dir);
-    if (bavail * bsize >= reserveOf(blocks * bsize)) return;
-    throw new DriverError(
-      'failed',
-      `${this.#scratch_dir} has too little free space for the data that the guest overwrites meanwhile`,
-      'free some space there, or mount a larger file system on it',
-    );
+    const nodeOf = await this.#guests.monitor(name, (client) => volumeNodes(client, guest), io_timeout_ms);
+    const wanted = indexes.map((index) => ({
+      name: nodeNames(guest, index).scratch,
+      size_bytes: nodeOf(index).image['virtual-size'],
+    }));
+    const own = this.#need(name);
+    const needOwn = (): void => {
+      if (this.#need(name) !== own)
+        throw new DriverError('failed', `another job is reading the disks of ${name}`);
+    };
+    // The monitor stays free meanwhile, because fencing needs it.
+    await withScratchFiles(this.#scratch_dir, wanted, (scratch) => {
+      needOwn();
+      return this.#destinations.open(guest, this.#scratch_dir, scratch);
+    });
+    const add = async (client: QmpClient, files: GuestFiles): Promise<void> => {
+      needOwn();
+      await writeGuestRecord(files, { ...(await needGuestRecord(files)), capture: { scratch: [] } });
+      for (const index of indexes) await addFilter(client, guest, index);
+      await removeServerFiles(files);
+      await startServer(client, files, guest);
+    };
+    await this.#guests.monitor(name, add, io_timeout_ms);
   }
 
   async #watchSpace(name: string): Promise<void> {
     const own = this.#own.get(name);
     try {
-      await this.#needSpace();
+      const answers = own?.volumes ? this.#destinations.check(name, this.#scratch_dir) : Promise.resolve();
+      // A lack of space is the better explanation.
+      await answers.finally(() => needScratchSpace(this.#scratch_dir));
     } catch (error) {
-      if (own === undefined || own.failure || own !== this.#own.get(name) || !(error instanceof DriverError))
-        return;
-      own.failure = error;
-      // If this fails, `sweep` tries again.
-      await this.#remove(name).catch(() => undefined);
+      if (own !== undefined && own === this.#own.get(name) && error instanceof DriverError) {
+        own.failure = error;
+        // If this fails, `sweep` tries again.
+        return await this.#remove(name).catch(() => undefined);
+      }
     }
+    if (own === this.#own.get(name)) own?.watch.refresh();
   }
 
   #need(name: string): OwnCapture {
@@ -284,14 +263,17 @@ export class KvmCapture implements DiskCapture {
   }
 
   async end(name: string): Promise<void> {
-    clearInterval(this.#own.get(name)?.watch);
+    clearTimeout(this.#own.get(name)?.watch);
     this.#own.delete(name);
     await this.#remove(name);
   }
 
   async #remove(name: string): Promise<void> {
-    if ((await this.#guests.record(name))?.capture !== undefined && (await this.#guests.exists(name)))
-      await this.#guests.monitor(name, removeCapture, io_timeout_ms);
+    const record = await this.#guests.record(name);
+    if (record?.capture !== undefined && (await this.#guests.exists(name)))
+      await this.#destinations.abandon(record.guest, () =>
+        this.#guests.monitor(name, removeCapture, io_timeout_ms),
+      );
   }
 
   /** Removes a capture that an earlier agent has left, or whose removal has failed. */
@@ -299,7 +281,7 @@ export class KvmCapture implements DiskCapture {
     const isLeft = (): boolean => !this.#own.has(name) || this.#own.get(name)?.failure !== undefined;
     if (record?.capture === undefined || !isLeft() || this.#guests.turns.busy(name)) return;
     await this.#guests.monitor(name, async (client, files) => {
-      if (isLeft()) await removeCapture(client, files);
+      if (isLeft()) await this.#destinations.abandon(record.guest, () => removeCapture(client, files));
     });
   }
 }

@@ -160,7 +160,7 @@ test('an error of the new volume fails the copy, and after the join it fails the
         () => true,
       ),
     );
-    await assert.rejects(moves.join(name), /cannot copy disk 0: Operation not permitted/);
+    await assert.rejects(moves.join(name), /new storage has failed: Operation not permitted/);
     await moves.settle(name, ['device'], 'old');
     await ticks(source, guest);
     assert.equal(await failedWrites(), false);

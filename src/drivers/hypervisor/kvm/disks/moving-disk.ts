@@ -11,6 +11,7 @@
 import { steadyMs } from '../../../process/steady-clock.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
+import { relayedNode } from '../destinations/destinations.ts';
 import type { GuestRecord } from '../guest-directory.ts';
 import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import { diskName, diskNode, diskParts, fileName } from '../hardware/guest-devices.ts';
@@ -38,6 +39,14 @@ export interface CopyJob {
   readonly error?: string;
 }
 
+interface BlockJob extends Pick<CopyJob, 'status' | 'error'> {
+  readonly device: string;
+  readonly offset: number;
+  readonly len: number;
+  readonly paused: boolean;
+  readonly 'io-status': string;
+}
+
 interface NodeStats {
   readonly 'node-name'?: string;
   /** The statistics of the child node. QEMU calls the node below "parent" here. */
@@ -62,6 +71,8 @@ export function namesOf(moving: MovingDisk) {
     holder: isMirrored(moving) ? `copied-${disk}` : disk,
     files: { old: fileName(guest.disks[index]!, index), new: fileName(target, index) },
     links: { old: `old-${disk}`, new: `new-${disk}` },
+    /** The new volume behind the relay (move-destinations.ts). The relay of another move lacks this name. */
+    relayed: `to-${disk}-${target.uuid.slice(-12)}`,
     both: `both-${disk}`,
     empty: `empty-${disk}`,
     job: `move-${disk}`,
@@ -84,13 +95,30 @@ export async function graphOf(client: QmpClient): Promise<ReadonlyMap<unknown, s
   return new Map((all as NodeStats[]).map((node) => [node['node-name'], node.parent?.['node-name']]));
 }
 
-export async function jobOf(client: QmpClient, name: string): Promise<CopyJob | undefined> {
-  const jobs = (await client.execute('query-jobs', undefined, command_timeout_ms)) as CopyJob[];
-  return jobs.find(({ id }) => id === name);
+/**
+ * Returns a job. If an error has stopped it, its status is `stopped`.
+ * @param is_ending Whether the job was told to end, in which case it also pauses without an error.
+ */
+export async function jobOf(
+  client: QmpClient,
+  name: string,
+  is_ending = false,
+): Promise<CopyJob | undefined> {
+  const jobs = (await client.execute('query-block-jobs', undefined, command_timeout_ms)) as BlockJob[];
+  const found = jobs.find(({ device }) => device === name);
+  if (found === undefined) return undefined;
+  const job = { ...found, id: name, 'current-progress': found.offset, 'total-progress': found.len };
+  // Resuming the guest resets `io-status`, but leaves the job paused.
+  const is_stopped = found['io-status'] !== 'ok' || (found.paused && !is_ending);
+  if (!is_stopped || !['running', 'paused', 'ready', 'standby'].includes(found.status)) return job;
+  const error = found['io-status'] === 'nospace' ? 'No space left on device' : 'Input/output error';
+  return { ...job, status: 'stopped', error };
 }
 
 export const isReady = (job: CopyJob | undefined): boolean =>
   job?.status === 'ready' || job?.status === 'standby';
+
+export const isOver = ({ status }: CopyJob): boolean => status === 'concluded' || status === 'stopped';
 
 export const copyFailure = ({ index }: MovingDisk, job: CopyJob | undefined): DriverError =>
   new DriverError('failed', `cannot copy disk ${index}: ${job?.error ?? 'its copy job has ended too early'}`);
@@ -107,7 +135,8 @@ export async function deleteNodes(client: QmpClient, ...names: readonly string[]
 }
 
 /**
- * Ends a job, and resolves with its final state, which QEMU keeps.
+ * Ends a job, and resolves with its final state, which QEMU keeps. No write of the guest may be in flight,
+ * because QEMU 7.2 to 10 frees the job's memory before such a write has finished with it, and can crash.
  * @param force If true, the job is cancelled without copying the remaining data.
  */
 export async function concludeJob(
@@ -118,21 +147,25 @@ export async function concludeJob(
 ): Promise<CopyJob | undefined> {
   const deadline_ms = steadyMs() + io_timeout_ms;
   let job = await jobOf(client, name);
-  if (job !== undefined && job.status !== 'concluded')
-    await client
-      .execute('block-job-cancel', { device: name, force }, io_timeout_ms)
-      .catch(async (error: unknown) => {
-        // QEMU refuses to cancel a job that has just failed.
-        if (!['aborting', 'concluded'].includes((await jobOf(client, name))?.status ?? '')) throw error;
-      });
+  let asked: boolean | undefined;
   while (job !== undefined && job.status !== 'concluded') {
+    const wanted = force || asked === true || job.status === 'stopped';
+    if (asked !== wanted)
+      await client
+        .execute('block-job-cancel', { device: name, force: wanted }, io_timeout_ms)
+        .catch(async (error: unknown) => {
+          // QEMU refuses to cancel a job that has just failed.
+          const status = (await jobOf(client, name))?.status ?? '';
+          if (!['stopped', 'aborting', 'concluded'].includes(status)) throw error;
+        });
+    asked = wanted;
     if (steadyMs() > deadline_ms)
       throw new DriverError(
         'timeout',
         `the copy of disk ${moving.index} did not end within ${io_timeout_ms / 1000} s`,
       );
     await pause(poll_ms);
-    job = await jobOf(client, name);
+    job = await jobOf(client, name, true);
   }
   return job;
 }
@@ -160,7 +193,7 @@ export async function reopen(client: QmpClient, ...options: readonly Options[]):
 /**
  * Without `unmap` the copy would not be sparse. The node above still decides whether the guest can discard.
  */
-const newFile = (moving: MovingDisk): Options => ({
+export const newFile = (moving: MovingDisk): Options => ({
   ...diskParts(withTarget(moving), moving.index).file,
   'read-only': false,
   discard: 'unmap',
@@ -178,19 +211,23 @@ async function deleteQuorum(client: QmpClient, moving: MovingDisk): Promise<void
   await deleteNodes(client, both, links.old, links.new, empty);
 }
 
+/** A copy that release 0.3.0 or older has begun writes directly to the new volume. */
+async function copyTarget(client: QmpClient, moving: MovingDisk): Promise<Options> {
+  const { relayed } = namesOf(moving);
+  return (await graphOf(client)).has(relayed) ? relayedNode(client, relayed) : newFile(moving);
+}
+
 /**
  * Starts copying the disk to its new volume, unless that is under way or done. If an earlier copy ended
  * without the quorum in place, the guest may have written since, so the copy starts from the beginning.
  */
 export async function startCopy(client: QmpClient, moving: MovingDisk, bytes_per_s: number): Promise<void> {
-  const { holder, files, job } = namesOf(moving);
+  const { holder, job } = namesOf(moving);
   const earlier = await jobOf(client, job);
   if ((await writesBoth(client, moving)) || (earlier !== undefined && earlier.status !== 'concluded')) return;
   await endJob(client, moving, true);
   await deleteQuorum(client, moving);
-  if (!(await graphOf(client)).has(files.new))
-    await client.execute('blockdev-add', newFile(moving), io_timeout_ms);
-  await startJob(client, job, holder, files.new, bytes_per_s);
+  await startJob(client, job, holder, String((await copyTarget(client, moving))['node-name']), bytes_per_s);
 }
 
 /** @param speed The limit in bytes per second, or 0. It does not apply to the guest's writes. */
@@ -203,11 +240,22 @@ export async function startJob(
 ): Promise<void> {
   // Use write-blocking mode, because a background copy might never catch up with a busy guest.
   const how = { sync: 'full', 'copy-mode': 'write-blocking', 'auto-dismiss': false };
+  // An error must not end the job while the guest runs (see `concludeJob`).
+  const errors = { 'on-source-error': 'stop', 'on-target-error': 'stop' };
   // QEMU copies a whole buffer and then sleeps, so a low limit needs a small one.
   const buffer = { 'buf-size': Math.min(buffer_bytes, Math.max(speed || buffer_bytes, 1 << 20)) };
   await client.execute(
     'blockdev-mirror',
-    { 'job-id': job, device, target, speed, 'filter-node-name': move_filter_prefix + job, ...how, ...buffer },
+    {
+      'job-id': job,
+      device,
+      target,
+      speed,
+      'filter-node-name': move_filter_prefix + job,
+      ...how,
+      ...errors,
+      ...buffer,
+    },
     io_timeout_ms,
   );
 }
@@ -221,17 +269,22 @@ async function sizeOf(client: QmpClient, name: string): Promise<number | undefin
   return nodes.find((node) => node['node-name'] === name)?.image['virtual-size'];
 }
 
-/** Replaces the copy job with a quorum. The guest must be paused throughout. */
-export async function joinVolumes(client: QmpClient, moving: MovingDisk): Promise<void> {
+/** Ends the copy job with all data on the new volume. The guest must stay paused until it has its quorum. */
+export async function finishCopy(client: QmpClient, moving: MovingDisk): Promise<void> {
   if (await writesBoth(client, moving)) return;
-  const { disk, files, links, both, empty, job } = namesOf(moving);
-  const before = await jobOf(client, job);
+  const before = await jobOf(client, namesOf(moving).job);
   if (!isReady(before)) throw copyFailure(moving, before);
   const ended = await endJob(client, moving, false);
   if (ended === undefined || ended.error !== undefined) throw copyFailure(moving, ended);
   // Reopening flushes the new volume. The copy job does not pass the guest's flushes on, so the copied data
   // is durable only after this.
-  await reopen(client, newFile(moving));
+  await reopen(client, await copyTarget(client, moving));
+}
+
+/** Puts a quorum in the place of the job that {@link finishCopy} has ended. */
+export async function joinVolumes(client: QmpClient, moving: MovingDisk): Promise<void> {
+  if (await writesBoth(client, moving)) return;
+  const { disk, files, links, both, empty } = namesOf(moving);
   const quorum = {
     driver: 'quorum',
     children: [links.old, links.new],

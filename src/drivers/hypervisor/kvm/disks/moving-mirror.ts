@@ -26,6 +26,7 @@ import {
   graphOf,
   holderNode,
   io_timeout_ms,
+  isOver,
   isReady,
   jobOf,
   keepOneVolume,
@@ -82,8 +83,7 @@ export async function sendHoles(client: QmpClient, moving: MovingDisk): Promise<
 /** Returns the job that fills the new secondary replica, and throws if it may have missed a write. */
 export async function sendJob(client: QmpClient, moving: MovingDisk): Promise<CopyJob> {
   const job = await jobOf(client, chainOf(moving).send);
-  if (job === undefined || job.status === 'concluded' || !(await isAttached(client, moving)))
-    throw copyFailure(moving, job);
+  if (job === undefined || isOver(job) || !(await isAttached(client, moving))) throw copyFailure(moving, job);
   return job;
 }
 
@@ -116,7 +116,14 @@ export async function detachChain(client: QmpClient, moving: MovingDisk, keep: '
   await deleteNodes(client, send, source, holder);
 }
 
-/** Leaves the disk as it was before the move. */
+/** Returns the names of the jobs that a disk's move has in QEMU, in the order in which they must end. */
+export async function jobNames(client: QmpClient, moving: MovingDisk): Promise<readonly string[]> {
+  const { send, job } = chainOf(moving);
+  const found = [await jobOf(client, send), await jobOf(client, job)];
+  return found.flatMap((each) => each?.id ?? []);
+}
+
+/** Leaves the disk as it was before the move. The guest must be paused if its writes pass through jobs. */
 export async function abandonChain(client: QmpClient, moving: MovingDisk): Promise<void> {
   await endJob(client, moving, true, chainOf(moving).send);
   await keepOneVolume(client, moving, 'old');

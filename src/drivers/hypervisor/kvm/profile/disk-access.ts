@@ -21,7 +21,7 @@ const direct_file_systems = [0xef53, 0x58465342];
 /** QEMU refuses to write directly to a file that ends within a sector. */
 const largest_sector_bytes = 4096;
 
-async function takesDirectIo(path: string): Promise<boolean> {
+export async function takesDirectIo(path: string): Promise<boolean> {
   const files = filesFor(path);
   try {
     if (!direct_file_systems.includes((await files.statfs(path)).type)) return false;
