@@ -438,7 +438,7 @@ export interface Migration {
   ): Promise<MigrationResult>;
   /**
    * Stops sending and reports the guest's state. It does not resume a paused guest. `lost` means that the
-   * guest can never resume, because the connection broke after post-copy had begun.
+   * guest can never resume, because a post-copy that has begun cannot be ended.
    */
   abort(name: string): Promise<'running' | 'paused' | 'lost'>;
   /**

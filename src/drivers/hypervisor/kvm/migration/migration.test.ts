@@ -7,6 +7,8 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { createUserNetworkDriver } from '../../../network/user.ts';
+import { freezableDirectory } from '../../../testing/freezable-directory.ts';
+import { without_loop_devices } from '../../../testing/loop-device.ts';
 import { needsQemu, needsRoot } from '../../../testing/needs.ts';
 import { waitFor } from '../../../testing/wait-for.ts';
 import type { DriverError } from '../../../types.ts';
@@ -240,6 +242,22 @@ test('the holes of a disk stay holes, and replace what the target had there', { 
   assert.ok((await readFile(own)).equals(await readFile(other)));
   const used_bytes = (await stat(other)).blocks * 512;
   assert.ok(used_bytes < disk_bytes / 4, `the copy takes ${used_bytes} bytes`);
+});
+
+test("a guest resumes before the rollback if the target's storage hangs at the switchover", {
+  skip: skip || without_loop_devices,
+}, async (t) => {
+  const pool = await freezableDirectory(t);
+  const { source, target, guest, copy } = await setUp(t, 'write');
+  const path = join(pool.path, 'disk');
+  await writeFile(path, Buffer.alloc(1 << 20));
+  await target.driver.migration.receive({ ...copy, disks: [{ ...copy.disks[0], path }] }, true, loopback, 0);
+  const endpoint = await target.driver.migration.endpoint(guest.name);
+  // The guest writes several times while its memory is sent.
+  const slow = { ...limits, bandwidth_mib_s: 1, downtime_ms: 100 };
+  const freeze = ({ what }) => what === 'memory' && pool.freeze();
+  await assert.rejects(source.driver.migration.send(guest.name, endpoint, slow, freeze, never));
+  await ticks(source, guest);
 });
 
 test('when the other host goes away while disks are sent, the guest runs on and can be sent once more', {

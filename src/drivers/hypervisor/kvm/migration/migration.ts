@@ -21,7 +21,7 @@ import type { MigrationEndpoint, MigrationLimits, MigrationProgress, MigrationRe
 import { handIn, takeBack } from '../confinement.ts';
 import { exportTpmDisk, hasTpm, unexportTpmDisk } from '../firmware/tpm.ts';
 import type { GuestFiles } from '../guest-directory.ts';
-import { command_timeout_ms, pause, queryStatus, type Talk } from '../guest-monitor.ts';
+import { command_timeout_ms, pause, queryStatus, stopForFencing, type Talk } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
 import { claimBlankDisks, fillBlankDisks } from './blank-disks.ts';
 import { capabilitiesFor, disksDiverge, downtimeAt, memoryDiverges, PassCounter } from './convergence.ts';
@@ -56,6 +56,7 @@ import {
 } from './migration-info.ts';
 import { MirrorWatch } from './mirror-watch.ts';
 import { isHandedOver, isPostcopy, isTimeForPostcopy, postcopyRefusal, preparePostcopy } from './postcopy.ts';
+import { endPostcopyHere } from './postcopy-sink.ts';
 
 const credentials = 'migration-tls';
 const key_pattern = /^[0-9a-f]{64}$/;
@@ -73,7 +74,7 @@ const stalled_ms = 10_000;
 const end_timeout_ms = 30_000;
 /** How long QEMU gets to cancel a migration by itself. After that, its connections are cut. */
 const cancel_timeout_ms = 1_000;
-/** An aborted post-copy that sends nothing for this long is canceled, as the last chance for its guest. */
+/** An aborted post-copy that sends nothing for this long is ended without its target. */
 const postcopy_stalled_ms = 5_000;
 const unlimited_mib_s = 1_000_000;
 
@@ -232,7 +233,7 @@ async function begin(
     },
     command_timeout_ms,
   );
-  if (!limits.live) await client.execute('stop', undefined, command_timeout_ms);
+  if (!limits.live) await stopForFencing(client, files, command_timeout_ms);
   await client.execute(
     'migrate',
     { uri: `tcp:${uriHost(endpoint.host)}:${endpoint.port}` },
@@ -314,7 +315,13 @@ export async function send(...given: Parameters<typeof sendAll>): Promise<Migrat
   } catch (error) {
     // Cut the connections at once instead of leaving that to a later abort, because they may be keeping the
     // guest hung.
-    if (isTimeout(error)) await cutConnections(given[1]);
+    const [talk, files] = given;
+    if (isTimeout(error)) await cutConnections(files);
+    // QEMU may have paused the guest for the switchover. The rollback ends that too, and reports a failure,
+    // but it first waits for the target.
+    const info = await talk(query).catch((): MigrationInfo => ({}));
+    if (info.status === 'pre-switchover' || info.status === 'active')
+      await abort(talk, files).catch(() => undefined);
     throw error;
   }
 }
@@ -432,12 +439,12 @@ async function cancel(client: QmpClient): Promise<void> {
 
 /**
  * Cancels any migration of the guest. Resolves with whether the guest is now running or paused on this host,
- * or with `lost` if a post-copy was interrupted and the guest cannot continue here. It implements
+ * or with `lost` if a post-copy cannot be ended, so that the guest cannot continue here. It implements
  * {@link import('../../types.ts').Migration.abort}.
  *
  * A post-copy is completed at full speed instead, because canceling it can crash QEMU 7.2 (an assertion in
- * `postcopy_pause`), and cutting its connection loses the guest. The guest has not run on the target, so it
- * can continue here afterwards.
+ * `postcopy_pause`). If it makes no progress, it is completed without its target. The guest has not run
+ * there, so it can continue here afterwards.
  */
 export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 'paused' | 'lost'> {
   let begun_ms = steadyMs();
@@ -460,15 +467,19 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
           finishing = sent_bytes;
           begun_ms = steadyMs();
         }
-        const may_finish = finishing !== null && steadyMs() - begun_ms < postcopy_stalled_ms;
-        if (isUnderWay(now.info) && !asked && !may_finish) {
+        if (isUnderWay(now.info) && !asked && finishing === null) {
           await cancel(client);
           asked = true;
         }
         return now;
       });
-      if (info.status === 'postcopy-paused') return 'lost';
-      if (!isUnderWay(info)) {
+      const has_stalled = isPostcopy(info) && steadyMs() - begun_ms > postcopy_stalled_ms;
+      if (info.status === 'postcopy-paused' || has_stalled) {
+        if (await endPostcopyHere(talk)) continue;
+        return 'lost';
+      }
+      // QEMU changes the run state a moment after the migration's status.
+      if (!isUnderWay(info) && status !== 'finish-migrate') {
         await talk(dropMirrors);
         // QEMU has resumed the guest by itself, so export the TPM's disk again. A guest that is still paused
         // gets the export when it is resumed.

@@ -15,7 +15,6 @@ import { guestFiles } from '../guest-directory.ts';
 import { withMonitor } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
 import { consoleOf, type Rig, type Side, setUp, stateOn, ticks } from '../testing/migration.ts';
-import { abort } from './migration.ts';
 import { query } from './migration-info.ts';
 import { isHandedOver, isTimeForPostcopy, isWhole, sendRest } from './postcopy.ts';
 
@@ -188,7 +187,7 @@ test('a guest that writes faster than it can be sent goes on elsewhere after its
   assert.match(await consoleOf(target, guest), /^\.+$/, 'the guest found no outdated page, and did not boot');
 });
 
-test('one that is not given to its copy after all goes on where it was; not once the connection is lost', {
+test('a guest whose post-copy is rolled back continues on the source, also if the target has died', {
   skip,
 }, async (t) => {
   const rig = await setUp(t, 'churn', false);
@@ -207,17 +206,30 @@ test('one that is not given to its copy after all goes on where it was; not once
   const known = () =>
     talkTo(source, guest, async (client) => (await query(client)).status === 'postcopy-paused');
   await waitFor('the loss to be known', 10_000, known);
-  assert.equal(await source.driver.migration.abort(guest.name), 'lost');
+  assert.equal(await source.driver.migration.abort(guest.name), 'paused');
+  await source.driver.resume(guest.name);
+  await ticks(source, guest);
+  assert.doesNotMatch(await consoleOf(source, guest), /X/);
 });
 
-test('a post-copy that no longer makes progress is canceled', async () => {
-  let status = 'postcopy-active';
-  const execute = async (command) => {
-    if (command === 'migrate_cancel') status = 'cancelled';
-    if (command === 'query-migrate') return { status, ram: { transferred: 1 } };
-    return command === 'query-status' ? { status: 'postmigrate' } : [];
-  };
-  assert.equal(await abort((act) => act({ execute }), guestFiles('/nowhere', 'web')), 'paused');
+test('a post-copy whose target hangs is not canceled, and its guest continues and can migrate', {
+  skip,
+}, async (t) => {
+  const rig = await setUp(t, 'churn', false, [], ballast_mib);
+  const { source, target, guest, copy } = rig;
+  await handOver(rig);
+  process.kill((await target.keeper.list())[0].pid, 'SIGSTOP');
+  assert.equal(await source.driver.migration.abort(guest.name), 'paused');
+  assert.equal((await talkTo(source, guest, query)).status, 'completed', 'a cancellation can crash QEMU');
+  await source.driver.resume(guest.name);
+  await ticks(source, guest);
+  await target.driver.stop(guest.name, 0);
+  await target.driver.cleanup(guest.name);
+  await handOver({ ...rig, copy: { ...copy, epoch: 3 } });
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
+  await target.driver.resume(guest.name);
+  await ticks(target, guest);
+  assert.match(await consoleOf(target, guest), /^\.+$/);
 });
 
 test('where QEMU may not use userfaultfd, its host says so, and the guest comes with all of its memory', {

@@ -146,7 +146,7 @@ export async function sendRest(
  * Makes QEMU treat its post-copy connection as lost. A refusal is ignored, because QEMU may have noticed the
  * loss already.
  */
-async function pausePostcopy(client: QmpClient): Promise<void> {
+export async function pausePostcopy(client: QmpClient): Promise<void> {
   await client.executeNow('migrate-pause', undefined, command_timeout_ms).catch((error: unknown) => {
     if (!(error instanceof DriverError) || error.code === 'timeout') throw error;
   });
