@@ -162,6 +162,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     measures: host.measures,
     mayStart: leaseRefusal,
     isFenced: (name) => guard.isPausing(name),
+    resumeWhenSafe: (name) => guard.adopt(name),
     endProcess: (driver, uuid) => power_offs.noticed(world, driver, uuid),
     dataFault: () => deps.data_directory.fault,
     isShuttingDown: () => activity.running > 0,

@@ -735,3 +735,19 @@ test('disarmed: a guest runs on without a lease', async () => {
   await rig.env.advance(5_000);
   assert.deepEqual(rig.acts, []);
 });
+
+test('a guest that a job has left paused is resumed once it is adopted, and only under a lease', async () => {
+  const rig = createRig();
+  add(rig, 'web');
+  const guard = rig.start();
+  await rig.env.advance(500);
+  rig.guests.get('web')!.state = 'paused';
+  await rig.env.advance(2_000);
+  rig.refusal = 'no lease';
+  guard.adopt('web');
+  await rig.env.advance(2_000);
+  assert.deepEqual(rig.acts, []);
+  rig.refusal = null;
+  await rig.env.advance(2_000);
+  assert.deepEqual(rig.acts, ['keeper web false', 'resume web']);
+});

@@ -39,6 +39,8 @@ export interface Guard {
   acted(): void;
   /** Whether the guard has paused the guest, or has found it paused and has not yet determined why. */
   isPausing(name: string): boolean;
+  /** Treats a paused guest like one that an earlier agent has paused, and so resumes it if that is safe. */
+  adopt(name: string): void;
   stop(): void;
 }
 
@@ -172,6 +174,10 @@ export function createGuard(deps: GuardDeps): Guard {
       if (!acting && due_ms - env.now_ms() <= within_ms) run();
     },
     isPausing: (name) => fencer.paused.has(name),
+    adopt(name) {
+      fencer.adopt(name);
+      run();
+    },
     acted() {
       const stage = deps.stage();
       if (stage === 'pause' || stage === 'kill') run();

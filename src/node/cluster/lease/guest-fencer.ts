@@ -52,7 +52,7 @@ export interface FencerDeps {
 export interface GuestFencer {
   /**
    * The names of the guests to resume under a valid lease: those that this agent paused or tried to pause,
-   * those that `adoptPaused` found, and those that were still paused after a thaw.
+   * those that were adopted, and those that were still paused after a thaw.
    */
   readonly paused: ReadonlySet<string>;
   /** True if this pass found a guest that must be paused or killed, and that is not yet proven to be. */
@@ -62,6 +62,7 @@ export interface GuestFencer {
   /** Clears `unproven` and `unresumed`. */
   beginPass(): void;
   adoptPaused(found: readonly Found[]): void;
+  adopt(name: string): void;
   keepNeeded(found: readonly Found[]): Promise<void>;
   pauseProtected(found: readonly Found[], kill: boolean): Promise<void>;
   resumeOurs(found: readonly Found[]): Promise<void>;
@@ -305,6 +306,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       unresumed = false;
     },
     adoptPaused,
+    adopt: (name) => void paused.add(name),
     keepNeeded,
     pauseProtected,
     resumeOurs,

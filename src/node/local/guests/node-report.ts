@@ -35,7 +35,7 @@ import { spaceOfPool } from './pools.ts';
 import { watchSharedStorage } from './shared-storage-watch.ts';
 import { createStorageWatch, type StorageProblem } from './storage-watch.ts';
 
-export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'endProcess'> {
+export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'resumeWhenSafe' | 'endProcess'> {
   readonly env: Env;
   readonly options: Pick<AgentOptions, 'data_dir' | 'reboot_program'>;
   readonly version: string;
