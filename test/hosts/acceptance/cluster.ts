@@ -9,6 +9,7 @@ import { slow_ms } from './hosts.ts';
 
 /** A host's role for the guest. The `third` host has neither replica. */
 export type Role = 'primary' | 'secondary' | 'third';
+type Noun = 'instance' | 'node' | 'job';
 export type Roles = Readonly<Record<Role, SystemdHost>>;
 
 /**
@@ -43,8 +44,8 @@ export class Cluster {
     return await host.run(['skein', ...args], slow_ms);
   }
 
-  /** The fields of one instance or node, separated by commas. */
-  #fields(noun: 'instance' | 'node', name: string, fields: string): Promise<string> {
+  /** The fields of one instance, node or job, separated by commas. */
+  #fields(noun: Noun, name: string, fields: string): Promise<string> {
     return this.skein(noun, 'list', '--no-headers', '--separator', ',', '-o', fields, name);
   }
 
@@ -52,8 +53,8 @@ export class Cluster {
     await until(what, check, slow_ms, poll_ms);
   }
 
-  /** Waits until the list of instances or nodes shows these values. */
-  async shows(noun: 'instance' | 'node', name: string, expected: Record<string, string>): Promise<void> {
+  /** Waits until the list of instances, nodes or jobs shows these values. */
+  async shows(noun: Noun, name: string, expected: Record<string, string>): Promise<void> {
     await this.#eventually(`${name} to have ${JSON.stringify(expected)}`, async () =>
       assert.equal(
         await this.#fields(noun, name, Object.keys(expected).join()),

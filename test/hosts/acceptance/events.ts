@@ -4,12 +4,21 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { until } from '../support/systemd-container.ts';
 import type { SystemdHost } from '../support/systemd-hosts.ts';
 import { lostCommits } from './client.ts';
 import type { Role, Roles } from './cluster.ts';
 import { Guest } from './guest.ts';
-import { reboot, restartNetworking, withFullStorage, withoutAgents, withoutPower } from './hosts.ts';
-import { withManagementNetwork } from './management.ts';
+import {
+  reboot,
+  restartNetworking,
+  slow_ms,
+  withFlappingLink,
+  withFullStorage,
+  withoutAgents,
+  withoutPower,
+} from './hosts.ts';
+import { withManagementNetwork, withOwnHostLinks } from './management.ts';
 import type { Site } from './site.ts';
 
 /** The site, and its hosts by the roles that they had when the event began. */
@@ -75,6 +84,32 @@ async function moveDisk({ cluster, guest, client }: Scene): Promise<void> {
   const { primary, secondary } = await cluster.roles(guest.name);
   for (const host of [primary, secondary]) await assertSparse(host, guest);
   assert.equal(await serial(), before, 'the serial number of the disk');
+}
+
+async function moveToHungPool({ cluster, guest, client, primary, secondary }: Scene): Promise<void> {
+  const dir = '/srv/spare/disks';
+  for (const host of cluster.hosts) await host.run(['mkdir', dir]);
+  await cluster.skein('storage', 'pool', 'add', 'spare', '--dir', dir);
+  // At this rate the copy would take minutes.
+  const move = ['disk', 'move', guest.name, '0', '--pool', 'spare', '--rate-limit', '1m', '--submit'];
+  const job = (await cluster.skein(...move)).match(/\d+/g)!.at(-1)!;
+  const isCopying = async () => Number.parseInt(await primary.run(['du', '-sm', dir]), 10) > 8;
+  await until('the copy to begin', isCopying, slow_ms, 1_000);
+  primary.setStorageFrozen(true, 'spare');
+  try {
+    await cluster.shows('job', job, { status: 'error' });
+    assert.match(await cluster.skein('job', 'info', job), /has\s+not\s+answered/);
+    await client.commits();
+    await cluster.shows('instance', guest.name, { status: 'running', pnode: primary.name });
+  } finally {
+    primary.setStorageFrozen(false, 'spare');
+  }
+  for (const host of [primary, secondary]) {
+    const isEmpty = async () => (await host.run(['find', dir, '-type', 'f', '-size', '+1M'])) === '';
+    await until(`${host.name} to delete the unfinished copy`, isEmpty, slow_ms, 1_000);
+  }
+  await cluster.protects(guest.name);
+  await cluster.skein('storage', 'pool', 'remove', 'spare');
 }
 
 async function rebootPrimary({ cluster, guest, primary }: Scene): Promise<void> {
@@ -177,11 +212,22 @@ async function loseManagementSwitch({ cluster, guest, client, primary, third }: 
   });
 }
 
+async function flapGuestLink({ cluster, guest, client, primary, secondary }: Scene): Promise<void> {
+  await withOwnHostLinks(cluster.hosts, async () => {
+    await cluster.protects(guest.name);
+    await withFlappingLink(primary, async () => {
+      await cluster.shows('instance', guest.name, { status: 'running', pnode: secondary.name });
+      await client.commits();
+    });
+  });
+}
+
 export const events: readonly Event[] = [
   { name: 'migration', leader: 'third', connection: 'survives', happen: migrate },
   { name: 'backup and restore', leader: 'third', connection: 'survives', happen: backUpAndRestore },
   { name: 'growth of the disk', leader: 'third', connection: 'survives', happen: growDisk },
   { name: 'move to another pool', leader: 'third', connection: 'survives', happen: moveDisk },
+  { name: 'move to a pool that hangs', leader: 'third', connection: 'survives', happen: moveToHungPool },
   { name: 'reboot of the primary', leader: 'primary', connection: 'survives', happen: rebootPrimary },
   {
     name: 'reboot of the secondary',
@@ -241,4 +287,11 @@ export const events: readonly Event[] = [
   { name: 'full disk on the secondary', leader: 'third', connection: 'survives', happen: fillSecondary },
   { name: 'failed disk on the primary', leader: 'third', connection: 'survives', happen: failPrimary },
   { name: 'hung disk on the primary', leader: 'third', connection: 'breaks', happen: hangPrimary },
+  // The problem ends five minutes after the last outage, and the host remembers it for another five.
+  {
+    name: 'flapping guest link on the primary',
+    leader: 'third',
+    connection: 'survives',
+    happen: flapGuestLink,
+  },
 ];

@@ -122,3 +122,21 @@ export async function withFullStorage(host: SystemdHost, meanwhile: () => Promis
   await meanwhile();
   await host.run(['rm', filler]);
 }
+
+/** Takes the host's link down for three seconds in every twelve, until `meanwhile` has ended. */
+export async function withFlappingLink(host: SystemdHost, meanwhile: () => Promise<unknown>): Promise<void> {
+  let has_ended = false;
+  async function flap(): Promise<void> {
+    while (!has_ended) {
+      host.setLink('down');
+      await sleep(3_000);
+      host.setLink('up');
+      await sleep(9_000);
+    }
+  }
+  const awaited = meanwhile().finally(() => {
+    has_ended = true;
+  });
+  for (const end of await Promise.allSettled([flap(), awaited]))
+    if (end.status === 'rejected') throw end.reason;
+}

@@ -38,11 +38,13 @@ export interface HostOptions {
   readonly share: string;
   readonly switch: Switch;
   /**
-   * Gives the system and /srv a file system of this size each, so that they can fill up and lose their page
-   * cache.
+   * Gives the system, /srv and /srv/spare a file system of this size each, so that they can fill up, hang and
+   * lose their page cache.
    */
   readonly disk_gib?: number;
 }
+
+const disk_names = ['system', 'srv', 'spare'] as const;
 
 export class SystemdHost {
   readonly name: string;
@@ -53,16 +55,16 @@ export class SystemdHost {
   readonly #loop_disks: readonly LoopDisk[];
   #container: Container | null = null;
   #boots = 0;
-  #is_frozen = false;
+  readonly #frozen = new Set<string>();
 
   constructor(address: string, options: HostOptions) {
     this.name = options.name;
     this.address = address;
     this.#options = options;
     const { disk_gib } = options;
-    // The system's disk fails first in a power cut, so that the host cannot record the failure of the other.
+    // The system's disk fails first in a power cut, so that the host cannot record the others' failure.
     this.#loop_disks =
-      disk_gib === undefined ? [] : ['system', 'srv'].map((name) => new LoopDisk(this.#disk, name, disk_gib));
+      disk_gib === undefined ? [] : disk_names.map((name) => new LoopDisk(this.#disk, name, disk_gib));
   }
 
   /** The running container, or null while the host is off. */
@@ -102,7 +104,8 @@ export class SystemdHost {
       ip address add ${this.address}/24 dev br0`;
     const disks = this.#loop_disks;
     for (const disk of disks) await disk.released();
-    const own = disks.length > 0 && { mounts: disks.map((disk) => disk.mount).join('\n'), srv: 'srv' };
+    const mounts = [...disks.map((disk) => disk.mount), 'mkdir -p srv/spare', 'mount --bind spare srv/spare'];
+    const own = disks.length > 0 && { mounts: mounts.join('\n'), srv: 'srv' };
     this.#container = await bootContainer(root, share, { name, disk: this.#disk, network, ...own });
   }
 
@@ -112,20 +115,16 @@ export class SystemdHost {
     await this.#container?.stop();
   }
 
+  /** Plugs the host's cable into the switch, or pulls it out. */
+  setLink(state: 'up' | 'down'): void {
+    const on_switch = ['--target', String(this.#options.switch.pid), '--net'];
+    execFileSync('nsenter', [...on_switch, 'ip', 'link', 'set', this.#port, state], { timeout: 30_000 });
+  }
+
   /** Cuts the power. Only a host with `disk_gib` also loses its page cache, as in a real power cut. */
   async cutPower(): Promise<void> {
     // Unplug the host first, so that the other hosts do not see its connections being closed.
-    const unplug = [
-      '--target',
-      String(this.#options.switch.pid),
-      '--net',
-      'ip',
-      'link',
-      'set',
-      this.#port,
-      'down',
-    ];
-    execFileSync('nsenter', unplug, { timeout: 30_000 });
+    this.setLink('down');
     for (const disk of this.#loop_disks) disk.cutPower(this.#running);
     await this.#container?.stop();
   }
@@ -135,15 +134,18 @@ export class SystemdHost {
     this.#loop_disks[1]!.cutPower(this.#running);
   }
 
-  /** Makes writes to /srv hang, or lets them continue. It needs `disk_gib`. */
-  setStorageFrozen(frozen: boolean): void {
-    if (frozen !== this.#is_frozen) this.#loop_disks[1]!.setFrozen(this.#running, frozen);
-    this.#is_frozen = frozen;
+  /** Makes writes to /srv or /srv/spare hang, or lets them continue. It needs `disk_gib`. */
+  setStorageFrozen(frozen: boolean, disk: 'srv' | 'spare' = 'srv'): void {
+    if (frozen === this.#frozen.has(disk)) return;
+    this.#loop_disks[disk_names.indexOf(disk)]!.setFrozen(this.#running, frozen);
+    if (frozen) this.#frozen.add(disk);
+    else this.#frozen.delete(disk);
   }
 
   async remove(): Promise<void> {
     // The processes that wait for a frozen file system cannot be killed.
     this.setStorageFrozen(false);
+    this.setStorageFrozen(false, 'spare');
     await this.#container?.stop();
     for (const disk of this.#loop_disks) await disk.released();
     rmSync(this.#disk, { recursive: true, force: true });
