@@ -34,7 +34,7 @@ export const migration_verbs = {
       least_mib?: number;
     },
     { no_postcopy?: string; memory_mib?: number } | null
-  >({ lease: true }),
+  >({ lease: true, abortable: true }),
   /**
    * Stops the incoming guest and removes the `disks` that were created for it, unless this node owns the
    * instance by now.

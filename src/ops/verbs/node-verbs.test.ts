@@ -31,8 +31,8 @@ hasVerbs(
   true,
   `backup.await-boot backup.config backup.create backup.find backup.load backup.restore backup.verify
     backup.write disk.compare disk.copy disk.make disk.mirror export.restore export.send
-    helper.run image.checksum image.copy image.fetch instance.await-ready instance.clone instance.send instance.unplug
-    node.hooks os.create os.image os.rename replica.accept replica.compact replica.confirm
+    helper.run image.checksum image.copy image.fetch instance.await-ready instance.clone instance.receive
+    instance.send instance.unplug node.hooks os.create os.image os.rename replica.accept replica.compact replica.confirm
     replica.load replica.prune replica.seed replica.send replica.verify snapshot.copy snapshot.restore snapshot.take
     test.delay transfer.receive transfer.send`,
 );

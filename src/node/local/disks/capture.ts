@@ -15,6 +15,7 @@ import type {
 } from '../../../drivers/hypervisor/capture-types.ts';
 import { featureOf } from '../../../drivers/hypervisor/features.ts';
 import { accessPath, type DiskAccess, type DiskSpec } from '../../../drivers/storage/types.ts';
+import { unlessAborted } from '../../../runtime/unless-aborted.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import { type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { deactivateDisks, heldDisks, withActiveDisks } from '../guests/disk-activation.ts';
@@ -203,11 +204,20 @@ export async function withCapture<T>(
   options.signal?.throwIfAborted();
   needSource(world, instance);
   await needCurrentReplicas(world, instance);
-  const value = await world.captures.run(instance.uuid, async () =>
-    (await hasGuest(world, instance))
-      ? readRunning(world, instance, options, use)
-      : readStopped(world, instance, options, use),
-  );
+  // A canceled step frees its guest at once, even if the reader is waiting for its destination. The step
+  // itself still ends only with the reader, which may be writing.
+  let reading: Promise<T> | undefined;
+  const useUntilCanceled: Use<T> = (capture) => {
+    reading = use(capture);
+    return unlessAborted(reading, options.signal);
+  };
+  const value = await world.captures
+    .run(instance.uuid, async () =>
+      (await hasGuest(world, instance))
+        ? readRunning(world, instance, options, useUntilCanceled)
+        : readStopped(world, instance, options, use),
+    )
+    .finally(() => Promise.allSettled([reading]));
   needSource(world, instance);
   return value;
 }

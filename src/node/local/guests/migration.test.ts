@@ -1,11 +1,11 @@
-/** Tests that the target of a migration does not wait for a DRBD disk that has lost its source. */
+/** Tests that the target of a migration and its rollback do not wait for storage that hangs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { because, withInfo } from '../../../errors/error-info.ts';
 import { createFakeWorld, node_uuid } from '../../../ops/testing/fake-world.ts';
 import { ballooning_off } from '../memory/testing/off.ts';
-import { receiveInstance, unreceiveInstance } from './migration.ts';
+import { receiveInstance, stayInstance, unreceiveInstance } from './migration.ts';
 
 const hang = () => new Promise(() => undefined);
 const context = { signal: new AbortController().signal };
@@ -46,6 +46,9 @@ function target(guest_state = 'starting') {
     return Promise.race([ended, setImmediate('waiting')]);
   }
   return {
+    world,
+    uuid,
+    guest,
     status,
     driver,
     outcome,
@@ -76,4 +79,38 @@ test('the rollback waits for a started guest to free its memory, unless it is bl
   assert.equal(await outcome(undo()), 'waiting');
   driver.stop = () => Promise.reject(withInfo(new Error('blocked'), because('killed-but-blocked')));
   assert.equal(await outcome(undo()), 'done');
+});
+
+test('a cancellation ends the wait for a new volume', async () => {
+  const { world, guest, outcome } = target();
+  world.drivers.storage.get('drbd').create = hang;
+  const canceled = new AbortController();
+  const step = receiveInstance(world, { guest, with_disks: true, port: 0 }, canceled);
+  assert.equal(await outcome(step), 'waiting');
+  canceled.abort('canceled');
+  assert.equal(await outcome(step), 'canceled');
+});
+
+test('the rollback waits neither for a blocked copy with local disks nor for their deletion', async () => {
+  const { world, uuid, driver, outcome } = target('paused');
+  const disks = [{ template: 'file', spec: { uuid: 'new', logical_id: ['loop', '/new'] } }];
+  const undo = () => unreceiveInstance(world, { instance: uuid, name: 'web', epoch: 2, disks }, context);
+  world.volumes = { delete: hang };
+  driver.stop = () => Promise.reject(withInfo(new Error('blocked'), because('killed-but-blocked')));
+  assert.equal(await outcome(undo()), 'done');
+  driver.stop = driver.cleanup = world.drivers.storage.get('drbd').deactivate = async () => undefined;
+  assert.equal(await outcome(undo()), 'done');
+});
+
+test("the source's rollback waits for no hung guest, and keeps an administrator's pause", async () => {
+  const { world, uuid, guest, driver, outcome } = target('paused');
+  const stay = () => stayInstance({ ...world, node_uuid: node_uuid(1) }, { instance: uuid, epoch: 1 });
+  guest.epoch = 1;
+  driver.migration.abort = hang;
+  assert.equal(await outcome(stay()), 'waiting');
+  guest.storage_hang = 'hung';
+  assert.equal(await outcome(stay()), 'done');
+  driver.migration.abort = async () => 'paused';
+  driver.isPausedByAdministrator = async () => true;
+  assert.equal(await outcome(stay()), 'done');
 });

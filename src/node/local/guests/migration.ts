@@ -21,6 +21,8 @@ import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../../ops/opcodes/instance/retired-devices.ts';
 import { exclusiveOn } from '../../../ops/planning/exclusive.ts';
 import { sleep } from '../../../runtime/sleep.ts';
+import { unlessAborted } from '../../../runtime/unless-aborted.ts';
+import { within } from '../../../runtime/within.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import { startRefused } from '../../base/steps/start-refused.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
@@ -52,6 +54,7 @@ const arrive_timeout_ms = 30_000;
  * either sent everything or will send no more.
  */
 const whole_timeout_ms = 5_000;
+const rollback_timeout_ms = 5_000;
 const stay_poll_ms = 100;
 const endpoint_timeout_ms = 5_000;
 const endpoint_poll_ms = 250;
@@ -82,11 +85,17 @@ export const describeInstance: Actions['instance.describe'] = async (world, args
  * Returns the uuids of the new thin volumes. A volume that was already there may hold the data of an earlier
  * attempt.
  */
-async function createVolumes(storage: StorageDriver, specs: readonly DiskSpec[]): Promise<readonly string[]> {
+async function createVolumes(
+  storage: StorageDriver,
+  specs: readonly DiskSpec[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
   const blank: string[] = [];
   for (const spec of specs) {
     const may_be_blank = storage.isThin !== undefined && !(await storage.info(spec)).exists;
-    await storage.create(spec);
+    signal.throwIfAborted();
+    // A deletion of the volume waits for its creation, so the rollback need not.
+    await unlessAborted(storage.create(spec), signal);
     if (may_be_blank && (await storage.isThin?.(spec))) blank.push(spec.uuid);
   }
   return blank;
@@ -104,7 +113,7 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const storage = storageOf(world.drivers, disk_template);
   const held = [...instance.disks, ...(instance.retired?.disks ?? []).map(({ uuid }) => uuid)];
   const blank_disks = with_disks
-    ? await createVolumes(storage, diskSpecs(world.state, { ...instance, disks: held }))
+    ? await createVolumes(storage, diskSpecs(world.state, { ...instance, disks: held }), signal)
     : [];
   // A volume can have another path here than on the source.
   const paths = new Map<string, string>();
@@ -181,6 +190,15 @@ function nicsHere(world: ActionWorld, instance: Instance, nics: readonly NicSpec
   });
 }
 
+/** Resolves to true if `work` is still waiting for storage when a rollback has to go on. */
+async function isSlow({ env }: ActionWorld, work: Promise<unknown>): Promise<boolean> {
+  const late = new Error('the storage does not answer');
+  return await within(env.after, work, rollback_timeout_ms, () => late).then(
+    () => false,
+    (error: unknown) => error === late || Promise.reject(error),
+  );
+}
+
 async function endCopy(driver: HypervisorDriver, name: string, copy: GuestInfo | undefined): Promise<true> {
   if (copy) await driver.stop(name, 0, false, undefined, copy.epoch);
   await driver.cleanup(name);
@@ -200,18 +218,24 @@ export const unreceiveInstance: Actions['instance.unreceive'] = async (
     is_in_use ||= guest?.uuid === instance && guest.epoch !== epoch;
     if (guest && (guest.uuid !== instance || guest.epoch !== epoch)) continue;
     const ending = endCopy(driver, name, guest).catch((error: unknown) => {
-      if (disks.length > 0 || !hasReason(error, 'killed-but-blocked')) throw error;
+      if (!hasReason(error, 'killed-but-blocked')) throw error;
       return false;
     });
     // A copy that has started may have received much memory, which a failover to this node needs.
     const has_started = guest !== undefined && guest.state !== 'starting';
     const is_gone = await (has_started ? ending : unlessFrozen(world, instance, ending, () => false));
     // A blocked copy never runs, because its epoch is not used again. This host's fencing code (the lease
-    // guard) removes it when the migration has ended.
+    // guard) removes it when the migration has ended, and the cleanup after the job removes its disks.
     if (!is_gone) return null;
   }
   if (!is_in_use) await deactivateInstance(world, instance);
-  for (const disk of disks) await deleteVolume(world, disk, 'abandoned-move', () => !signal.aborted);
+  async function deleteDisks(): Promise<void> {
+    for (const disk of disks)
+      await deleteVolume(world, disk, 'abandoned-move', () => !signal.aborted && !is_late);
+  }
+  // The guest may be paused until the rollback is over. The cleanup after the job deletes what is left.
+  let is_late = false;
+  if (disks.length > 0) is_late = await isSlow(world, deleteDisks());
   signal.throwIfAborted();
   return null;
 };
@@ -302,9 +326,14 @@ export const stayInstance: Actions['instance.stay'] = async (
   if (!instance) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const lives = async () =>
-    (await driver.list()).some((guest) => guest.uuid === uuid && guest.epoch === epoch);
-  if (!(await lives())) return null;
-  const state = await featureOf(driver, 'migration').abort(instance.name);
+    (await driver.list()).find((guest) => guest.uuid === uuid && guest.epoch === epoch);
+  const guest = await lives();
+  if (!guest) return null;
+  const aborted = featureOf(driver, 'migration').abort(instance.name);
+  // QEMU cannot end a migration while the guest's own disks hang, and their repair waits for this job. If
+  // they answer again, halted-guests.ts resumes the guest.
+  if (guest.storage_hang !== undefined && (await isSlow(world, aborted))) return null;
+  const state = await aborted;
   if (state === 'running') return null;
   if (state === 'lost') {
     // The guest cannot continue, so it is stopped. It is then restarted from its disks, like any guest that
@@ -317,7 +346,7 @@ export const stayInstance: Actions['instance.stay'] = async (
     await deactivateInstance(world, uuid);
     return null;
   }
-  if (abort_only) return null;
+  if (abort_only || (await driver.isPausedByAdministrator?.(instance.name))) return null;
   for (let waited_ms = 0; ; waited_ms += stay_poll_ms) {
     const now = ours(world, uuid, epoch);
     if (!now) return null;

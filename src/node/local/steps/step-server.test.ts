@@ -278,3 +278,26 @@ test('a step waits for a node that is behind the log', async (t) => {
   rig.finish();
   await served;
 });
+
+test('a rollback leaves its cleanup to the host if a step hangs on its storage', async (t) => {
+  const rig = await createRig(t);
+  rig.stubborn = true;
+  const forward = rig.server.serve(create, quiet).catch(quiet);
+  await begun(rig);
+  const answered: string[] = [];
+  const rollBack = (verb: string) => {
+    rig.steps.get(stepKey(5, 0, 1))!.undo = { verb };
+    rig.server.serve({ ...undo, verb }, quiet).then(() => answered.push(verb), quiet);
+    return settled();
+  };
+  await rollBack('disk.settle');
+  await rig.env.advance(4_000);
+  assert.deepEqual(answered, []);
+  await rig.env.advance(1_000);
+  await rollBack('disk.discard');
+  await rollBack('disk.remove');
+  assert.deepEqual(answered, ['disk.settle', 'disk.discard']);
+  rig.steps.clear();
+  rig.finish();
+  await forward;
+});

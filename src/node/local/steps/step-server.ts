@@ -26,6 +26,7 @@ import type { StepCall } from '../../base/peer-calls.ts';
 import type { Journal, Outcome, Undo } from '../../base/steps/journal.ts';
 import { type ActProgress, createRunningActs } from '../../base/steps/running-acts.ts';
 import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
+import { SlowCleanups } from './slow-cleanups.ts';
 
 /** Thrown when a call must not be executed. `code` is sent to the caller. */
 export class StepRefused extends Error {
@@ -110,6 +111,7 @@ async function actWhenCurrent(
 export function createStepServer(deps: StepServerDeps): StepServer {
   const { world, journal, actions } = deps;
   const acts = createRunningActs(world.env.after);
+  const cleanups = new SlowCleanups(world);
   let closed: string | null = null;
 
   /** Returns why the call is outdated or is not for this node, or null. */
@@ -184,24 +186,30 @@ export function createStepServer(deps: StepServerDeps): StepServer {
       throw new StepRefused(`job ${key.job} op ${key.op} still has unfinished steps on this node (${left})`);
   }
 
+  async function run(call: StepCall, onProgress: (progress: Progress) => void): Promise<unknown> {
+    if (call.key.undo) {
+      await endForwardActs(call.key);
+      check(call);
+    }
+    // There is no `await` between the check and this call, so an undo that arrives later finds the action
+    // among the running ones.
+    const outcome = await acts.join(call.key, call.verb, onProgress, (ctx) =>
+      journal.once(call.key, call.verb, () => act(call, ctx), undoOf(call.key)),
+    );
+    if (!outcome.ok)
+      throw withInfo(new StepFailed(outcome.message), receivedInfo(outcome.info, outcome.message));
+    return outcome.value;
+  }
+
   return {
     async serve(call, onProgress) {
       await deps.waitApplied(call.index, catch_up_timeout_ms);
       if (staleness(call) === null && needsLease(call) && world.isCatchingUp())
         await untilCurrent(world, world.env.now_ms() + catch_up_timeout_ms);
       check(call);
-      if (call.key.undo) {
-        await endForwardActs(call.key);
-        check(call);
-      }
-      // There is no `await` between the check and this call, so an undo that arrives later finds the action
-      // among the running ones.
-      const outcome = await acts.join(call.key, call.verb, onProgress, (ctx) =>
-        journal.once(call.key, call.verb, () => act(call, ctx), undoOf(call.key)),
-      );
-      if (!outcome.ok)
-        throw withInfo(new StepFailed(outcome.message), receivedInfo(outcome.info, outcome.message));
-      return outcome.value;
+      return await (cleanups.covers(call)
+        ? cleanups.run(call, () => run(call, onProgress))
+        : run(call, onProgress));
     },
     running: acts.progress,
     wake() {

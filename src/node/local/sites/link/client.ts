@@ -6,6 +6,7 @@ import { CallRefused, type SiteLinkDriver } from '../../../../drivers/site-link/
 import { infoOf, withInfo } from '../../../../errors/error-info.ts';
 import type { Env } from '../../../../runtime/env.ts';
 import { sleep } from '../../../../runtime/sleep.ts';
+import { unlessAborted } from '../../../../runtime/unless-aborted.ts';
 import { oneLine } from '../../../../text/escape.ts';
 import type { Drivers } from '../../../base/host/drivers.ts';
 import { type AskSite, type SiteCall, site_calls } from '../protocol.ts';
@@ -70,14 +71,6 @@ export function linkError(site: string, error: Error): Error {
   return withInfo(new CallRefused(`site ${site} answered: ${text}`), infoOf(error));
 }
 
-function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal?.reason);
-    signal?.addEventListener('abort', abort);
-    work.then(resolve, reject).finally(() => signal?.removeEventListener('abort', abort));
-  });
-}
-
 export function createSiteClient({ env, state, drivers, unseal }: SiteClientDeps): SiteClient {
   const links = new Map<string, Link>();
   let is_stopped = false;
@@ -127,7 +120,7 @@ export function createSiteClient({ env, state, drivers, unseal }: SiteClientDeps
   }
 
   return {
-    ask: ((site, call, params, signal) => untilAborted(send(site, call, params, signal), signal)) as AskSite,
+    ask: ((site, call, params, signal) => unlessAborted(send(site, call, params, signal), signal)) as AskSite,
     wake: closeOutdated,
     stop() {
       is_stopped = true;
