@@ -214,7 +214,7 @@ async function loseManagementSwitch({ cluster, guest, client, primary, third }: 
 
 async function flapGuestLink({ cluster, guest, client, primary, secondary }: Scene): Promise<void> {
   await withOwnHostLinks(cluster.hosts, async () => {
-    await cluster.protects(guest.name);
+    await client.commits();
     await withFlappingLink(primary, async () => {
       await cluster.shows('instance', guest.name, { status: 'running', pnode: secondary.name });
       await client.commits();
