@@ -2,12 +2,13 @@ import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'node:test';
+import test, { type TestContext } from 'node:test';
 import { guestFiles } from '../guest-directory.ts';
 import type { QmpClient } from '../qmp.ts';
 import { send } from './migration.ts';
 
-test('a QEMU that is slow to leave pre-switchover is told only once to continue', async (t) => {
+/** Continues a migration on a QEMU that gives these answers. */
+async function sendWith(t: TestContext, answers: Record<string, () => unknown>) {
   const dir = await mkdtemp(join(tmpdir(), 'switchover-'));
   t.after(() => rm(dir, { recursive: true }));
   const files = guestFiles(dir, 'web1');
@@ -15,6 +16,22 @@ test('a QEMU that is slow to leave pre-switchover is told only once to continue'
   await mkdir(files.migration_key, { recursive: true });
   await writeFile(join(files.migration_key, 'keys.psk'), `skein:${key}\n`);
 
+  const client = { execute: async (command: string) => answers[command]!() } as unknown as QmpClient;
+  const endpoint = { host: '127.0.0.1', port: 1, disks_port: 2, key };
+  const limits = { bandwidth_mib_s: 0, downtime_ms: 30, live: true, capabilities: [] };
+  const { signal } = new AbortController();
+  return await send(
+    (act) => act(client),
+    files,
+    [],
+    endpoint,
+    limits,
+    () => undefined,
+    signal,
+  );
+}
+
+test('a QEMU that is slow to leave pre-switchover is told only once to continue', async (t) => {
   let continued = 0;
   let stale_answers = 2;
   const completed = { status: 'completed', 'total-time': 9, downtime: 3, ram: { transferred: 4096 } };
@@ -24,18 +41,19 @@ test('a QEMU that is slow to leave pre-switchover is told only once to continue'
     'query-jobs': () => [],
     'migrate-continue': () => continued++,
   };
-  const client = { execute: async (command: string) => answers[command]!() } as unknown as QmpClient;
-  const endpoint = { host: '127.0.0.1', port: 1, disks_port: 2, key };
-  const limits = { bandwidth_mib_s: 0, downtime_ms: 30, live: true, capabilities: [] };
-  const { signal } = new AbortController();
-  const result = await send(
-    (act) => act(client),
-    files,
-    [],
-    endpoint,
-    limits,
-    () => undefined,
-    signal,
-  );
+  const result = await sendWith(t, answers);
   assert.deepEqual([continued, result.sent_bytes], [1, 4096]);
+});
+
+test('a switchover whose last writes have failed is canceled at once, so that QEMU resumes the guest', async (t) => {
+  let status = 'pre-switchover';
+  const failed = { id: 'mirror0', status: 'concluded', error: 'No space left on device' };
+  const sending = sendWith(t, {
+    'query-migrate': () => ({ status }),
+    'query-status': () => ({ status: status === 'cancelled' ? 'running' : 'finish-migrate' }),
+    'query-jobs': () => (status === 'cancelled' ? [] : [failed]),
+    migrate_cancel: () => (status = 'cancelled'),
+  });
+  await assert.rejects(sending, /No space left/);
+  assert.equal(status, 'cancelled');
 });
