@@ -39,7 +39,7 @@ async function createFile(dir: string, path: string, size_bytes: number): Promis
   }
 }
 
-/** Creates the files, and unlinks them after `open`, so that their space is freed however the capture ends. */
+/** Creates the files and unlinks them after `open`, so that their space is freed however the capture ends. */
 export async function withScratchFiles(
   dir: string,
   wanted: readonly { readonly name: string; readonly size_bytes: number }[],
