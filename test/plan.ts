@@ -284,6 +284,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'sim/cluster/sites/sites.test.ts': { covers: ['sites', 'simulator'] },
   'sim/cluster/oracles/oracles.test.ts': { covers: ['simulator'] },
   'sim/cluster/runs/pool-failover.test.ts': { covers: ['disks', 'simulator'] },
+  'sim/cluster/runs/ceph-failures.test.ts': { covers: ['rbd', 'simulator'] },
   'sim/cluster/runs/protection.test.ts': { covers: ['consensus', 'simulator'] },
   'sim/cluster/runs/queue-methods.test.ts': { covers: ['jobs', 'simulator'] },
   'sim/cluster/runs/refused-requests.test.ts': { covers: ['jobs', 'simulator'] },

@@ -32,8 +32,8 @@ function strike(scene: FaultScene, knobs: Knobs): void {
   acts.after(duration_ms + spread_ms + calm_ms, () => strike(scene, knobs));
 }
 
-/** Other faults often make the job fail, so it is repeated until the guest exists. */
-function createGuest(scene: FaultScene, knobs: Knobs, attempt: number): void {
+/** Creates the guest first. Other faults often make that job fail, so it is repeated. */
+export function breakCeph(scene: FaultScene, knobs: Knobs, attempt = 1): void {
   const { cluster, acts } = scene;
   if (!scene.on) return;
   if (cluster.hosts.some(hasGuest)) return void strike(scene, knobs);
@@ -45,10 +45,10 @@ function createGuest(scene: FaultScene, knobs: Knobs, attempt: number): void {
     const ops = enabled.includes('rbd') ? [create] : [enable, create];
     acts.perform({ do: 'submit', request: `guest-on-ceph-${attempt}`, ops });
   }
-  acts.after(10_000, () => createGuest(scene, knobs, attempt + 1));
+  acts.after(10_000, () => breakCeph(scene, knobs, attempt + 1));
 }
 
 export function startCephFaults(scene: FaultScene): void {
   const knobs = new Knobs(scene.cluster.options.seed ^ salt);
-  if (knobs.chance(0.25)) createGuest(scene, knobs, 1);
+  if (knobs.chance(0.25)) breakCeph(scene, knobs);
 }
