@@ -345,6 +345,8 @@ export interface LiveNode extends DiskSpace {
   readonly no_reboot_program?: string;
   /** Its agent is carrying out a planned shutdown. */
   readonly shutting_down?: true;
+  /** The node keeps its lease, but does not count towards the quorum, and cannot fence a `mirror` disk. */
+  readonly data_directory_failed?: true;
   /** The fault for which the host reports itself as degraded. Undefined if it is healthy. */
   readonly ailing?: string;
   /** One sentence for each storage directory that hangs or fails. Undefined if there are none. */

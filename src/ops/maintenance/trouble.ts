@@ -18,6 +18,7 @@ export function troubleOf(state: StateView, live: (uuid: string) => LiveNode | u
     if (node.offline) return [];
     if (node.health !== 'member') return [`node ${node.name} is ${node.health}`];
     const seen = live(node.uuid);
+    if (seen?.data_directory_failed) return [`node ${node.name} cannot write its data directory`];
     return seen === undefined || seen.age_ms > unreachable_after_ms
       ? [`node ${node.name} is unreachable`]
       : [];

@@ -5,7 +5,7 @@
  */
 
 import type { StateView } from '../../config/api.ts';
-import { templateOf, templatesWhere } from '../../config/disk-templates.ts';
+import { templateOf, templatesWhere, usesDiskGate } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
 import type { Obstacle, Obstacles } from '../../placement/model/cluster.ts';
 import { type HostProblem, start_checks } from '../host-problems.ts';
@@ -37,6 +37,22 @@ function unmetShares(report: LiveNode | undefined): readonly Omit<Unmet, 'node'>
   return templates.map((template) => ({ key: storageKey(template), reason }));
 }
 
+function keysInAllPools(state: StateView, isWanted: (template: string) => boolean): readonly string[] {
+  const pools = state.get('cluster', 'cluster')?.storage_pools ?? [];
+  return templatesWhere(isWanted)
+    .map(storageKey)
+    .flatMap((key) => [key, ...pools.map(({ name }) => `${key}/${name}`)]);
+}
+
+/** A `mirror` guest starts only after its host has stored that it refuses the former primary's writes. */
+function unmetMirrors(state: StateView, report: LiveNode | undefined): readonly Omit<Unmet, 'node'>[] {
+  if (!report?.data_directory_failed) return [];
+  return keysInAllPools(state, usesDiskGate).map((key) => ({
+    key,
+    reason: 'its data directory cannot be written',
+  }));
+}
+
 /**
  * Returns the requirements that nodes lack because only they fail the probe of Ceph. The start checks can
  * pass there, because they need only some of the OSDs.
@@ -44,10 +60,7 @@ function unmetShares(report: LiveNode | undefined): readonly Omit<Unmet, 'node'>
 function unmetCeph(state: StateView, live: (node_uuid: string) => LiveNode | undefined): readonly Unmet[] {
   const nodes = state.list('nodes');
   if (!nodes.some(({ uuid }) => keepsWorking(live(uuid), ceph_key))) return [];
-  const pools = state.get('cluster', 'cluster')?.storage_pools ?? [];
-  const keys = templatesWhere((name) => templateOf(name).evicts_clients === true)
-    .map(storageKey)
-    .flatMap((key) => [key, ...pools.map(({ name }) => `${key}/${name}`)]);
+  const keys = keysInAllPools(state, (name) => templateOf(name).evicts_clients === true);
   return nodes.flatMap(({ uuid: node }) => {
     const reason = live(node)?.shared_storage?.[ceph_key]?.problem;
     return reason === undefined ? [] : keys.map((key) => ({ node, key, reason }));
@@ -70,7 +83,10 @@ export function unmetRequirements(
         key: uplinkKey(bridge),
         reason,
       })),
-      ...unmetShares(live(node)).map((unmet) => ({ node, ...unmet })),
+      ...[...unmetShares(live(node)), ...unmetMirrors(state, live(node))].map((unmet) => ({
+        node,
+        ...unmet,
+      })),
     ])
     .concat(unmetCeph(state, live));
 }

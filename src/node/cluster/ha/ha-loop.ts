@@ -210,7 +210,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   async function rearmWithQuorum(cluster: Cluster): Promise<void> {
     if (state.get('meta', meta_key)?.shutdown_disarm === undefined) return;
     const voters = deps.voters();
-    const quorum = voters && quorumOf(view.nodes(cluster), voters);
+    const quorum = voters && quorumOf(view.nodes(cluster), voters, granter.live());
     if (quorum === null || endsQuorum(state, quorum)) return;
     await attemptCommand(ports, 'arming', { type: 'shutdown-rearm', time: env.wall_s(), quorum });
   }
@@ -220,7 +220,10 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     // The caller retries a request that is refused with the code `busy`.
     if (voters === null || !knowsAllNodes(seen))
       throw Object.assign(new Error('the leader does not know the voters yet'), { code: 'busy' });
-    const facts = { quorum: quorumOf(seen, voters), disarm: nodesToDisarm(seen, granter.live()) };
+    const facts = {
+      quorum: quorumOf(seen, voters, granter.live()),
+      disarm: nodesToDisarm(seen, granter.live()),
+    };
     const command = {
       type: 'node-leaving',
       time: env.wall_s(),

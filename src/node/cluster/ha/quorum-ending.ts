@@ -15,9 +15,16 @@ type Leaving = Extract<Command, { type: 'node-leaving' }>;
 const isReachable = (view: EvidenceView, node: Node): boolean =>
   view.heard.get(node.uuid)?.boot === node.boot && !isSuspect(view, node.uuid);
 
-/** Returns the reachable voters and the size of a majority. `voters` holds Raft member numbers. */
-export function quorumOf(view: EvidenceView, voters: readonly number[]): Leaving['quorum'] {
-  const reachable = view.nodes.filter((node) => voters.includes(node.member) && isReachable(view, node));
+/** Returns the working voters and the size of a majority. `voters` holds Raft member numbers. */
+export function quorumOf(
+  view: EvidenceView,
+  voters: readonly number[],
+  live: HaView['live'],
+): Leaving['quorum'] {
+  const reachable = view.nodes.filter(
+    (node) =>
+      voters.includes(node.member) && isReachable(view, node) && !live.get(node.uuid)?.data_directory_failed,
+  );
   return { reachable: reachable.map(({ uuid }) => uuid), needed: Math.floor(voters.length / 2) + 1 };
 }
 

@@ -41,7 +41,7 @@ export function quorumOutlooks(view: QuorumView): (failed: readonly Node[]) => Q
   const silent_ms = pause_at * clusterOf(state).ha.lease_ms;
   const isUp = (node: Node): boolean => !isLost(node) && (live.get(node.uuid)?.age_ms ?? 0) <= silent_ms;
   const voters = state.list('nodes').filter(({ member }) => view.voters.includes(member));
-  const down = voters.filter((node) => !isUp(node));
+  const down = voters.filter((node) => !isUp(node) || live.get(node.uuid)?.data_directory_failed);
   const cuts = new Map<string, Set<string>>();
   const cut = (from: string, to: string) => cuts.set(from, (cuts.get(from) ?? new Set<string>()).add(to));
   for (const { uuid } of state.list('nodes').filter(isUp))
@@ -59,6 +59,8 @@ export function quorumOutlooks(view: QuorumView): (failed: readonly Node[]) => Q
     );
     if (isMajority(left) && a && b) return `${a.name} and ${b.name} cannot reach each other`;
     const others = down.filter((node) => !failed.includes(node));
+    const mute = others.find(isUp);
+    if (mute) return `${mute.name} cannot vote while its data directory fails`;
     return others.length === 0 ? null : `${named(others)} ${others.length === 1 ? 'is' : 'are'} already down`;
   }
 

@@ -91,7 +91,9 @@ function isVoteNeeded(deps: ShutdownDeps): boolean {
   const { voters } = deps.replica.status().configuration;
   const staying = deps.world.state
     .list('nodes')
-    .filter((node) => voters.includes(node.member) && node.returns === undefined && !isLost(node));
+    .filter((node) => voters.includes(node.member) && node.returns === undefined && !isLost(node))
+    // A degraded node may have stopped voting, which the replicated state does not show.
+    .filter(({ ailing }) => ailing === undefined);
   return isVoter(deps) && 2 * staying.length <= voters.length;
 }
 

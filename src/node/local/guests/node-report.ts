@@ -204,6 +204,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(probes && { probes }),
         ...(copies.length > 0 && { copies }),
         ...deps.memory.report(found.guests),
+        ...(deps.dataFault?.() && { data_directory_failed: true }),
         ...(deps.isShuttingDown() && { shutting_down: true }),
         ...(progress.length > 0 && { mirrors: progress }),
         ...(Object.keys(write_paths).length > 0 && { write_paths }),

@@ -97,7 +97,9 @@ function redundancyLost(facts: Facts): Finding | null {
   if (facts.leader === null || facts.state.count('nodes') < 2) return null;
   const [essential] = facts.voters.length > 1 ? essentialVoters(facts) : [];
   const loses_quorum = essential !== undefined;
-  const all_vote = facts.voters.every((node) => isReachable(facts, node));
+  const all_vote = facts.voters.every(
+    (node) => isReachable(facts, node) && !facts.live.get(node.uuid)?.data_directory_failed,
+  );
   const [first, ...others] = facts.stranded?.nodes ?? [];
   if (!loses_quorum && first === undefined) return null;
   const nodes = facts.state.list('nodes');

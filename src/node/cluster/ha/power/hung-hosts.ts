@@ -50,7 +50,7 @@ function hasLastReplica(world: HaWorld, { uuid }: Node): boolean {
 }
 
 function hasNeededVote(world: HaWorld, node: Node, voters: readonly number[]): boolean {
-  const { reachable, needed } = quorumOf(world, voters);
+  const { reachable, needed } = quorumOf(world, voters, world.live);
   // A degraded node may have stopped voting, because its data directory has failed.
   const left = reachable.filter((uuid) => uuid !== node.uuid && !world.live.get(uuid)?.ailing);
   return left.length < needed;
