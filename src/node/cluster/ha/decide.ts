@@ -1,6 +1,6 @@
 /**
- * Decides one pass of the leader: the changes of the nodes' health, and which of the planner's steps begin now.
- * The same input always gives the same actions.
+ * Decides one pass of the leader: the changes of the nodes' health, and which of the planner's steps begin
+ * now. The same input always gives the same actions.
  */
 
 import { instancePriority } from '../../../config/ha/start-order.ts';

@@ -1,4 +1,6 @@
-/** Asks the repair planner what it would do in a copy of the cluster in which some nodes have failed. Pure. */
+/**
+ * Asks the repair planner what it would do in a copy of the cluster in which some nodes have failed. Pure.
+ */
 import type { StateView } from '../../../config/api.ts';
 import { byUuid } from '../../../config/by-uuid.ts';
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';

@@ -21,7 +21,9 @@ import { planRepair } from './plan-repair.ts';
 
 const now_ms = 10_000_000;
 
-/** A mirrored guest runs on n1, and has its secondary on n2. Each of its symptoms has lasted for `lasted_s`. */
+/**
+ * A mirrored guest runs on n1, and has its secondary on n2. Each of its symptoms has lasted for `lasted_s`.
+ */
 function worldOf(lasted_s, { instance, guest, n1, report, second, ...changes } = {}) {
   const cluster = aCluster({ feature_level: 7 });
   const nodes = [aNode('n1', n1), aNode('n2'), aNode('n3')];

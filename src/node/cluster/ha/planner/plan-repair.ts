@@ -27,14 +27,14 @@ export type Plan = { readonly symptom: Symptom } & (
 );
 
 /**
- * A job that stops or moves a guest on purpose gets this many leases to get a stalled guest working, before it
- * is canceled.
+ * A job that stops or moves a guest on purpose gets this many leases to get a stalled guest working, before
+ * it is canceled.
  */
 const leases_for_other_job = 3;
 
 /**
- * For this long, a failed remedy is followed by the next one. Later, the cause of the failure may be gone, and
- * a restart would be needless.
+ * For this long, a failed remedy is followed by the next one. Later, the cause of the failure may be gone,
+ * and a restart would be needless.
  */
 const escalation_ms: Readonly<Record<Symptom['harm'], number>> = {
   down: Infinity,

@@ -60,8 +60,8 @@ export interface Remedy {
   /** The step waits until no other repair of the cluster takes the same step. */
   readonly is_serial?: true;
   /**
-   * Set if the owner cannot be asked to stop the guest. It is the proof that the guest has stopped, or null if
-   * there is none.
+   * Set if the owner cannot be asked to stop the guest. It is the proof that the guest has stopped, or null
+   * if there is none.
    */
   readonly evidence?: Evidence | null;
   /** What rules the step out for this symptom, in addition to the step's own conditions. */
@@ -80,8 +80,8 @@ export interface Symptom {
   /** A clause for the job's reason and for `instance why`. */
   readonly text: string;
   /**
-   * `down`: the guest does not run. `stalled`: it exists, but does not serve its clients. `at-risk`: it works.
-   * Other jobs yield to the repair of the first two.
+   * `down`: the guest does not run. `stalled`: it exists, but does not serve its clients. `at-risk`: it
+   * works. Other jobs yield to the repair of the first two.
    */
   readonly harm: 'down' | 'stalled' | 'at-risk';
   /** The mildest first. If one has failed, the next is tried without a delay. */

@@ -41,7 +41,9 @@ export function loadAttempts(state: StateView, now_ms: number): Map<string, Atte
   return found;
 }
 
-/** A first attempt that goes well needs no entry, so the loss of a host costs no more entries than its jobs. */
+/**
+ * A first attempt that goes well needs no entry, so the loss of a host costs no more entries than its jobs.
+ */
 const isWorthStoring = ({ state, count, successes }: Attempt): boolean =>
   state === 'failed' || count > 1 || successes > 0;
 

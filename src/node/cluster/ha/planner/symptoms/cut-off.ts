@@ -1,6 +1,6 @@
 /**
- * The symptom of a guest whose host has lost its network (docs/reference/repair.md, "Lost guest networks"). It
- * is migrated if possible, and is restarted elsewhere only if it is useless where it is.
+ * The symptom of a guest whose host has lost its network (docs/reference/repair.md, "Lost guest networks").
+ * It is migrated if possible, and is restarted elsewhere only if it is useless where it is.
  */
 import { levelHas } from '../../../../../config/levels.ts';
 import { cutOffOn } from '../../../../../ops/planning/cut-off.ts';
