@@ -6,7 +6,6 @@
 import { join } from 'node:path';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
-import { readRecord, xenFiles } from '../xen/guest-files.ts';
 import { hasFencedIo, needsDrain } from './disks/needs-drain.ts';
 import { guestFiles, readGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, stopForFencing, withMonitor } from './guest-monitor.ts';
@@ -26,14 +25,8 @@ export async function whenSafeToHold(
   started_with_drain: boolean,
   hold: (fenced_io: boolean) => Promise<void> | void,
 ): Promise<void> {
-  if (process.domain) {
-    // Without the record, the keeper waits for the domain's requests, which is always safe.
-    const xen_files = xenFiles(join(run_dir, process.domain.hypervisor), guestName(process));
-    const record = await readRecord(xen_files).catch(() => null);
-    return await hold(record !== null && hasFencedIo(record.guest));
-  }
   const files = guestFiles(join(run_dir, 'kvm'), guestName(process));
-  const guest = (await readGuestRecord(files))?.guest;
+  const guest = process.domain ? undefined : (await readGuestRecord(files))?.guest;
   if (guest === undefined && started_with_drain)
     throw new DriverError('not-found', `its I/O cannot be drained, because ${files.record} is missing`);
   if (guest === undefined || !needsDrain(guest)) return await hold(guest !== undefined && hasFencedIo(guest));

@@ -3,15 +3,10 @@
  * the real xl.
  */
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { default_hvparams } from '../../../config/hypervisors/index.ts';
-import { whenSafeToHold } from '../kvm/before-hold.ts';
 import type { GuestSpec } from '../types.ts';
 import { validate } from './checks.ts';
-import { replaceFile, xenFiles } from './guest-files.ts';
 import { parseDomains, parseDomainTimes, parseInfo } from './xl.ts';
 import { type XenName, xlConfig } from './xl-config.ts';
 
@@ -142,20 +137,4 @@ test('claimed memory is not free', () => {
     cpus: 16,
     topology: { sockets: 2 },
   });
-});
-
-test('without an agent, only a domain on DRBD is held with requests in flight', async (t) => {
-  const run_dir = await mkdtemp(join(tmpdir(), 'xen-'));
-  t.after(() => rm(run_dir, { recursive: true }));
-  const answers: boolean[] = [];
-  const kept = { name: 'guest/web', domain: { uuid: 'u', hypervisor: 'xen-pvm' } };
-  const hold = () => whenSafeToHold(run_dir, kept, false, (fenced_io) => void answers.push(fenced_io));
-  await hold();
-  const files = xenFiles(join(run_dir, 'xen-pvm'), 'web');
-  await mkdir(files.directory, { recursive: true });
-  for (const disk of [{}, { replicated: true }]) {
-    await replaceFile(files.record, { guest: { disks: [disk] } });
-    await hold();
-  }
-  assert.deepEqual(answers, [false, false, true]);
 });
