@@ -58,7 +58,15 @@ export function watchSharedStorage({
 
   async function probeCeph(): Promise<void> {
     probed_ms = Number.POSITIVE_INFINITY;
-    const disk = state.list('disks').find(({ dev_type }) => templateOf(dev_type).evicts_clients);
+    const groupOf = (node = ''): string | undefined => state.get('nodes', node)?.group;
+    // The hosts of a group without guests on Ceph need no path to it.
+    const disk = state
+      .list('disks')
+      .find(
+        ({ dev_type, instance }) =>
+          templateOf(dev_type).evicts_clients &&
+          groupOf(state.get('instances', instance)?.owner.node) === groupOf(node_uuid),
+      );
     const clients = disk && drivers.storage.get(disk.dev_type)?.clients;
     if (clients && state.get('nodes', node_uuid)?.vm_capable) note(ceph_key, await clients.probe());
     else results.delete(ceph_key);

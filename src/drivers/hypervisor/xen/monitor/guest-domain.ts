@@ -178,7 +178,7 @@ export class GuestDomain {
     this.#unconnected = [...warnings.keys()];
     clearTimeout(this.#reconnect);
     if (warnings.size > 0)
-      this.#reconnect = setTimeout(() => void this.#inTurn(() => this.#connectRest()), reconnect_ms);
+      this.#reconnect = setTimeout(() => void this.#inTurn(() => this.#connectRest()), reconnect_ms).unref();
     return [...warnings.values()];
   }
 
