@@ -100,9 +100,9 @@ export async function removeExports(client: QmpClient): Promise<void> {
         'timeout',
         `QEMU did not close its disk exports within ${io_timeout_ms / 1000} s`,
       );
-    for (const { id, 'shutting-down': closing } of left)
-      if (!closing) await client.execute('block-export-del', { id, mode: 'hard' }, io_timeout_ms);
-    await pause(poll_ms);
+    // With an I/O thread, QEMU 10 aborts if the end of one export overlaps that of another.
+    if (left.some((each) => each['shutting-down'])) await pause(poll_ms);
+    else await client.execute('block-export-del', { id: left[0]!.id, mode: 'hard' }, io_timeout_ms);
   }
 }
 
