@@ -13,6 +13,7 @@ import { parseArgs } from 'node:util';
 import type { TimedAct } from './cluster/acts.ts';
 import type { SimCluster } from './cluster/cluster.ts';
 import { runSeed } from './cluster/runs/run-seed.ts';
+import { endOfDrills } from './cluster/workload/drills.ts';
 import { formatSeed, parseSeed } from './kit/seed.ts';
 import { formatLog } from './scenarios/golden.ts';
 import { playScenario } from './scenarios/play.ts';
@@ -68,7 +69,10 @@ async function record(seed: number): Promise<{ candidate: Candidate; broken: str
     console.log(`${formatSeed(seed)}: ${broken}`);
   }
   const { trace: _, turn: __, ...shape } = (cluster as unknown as SimCluster).options;
-  return { candidate: { cluster: shape, acts, end_ms: minutes * 60_000, heal: true }, broken };
+  return {
+    candidate: { cluster: shape, acts, end_ms: endOfDrills(acts) + minutes * 60_000, heal: true },
+    broken,
+  };
 }
 
 async function main(): Promise<number> {

@@ -219,14 +219,16 @@ export type Act =
   | { readonly do: 'slow-steps'; readonly verbs: readonly SlowVerb[]; readonly ms: number }
   /** Every host gets scripts for these hooks, such as `instance-start-pre`. */
   | { readonly do: 'hooks'; readonly hooks: readonly string[] }
-  /** While `on` is true, no guest start fails at random. See {@link SimCluster.setReliableStarts}. */
-  | { readonly do: 'reliable-starts'; readonly on: boolean }
+  /** See {@link SimCluster.setReliableGuests}. */
+  | { readonly do: 'reliable-guests'; readonly on: boolean }
   /**
    * Tests the speed of automatic repair: a host loses power or a guest crashes, and the guests must run again
    * within a time limit (oracles/repair.ts).
    */
   | { readonly do: 'drill-host'; readonly host: string }
   | { readonly do: 'drill-guest'; readonly instance: string }
+  /** Times the repair of guests for as long as the present partial faults last (oracles/partial-failures.ts). */
+  | { readonly do: 'drill-partial' }
   /** Ends all faults. See {@link Acts.healAll}. */
   | { readonly do: 'mend' };
 
@@ -388,11 +390,15 @@ export class Acts {
       case 'hooks':
         cluster.hooks = act.hooks;
         return true;
-      case 'reliable-starts':
-        cluster.setReliableStarts(act.on);
+      case 'reliable-guests':
+        cluster.setReliableGuests(act.on);
         return true;
       case 'drill-guest':
         cluster.repairs.crashGuest(act.instance);
+        return true;
+      case 'drill-partial':
+        cluster.slow_steps.spareMigrations();
+        cluster.partial_failures.start();
         return true;
       case 'mend':
         this.healAll();
@@ -409,6 +415,7 @@ export class Acts {
         host.powerOff();
         return true;
       case 'drill-host':
+        cluster.partial_failures.stop();
         cluster.repairs.killHost(host);
         return true;
       case 'shut-down':

@@ -32,8 +32,10 @@ import { doneAgain } from './oracles/jobs.ts';
 import { LifetimeOracle } from './oracles/lifetimes.ts';
 import { MirrorOracle } from './oracles/mirror.ts';
 import { Oracles } from './oracles/oracles.ts';
+import { PartialFailureOracle } from './oracles/partial-failures.ts';
 import { writesOn } from './oracles/programs.ts';
 import { RepairOracle } from './oracles/repair.ts';
+import { RepairJobOracle } from './oracles/repair-jobs.ts';
 import { ReportedOrphans } from './oracles/reported-orphans.ts';
 import { TimingOracle } from './oracles/timing.ts';
 import { Weather } from './oracles/weather.ts';
@@ -114,6 +116,8 @@ export class SimCluster {
    */
   readonly clones = new Map<string, SimHost>();
   readonly repairs: RepairOracle = new RepairOracle(this);
+  readonly partial_failures: PartialFailureOracle = new PartialFailureOracle(this);
+  readonly #repair_jobs: RepairJobOracle = new RepairJobOracle(this);
   readonly shutdowns: PlannedShutdowns = new PlannedShutdowns(this);
   readonly slow_steps = new SlowSteps(() => this.marks.hit('fault: slow step'));
   readonly orphans = new ReportedOrphans();
@@ -291,9 +295,10 @@ export class SimCluster {
     return this.#world.mirrors.stalls(guest) || this.#world.drbd.stalls(guest);
   }
 
-  /** While this is on, no start of a guest fails by chance. */
-  setReliableStarts(on: boolean): void {
-    this.#habits.start_fails = on ? 0 : this.options.habits.start_fails;
+  /** While this is on, no installation, start, shutdown, migration or write fails or is late by chance. */
+  setReliableGuests(on: boolean): void {
+    for (const name of ['os_fails', 'start_fails', 'deaf_guests', 'migrations_fail', 'late_writes'] as const)
+      Object.assign(this.#habits, { [name]: on ? 0 : this.options.habits[name] });
   }
 
   /** Adds a host, which is powered off. */
@@ -378,6 +383,7 @@ export class SimCluster {
     this.#deletions.applied(member);
     if (member.replica.status().role !== 'leader') return;
     this.#clocks.look(member.state);
+    this.#repair_jobs.look(member.state);
     this.orphans.look(member.state);
     for (const { kernel } of this.hosts) {
       const wrong = writesOn(member.state, kernel);

@@ -119,7 +119,7 @@ export interface HostHabits {
   readonly old_keepers?: boolean;
   /** The hosts have a secondary network, which carries their replicas and migrations. */
   readonly two_networks?: boolean;
-  /** The hosts check that their bridges reach each other. */
+  /** The hosts check that their bridges reach each other, and which guests they could start. */
   readonly has_bridges?: boolean;
   /** DRBD has a network of its own, which no cut affects. */
   readonly drbd_own_network?: boolean;

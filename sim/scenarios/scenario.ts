@@ -8,6 +8,7 @@ import { ceph_cuts } from '../cluster/host/ceph-paths.ts';
 import { absence_causes } from '../cluster/host/missing-agent.ts';
 import { partial_faults } from '../cluster/host/partial-faults.ts';
 import { replica_changes } from '../cluster/host/replica-ages.ts';
+import { slow_verbs } from '../cluster/host/slow-steps.ts';
 import { storage_faults } from '../cluster/host/stalled-storage.ts';
 import { timed_kinds } from '../cluster/oracles/lifetimes.ts';
 
@@ -103,7 +104,12 @@ const act = z.discriminatedUnion('do', [
   z.strictObject({ do: z.enum(['remove-clone', 'replace-machine']), host }),
   z.strictObject({ do: z.literal('reinstall'), host, blank: z.exactOptional(z.boolean()) }),
   z.strictObject({ do: z.literal('readd'), host, unconfirmed: z.exactOptional(z.boolean()) }),
-  z.strictObject({ do: z.literal('mend') }),
+  z.strictObject({ do: z.enum(['mend', 'drill-partial']) }),
+  z.strictObject({ do: z.literal('drill-host'), host }),
+  z.strictObject({ do: z.literal('drill-guest'), instance: z.string() }),
+  z.strictObject({ do: z.literal('reliable-guests'), on: z.boolean() }),
+  z.strictObject({ do: z.literal('slow-steps'), verbs: z.array(z.enum(slow_verbs)), ms: z.number().min(0) }),
+  z.strictObject({ do: z.literal('hooks'), hooks: z.array(z.string()) }),
   z.strictObject({ do: z.literal('recover'), host, off: z.array(host).default([]) }),
   z.strictObject({ do: z.literal('word'), host, node: host }),
   z.strictObject({ do: z.literal('vouch'), host, node: host }),
@@ -183,6 +189,7 @@ const cluster = z.strictObject({
       no_machine_ids: z.exactOptional(z.boolean()),
       old_keepers: z.exactOptional(z.boolean()),
       two_networks: z.exactOptional(z.boolean()),
+      has_bridges: z.exactOptional(z.boolean()),
       drbd_own_network: z.exactOptional(z.boolean()),
       raft_limits: z.exactOptional(
         z.strictObject({

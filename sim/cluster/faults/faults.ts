@@ -23,7 +23,7 @@ import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
 import { startMissingAgents } from './missing-agent-faults.ts';
 import { startNetworkFailures } from './network-faults.ts';
-import { breakStarts } from './partial-host-faults.ts';
+import { breakHost } from './partial-host-faults.ts';
 import { startReloads } from './reload-faults.ts';
 import { spoilReplica } from './replica-faults.ts';
 import { shutDownHosts } from './shutdown-faults.ts';
@@ -99,7 +99,7 @@ export class Faults {
       this.#repeat(storage, calm * storage.range(30_000, 120_000), () => stallStorage(this.#scene, storage));
     const partial = new Knobs(seed ^ partial_salt);
     if (partial.chance(0.4))
-      this.#repeat(partial, calm * partial.range(20_000, 100_000), () => breakStarts(this.#scene, partial));
+      this.#repeat(partial, calm * partial.range(20_000, 100_000), () => breakHost(this.#scene, partial));
     const shutdowns = new Knobs(seed ^ shutdown_salt);
     if (shutdowns.chance(0.5))
       this.#repeat(shutdowns, calm * shutdowns.range(20_000, 80_000), () =>

@@ -19,6 +19,10 @@ export const partial_faults = [
 
 export type PartialFault = (typeof partial_faults)[number];
 
+/** Whether guests start and run with this fault, and only lack their network. */
+export const cutsOff = (fault: PartialFault | undefined): boolean =>
+  fault === 'no-carrier' || fault === 'wrong-vlan';
+
 const macOf = (host: string): string => `mac-of-${host}`;
 
 export class PartialFaults {

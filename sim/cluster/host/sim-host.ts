@@ -627,6 +627,7 @@ export class SimHost {
         usedBy: async () => 0,
         lookUpName: async () => null,
         isProgram: async () => true,
+        ...(this.#world.habits.has_bridges && { requireProgram: async (name: string) => name }),
         hasAddress: async (ip) => ip === this.ip || ip === this.secondary_ip,
       },
       ...(this.secondary_ip && {

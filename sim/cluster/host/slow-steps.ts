@@ -39,10 +39,13 @@ export const slow_verbs = [
 
 export type SlowVerb = (typeof slow_verbs)[number];
 
+/** The hypervisor's driver gives up a migration that has sent nothing for this long. */
+const max_send_stall_ms = 30_000;
 const poll_ms = 500;
 
 export class SlowSteps {
   #verbs: readonly SlowVerb[] = [];
+  #spared: readonly SlowVerb[] = [];
   #delay_ms = 0;
   readonly #onDelay: () => void;
 
@@ -53,7 +56,16 @@ export class SlowSteps {
   /** Replaces the earlier setting, also for the steps that are waiting. */
   set(verbs: readonly SlowVerb[], delay_ms: number): void {
     this.#verbs = verbs;
+    this.#spared = [];
     this.#delay_ms = delay_ms;
+  }
+
+  /**
+   * Lets new migrations run at normal speed, because repairs need them. Those that are waiting fail when the
+   * driver would give them up.
+   */
+  spareMigrations(): void {
+    this.#spared = ['instance.send'];
   }
 
   has(verb: SlowVerb): boolean {
@@ -62,10 +74,12 @@ export class SlowSteps {
 
   /** Resolves when a step may continue, and rejects if it is aborted first. */
   async wait(verb: SlowVerb, proc: SimProcess, signal: AbortSignal): Promise<void> {
+    if (this.#spared.includes(verb)) return;
     if (this.has(verb)) this.#onDelay();
     for (let waited_ms = 0; this.has(verb) && waited_ms < this.#delay_ms; waited_ms += poll_ms) {
       await proc.sleep(poll_ms);
       if (signal.aborted) throw new Error(`${verb} was aborted`);
+      if (this.#spared.includes(verb) && waited_ms >= max_send_stall_ms) throw new Error('nothing could be sent');
     }
   }
 }

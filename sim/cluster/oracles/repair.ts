@@ -1,7 +1,7 @@
 /**
- * Oracles O16 (no job delays a repair) and O17 (`ha what-if` predicts which guests fail over). Both apply to
- * a single fault in a healthy cluster (a drill), so this file causes that fault itself. The allowed
- * exceptions are listed here independently of the job engine.
+ * Oracles O16 (no job delays a repair) and O17 (`ha what-if` and the field `protected` predict which guests
+ * fail over). Both apply to one crash or power cut (a drill), so this file causes that fault itself. The
+ * allowed exceptions are listed here independently of the job engine.
  */
 import type { StateView } from '../../../src/config/api.ts';
 import { hasDisks, isShared } from '../../../src/config/disk-templates.ts';
@@ -11,9 +11,12 @@ import type { WhatIf } from '../../../src/node/services/api/plan-types.ts';
 import { clusterOf } from '../../../src/ops/opcodes/common/lookup.ts';
 import type { SimCluster } from '../cluster.ts';
 import type { SimHost } from '../host/sim-host.ts';
+import { isFit, latestState } from './host-fitness.ts';
 
 const margin_ms = 15_000;
 const poll_ms = 250;
+/** A prediction is asked for up to this often, until the state has not changed while it was made. */
+const max_questions = 10;
 
 /** These opcodes move the instance to another node or remove it, so every repair waits for them. */
 const taking_over: readonly string[] = ['OP_INSTANCE_FAILOVER', 'OP_INSTANCE_REMOVE'];
@@ -23,6 +26,12 @@ const taking_over: readonly string[] = ['OP_INSTANCE_FAILOVER', 'OP_INSTANCE_REM
  */
 const moving: readonly string[] = ['OP_INSTANCE_MIGRATE', 'OP_INSTANCE_MOVE'];
 
+interface Prediction {
+  readonly what_if: WhatIf;
+  readonly rows: readonly { readonly name: string; readonly protected: boolean | null }[];
+  readonly is_current: boolean;
+}
+
 interface Outage {
   readonly uuid: string;
   /** The host that has died, or null if only the guest has crashed. */
@@ -30,8 +39,7 @@ interface Outage {
   readonly since_ms: number;
   /** Whether the guest can run again, as judged at the time of the fault. */
   readonly expected: boolean;
-  /** Whether `ha what-if` predicted that the guest runs again. Null if there is no prediction. */
-  readonly predicted: boolean | null;
+  readonly prediction: Prediction | null;
   deadline_ms: number;
 }
 
@@ -39,9 +47,11 @@ const isUp = ({ health, offline }: Node): boolean =>
   !offline && (health === 'member' || health === 'returning');
 
 /** Drills have only small guests, so memory is never the limit. */
-function canRunWithout(state: StateView, instance: Instance, host: string): boolean {
+function canRunWithout(cluster: SimCluster, state: StateView, instance: Instance, host: string): boolean {
   if (!instance.guarded) return false;
-  const others = state.list('nodes').filter((node) => node.name !== host && isUp(node));
+  const others = state
+    .list('nodes')
+    .filter((node) => node.name !== host && isUp(node) && isFit(cluster, node.name, instance));
   const { group } = state.get('nodes', instance.owner.node)!;
   if (isShared(instance.disk_template) || !hasDisks(instance.disk_template))
     return others.some((node) => node.group === group && node.health === 'member' && !node.drained);
@@ -64,6 +74,27 @@ function mayWaitFor(state: StateView, job: Job, { dead }: Outage): boolean {
   if (input === undefined || input['skein_repair'] || openVerbs(state, job).includes('node.hooks'))
     return false;
   return taking_over.includes(input.OP_ID) || (dead === null && moving.includes(input.OP_ID));
+}
+
+export function runningJobsText(state: StateView): string {
+  const jobs = state
+    .find('jobs', 'open')
+    .filter(({ locks }) => locks.length > 0)
+    .map((job) => `${job.id} ${runningOp(job)?.OP_ID} [${openVerbs(state, job)}]`);
+  return `running jobs: ${jobs.join(', ') || 'none'}`;
+}
+
+async function predict({ agent }: SimHost, state: StateView, node: string): Promise<Prediction> {
+  for (let asked = 1; ; asked += 1) {
+    const { index } = state;
+    const [what_if, answer] = await Promise.all([
+      agent!.call('ha.what-if', { node }),
+      agent!.call('query', { resource: 'instance', fields: ['name', 'protected'] }),
+    ]);
+    const is_current = state.index === index;
+    if (is_current || asked === max_questions)
+      return { what_if: what_if as WhatIf, rows: (answer as Pick<Prediction, 'rows'>).rows, is_current };
+  }
 }
 
 export class RepairOracle {
@@ -91,7 +122,7 @@ export class RepairOracle {
       marks.hit('drill: guest crashed');
       kernel!.end(found, null, null);
       const times = { since_ms: time.now_ms, deadline_ms: time.now_ms + margin_ms };
-      this.#watch({ uuid: found.guest.uuid, dead: null, expected: true, predicted: null, ...times });
+      this.#watch({ uuid: found.guest.uuid, dead: null, expected: true, prediction: null, ...times });
     }
   }
 
@@ -100,12 +131,10 @@ export class RepairOracle {
     const leader = this.#cluster.leader();
     if (leader === null) return;
     const { state } = leader.member;
-    const { index } = state;
     this.#pending += 1;
-    leader.host
-      .agent!.call('ha.what-if', { node: host.name })
+    predict(leader.host, state, host.name)
       .then(
-        (answer) => this.#kill(host, state, answer as WhatIf, state.index === index),
+        (prediction) => this.#kill(host, state, prediction),
         (error: Error) => this.#cluster.note('drill', `no prediction: ${error.message}`),
       )
       .finally(() => {
@@ -113,8 +142,8 @@ export class RepairOracle {
       });
   }
 
-  #kill(dead: SimHost, state: StateView, prediction: WhatIf, is_current: boolean): void {
-    if (!prediction.quorum.survives) return;
+  #kill(dead: SimHost, state: StateView, prediction: Prediction): void {
+    if (!prediction.what_if.quorum.survives) return;
     const { time, oracles, options, marks } = this.#cluster;
     const { ha } = clusterOf(state);
     const timeout_ms = horizonMs(ha, {
@@ -122,7 +151,7 @@ export class RepairOracle {
       kill_ms: Math.max(ha.kill_ms, options.habits.watchdog_ms ?? 0),
     });
     const guests = state.list('instances').filter(({ uuid }) => oracles.hostsRunning(uuid).has(dead.name));
-    this.#cluster.note('drill', `${dead.name} dies: ${JSON.stringify(prediction)}`);
+    this.#cluster.note('drill', `${dead.name} dies: ${JSON.stringify(prediction.what_if)}`);
     marks.hit('drill: host died');
     dead.powerOff();
     for (const instance of guests)
@@ -131,11 +160,8 @@ export class RepairOracle {
         dead,
         since_ms: time.now_ms,
         deadline_ms: time.now_ms + timeout_ms + margin_ms,
-        expected: canRunWithout(state, instance, dead.name),
-        predicted:
-          is_current && instance.admin_state === 'up'
-            ? prediction.restarted.some(({ name }) => name === instance.name)
-            : null,
+        expected: canRunWithout(this.#cluster, state, instance, dead.name),
+        prediction: prediction.is_current && instance.admin_state === 'up' ? prediction : null,
       });
   }
 
@@ -154,9 +180,7 @@ export class RepairOracle {
     const { now_ms } = cluster.time;
     // A job has rebooted a second host, or the first one is back. Neither is a single failure any more.
     if (cluster.hosts.some((host) => (host === dead ? host.power : host.member === null))) return true;
-    const { state } = cluster
-      .members()
-      .reduce((a, b) => (b.member.state.index > a.member.state.index ? b : a)).member;
+    const state = latestState(cluster)!;
     const instance = state.get('instances', uuid);
     // The copy that `backup verify --boot` starts belongs to its job, and its crash is that job's result.
     if (instance?.admin_state !== 'up' || instance.name.startsWith('verify.')) return true;
@@ -168,7 +192,7 @@ export class RepairOracle {
     }
     // Stop checking if a job has since removed the last node that the instance could fail over to, or has
     // provided one.
-    if (dead !== null && canRunWithout(state, instance, dead.name) !== expected) return true;
+    if (dead !== null && canRunWithout(cluster, state, instance, dead.name) !== expected) return true;
     const holder = holderOf(state, instance);
     if (expected && holder !== undefined && mayWaitFor(state, holder, outage))
       outage.deadline_ms = Math.max(outage.deadline_ms, now_ms + margin_ms);
@@ -180,19 +204,19 @@ export class RepairOracle {
 
   #lateText(state: StateView, { name }: Instance, { dead, since_ms }: Outage): string {
     const seconds = Math.round((this.#cluster.time.now_ms - since_ms) / 1000);
-    const jobs = state
-      .find('jobs', 'open')
-      .filter(({ locks }) => locks.length > 0)
-      .map((job) => `${job.id} ${runningOp(job)?.OP_ID} [${openVerbs(state, job)}]`);
-    return `O16: ${name} is still down ${seconds} s after ${dead ? `${dead.name} died` : 'it crashed'}; running jobs: ${jobs.join(', ') || 'none'}`;
+    return `O16: ${name} is still down ${seconds} s after ${dead ? `${dead.name} died` : 'it crashed'}; ${runningJobsText(state)}`;
   }
 
-  #compare({ name }: Instance, { dead, predicted }: Outage, runs: boolean): void {
-    if (predicted === null) return;
-    this.#cluster.marks.hit('drill: prediction compared');
-    if (predicted !== runs)
-      this.#cluster.fail(
-        `O17: ${name} ${runs ? 'failed over' : 'stayed down'} when ${dead!.name} died, and ha what-if said the opposite`,
-      );
+  #compare({ name }: Instance, { dead, prediction }: Outage, runs: boolean): void {
+    if (prediction === null) return;
+    const cluster = this.#cluster;
+    const outcome = `O17: ${name} ${runs ? 'failed over' : 'stayed down'} when ${dead!.name} died`;
+    cluster.marks.hit('drill: prediction compared');
+    if (prediction.what_if.restarted.some((one) => one.name === name) !== runs)
+      cluster.fail(`${outcome}, and ha what-if said the opposite`);
+    const is_protected = prediction.rows.find((one) => one.name === name)?.protected;
+    if (typeof is_protected !== 'boolean') return;
+    cluster.marks.hit('drill: protection compared');
+    if (is_protected !== runs) cluster.fail(`${outcome}, and the field protected said the opposite`);
   }
 }

@@ -1,16 +1,13 @@
 /**
- * A run with hosts that are only partly broken, and no other faults. It checks oracle O36: if a guest that is
- * eligible for failover could work on some host, it soon does. It is restarted only if it cannot migrate, it
- * never returns to a host that it has left, and it stays where it is if no host is better or its repair is
- * suspended.
+ * A run that plays each fault of host/partial-faults.ts for oracle O36. Unlike the drills of a random run, it
+ * also breaks several hosts at once, and has guests that cannot migrate or whose repair is suspended.
  */
 import { suspend_tag } from '../../../src/config/ha/protected.ts';
 import { Knobs } from '../../kit/knobs.ts';
 import { Trace } from '../../kit/trace.ts';
 import { Acts } from '../acts.ts';
 import { SimCluster } from '../cluster.ts';
-import type { SimGuest } from '../host/kernel.ts';
-import { type PartialFault, partial_faults } from '../host/partial-faults.ts';
+import { cutsOff, type PartialFault, partial_faults } from '../host/partial-faults.ts';
 import { smallInstance } from '../recipes/instances.ts';
 import { op } from '../recipes/recipe.ts';
 import type { Turn } from '../virtual-time.ts';
@@ -18,13 +15,6 @@ import { quietOptions } from './quiet-cluster.ts';
 import { settle } from './run-seed.ts';
 
 const partial_salt = 0x9a27;
-const poll_ms = 250;
-/**
- * The time within which a guest must work again. The longer limit applies to a guest that has lost its
- * network and cannot migrate.
- */
-const repair_ms = 60_000;
-const restart_ms = 75_000;
 const watch_ms = 80_000;
 /**
  * The hosts learn in this time that their bridges reach each other, and earlier repairs stop counting as
@@ -39,28 +29,8 @@ interface Episode {
   readonly hosts: 'one' | 'two' | 'all';
 }
 
-/**
- * What the oracle knows of a guest. It is taken from the hosts, and from the configuration before the fault.
- */
-interface Watched {
-  readonly uuid: string;
-  readonly name: string;
-  /** Whether it is on a faulty host, and repair may move it to a host that works. */
-  readonly must_move: boolean;
-  readonly limit_ms: number;
-  /** The hosts on which it has run, in order. */
-  readonly path: string[];
-}
-
-const cutsOff = (fault: PartialFault): boolean => fault === 'no-carrier' || fault === 'wrong-vlan';
-
 const wholeMillisecond = (cluster: SimCluster): Promise<unknown> =>
   cluster.run(Math.ceil(cluster.time.now_ms) - cluster.time.now_ms);
-
-const runningGuests = ({ hosts }: SimCluster): readonly (readonly [string, SimGuest])[] =>
-  hosts.flatMap(({ name, kernel }) =>
-    [...(kernel?.guests.values() ?? [])].filter(({ running }) => running).map((one) => [name, one] as const),
-  );
 
 async function createGuests(cluster: SimCluster, acts: Acts, knobs: Knobs): Promise<void> {
   for (const [at, { name: pnode }] of cluster.hosts.entries()) {
@@ -79,38 +49,15 @@ async function createGuests(cluster: SimCluster, acts: Acts, knobs: Knobs): Prom
   await settle(cluster, acts);
 }
 
-function watchGuests(
-  cluster: SimCluster,
-  faulty: readonly string[],
-  fault: PartialFault,
-): readonly Watched[] {
-  const { state } = cluster.leader()!.member;
-  return runningGuests(cluster).map(([host, { guest }]) => {
-    const replicas = state.get('disks', guest.disks[0]!.uuid)?.mirror?.nodes;
-    const possible =
-      replicas?.map((uuid) => state.get('nodes', uuid)!.name) ?? cluster.hosts.map(({ name }) => name);
-    // A mirrored guest that has just started writes only to its local replica, until the other one has caught
-    // up. If it dies first, it cannot move.
-    const runs_alone = replicas !== undefined && fault === 'guests-die';
-    const has_refuge = !runs_alone && possible.some((name) => !faulty.includes(name));
-    return {
-      uuid: guest.uuid,
-      name: guest.name,
-      must_move: faulty.includes(host) && has_refuge && !guest.name.startsWith('suspended'),
-      limit_ms: cutsOff(fault) && guest.name.startsWith('fixed') ? restart_ms : repair_ms,
-      path: [host],
-    };
-  });
-}
-
 async function strike(
   cluster: SimCluster,
   acts: Acts,
   faulty: readonly string[],
   { fault, ending }: Episode,
 ): Promise<void> {
+  for (const host of faulty) acts.perform({ do: 'partial-fault', host, fault });
+  acts.perform({ do: 'drill-partial' });
   for (const host of faulty) {
-    acts.perform({ do: 'partial-fault', host, fault });
     if (ending === 'reboot') acts.perform({ do: 'power-off', host });
     while (ending === 'crash' && acts.perform({ do: 'end-guest', host }));
   }
@@ -125,31 +72,9 @@ async function playEpisode(cluster: SimCluster, acts: Acts, knobs: Knobs, episod
     .sort((a, b) => b.rank - a.rank);
   const faulty = busy_first.slice(0, { one: 1, two: 2, all: Infinity }[hosts]).map(({ name }) => name);
   cluster.note('run', `${fault} on ${faulty.join(', ')}, ending: ${ending}`);
-  const guests = watchGuests(cluster, faulty, fault);
-  const lastEvidence = (uuid: string) =>
-    cluster.leader()?.member.state.get('instances', uuid)?.owner_log.at(-1)?.evidence.kind;
-  const began_ms = cluster.time.now_ms;
   await strike(cluster, acts, faulty, episode);
-  while (cluster.time.now_ms - began_ms < watch_ms) {
-    await cluster.run(poll_ms);
-    for (const { uuid, name, must_move, limit_ms, path } of guests) {
-      const [host] = cluster.oracles.hostsRunning(uuid);
-      const fail = (what: string): void =>
-        cluster.fail(`O36: ${name} ${what} (${fault} on ${faulty}; it ran on ${path})`);
-      if (host !== undefined && host !== path.at(-1)) {
-        if (path.includes(host)) fail(`has moved back to ${host}`);
-        // Repair cannot know in advance that guests die on the next host too.
-        const may_try = fault === 'guests-die' && faulty.includes(path[0]!) && !name.startsWith('suspended');
-        if (!must_move && !may_try) fail(`has moved to ${host} without need`);
-        if (cutsOff(fault) && !name.startsWith('fixed') && lastEvidence(uuid) !== 'migrated')
-          fail('was restarted, although it could migrate');
-        path.push(host);
-      }
-      const works = host !== undefined && !faulty.includes(host);
-      if (must_move && !works && cluster.time.now_ms - began_ms > limit_ms)
-        fail(`does not work after ${limit_ms / 1000} s, although a host could run it`);
-    }
-  }
+  await cluster.run(watch_ms);
+  await cluster.until('the verdict', watch_ms, () => cluster.partial_failures.idle);
   await wholeMillisecond(cluster);
   acts.perform({ do: 'mend' });
   await settle(cluster, acts);

@@ -23,7 +23,7 @@ import { notExplained } from '../oracles/explained.ts';
 import { repeatRemovals } from '../oracles/unfinished-removals.ts';
 import type { Turn } from '../virtual-time.ts';
 import { DiskJobs } from '../workload/disk-jobs.ts';
-import { Drills } from '../workload/drills.ts';
+import { Drills, endOfDrills } from '../workload/drills.ts';
 import { RecipeJobs } from '../workload/recipe-jobs.ts';
 import type { Registers } from '../workload/registers.ts';
 import { drawWork, Workload } from '../workload/workload.ts';
@@ -34,7 +34,7 @@ export interface RunOptions {
   readonly seed: number;
   /** The number of hosts at the start. If null, it is random. */
   readonly nodes: number | null;
-  /** Virtual minutes of load and faults. */
+  /** Virtual minutes of load and random faults, which follow the drills. */
   readonly minutes: number;
   /** Whether running instances gain and lose their eligibility for automatic failover during the run. */
   readonly protection_changes: boolean;
@@ -89,7 +89,7 @@ const poll_ms = 500;
 const bounds_every_ms = 5_000;
 const kept_lines = 60;
 /**
- * A run of at least this length has jobs of every opcode. It begins with drills, which are single faults
+ * A run of at least this length has jobs of every opcode. It also has more drills, which are single faults
  * whose repair is timed.
  */
 const every_opcode_minutes = 15;
@@ -108,6 +108,7 @@ function drawHabits(knobs: Knobs, seed: number): HostHabits {
     os_fails: rare(),
     start_fails: rare(),
     migrations_fail: rare(),
+    has_bridges: true,
     oob_fails: new Knobs(seed ^ 0x00bf).range(0, 0.5),
     ...drawRaftLimits(new Knobs(seed ^ 0xc0de)),
     ...drawWatchdog(new Knobs(seed ^ 0xd06)),
@@ -192,18 +193,22 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     if (options.record !== undefined) acts.onAct = options.record;
     if (options.play !== undefined) acts.play(options.play);
     else {
+      const drills = new Drills(cluster, acts, recipes);
+      // With fewer hosts, no guest fails over.
+      if (cluster.hosts.length >= 3) await drills.runPartial();
       // A cluster that is modeled on a real one (`shape`) gets no additional instances from the random job
       // generators (recipes).
       if (options.minutes >= every_opcode_minutes && !options.shape) {
-        await new Drills(cluster, acts, recipes).run(drill_share * duration_ms);
+        await drills.run(drill_share * duration_ms);
         recipes.start(calm.work * recipe_every_ms);
       }
       work.start();
       if (drawn.absences) absences.start();
-      faults.start(duration_ms - acts.now_ms);
+      faults.start(duration_ms);
       if (!options.shape) new DiskJobs(faults.scene, calm.work).start();
     }
-    for (let left_ms = duration_ms - acts.now_ms; left_ms > 0; left_ms -= bounds_every_ms) {
+    if (options.play !== undefined) await cluster.run(endOfDrills(options.play));
+    for (let left_ms = duration_ms; left_ms > 0; left_ms -= bounds_every_ms) {
       await cluster.run(Math.min(left_ms, bounds_every_ms));
       cluster.oracles.checkBounds(cluster.hosts);
     }

@@ -21,6 +21,12 @@ const new_names = ['copy1', 'copy2', 'copy3'];
  * fault.
  */
 const drill_recipes = recipes.filter(({ id }) => id !== 'OP_BURNIN_DISCONNECT');
+/** The jobs that can hold an instance or a node for long, and leave the guest running. */
+const long_recipes = recipes.filter(({ id }) =>
+  /^OP_(BACKUP_(CREATE|EXPORT)|SNAPSHOT_CREATE|TEST_DELAY|INSTANCE_(CLONE|MIGRATE|MOVE_DISK|(REPLACE|VERIFY)_DISKS))$/.test(
+    id,
+  ),
+);
 const stock_size = 5;
 const hooks = ['start', 'stop', 'reboot', 'migrate', 'failover', 'modify', 'export', 'add'].flatMap(
   (name) => [`instance-${name}-pre`, `instance-${name}-post`],
@@ -101,6 +107,13 @@ export class RecipeJobs {
     // An op that waits for its own child jobs is not combined with another recipe, whose locks would block
     // those jobs.
     this.submit(both.some(({ OP_ID }) => opcodes.get(OP_ID)?.waits_for_jobs) ? first : both);
+  }
+
+  submitLong(instance: Instance): void {
+    const ops = this.draw(this.#knobs.pick(long_recipes), instance);
+    if (ops.some(({ OP_ID, shutdown }) => OP_ID === 'OP_INSTANCE_SHUTDOWN' || shutdown))
+      this.submitLong(instance);
+    else this.submit(ops);
   }
 
   /** Returns the ID of the request. */
