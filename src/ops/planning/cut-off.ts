@@ -124,3 +124,16 @@ export function noRefugeFinder(
       return reason === undefined ? [] : [[node.uuid, `would be no better: ${reason}`] as const];
     });
 }
+
+/** Lists the nodes on which a guest that is reachable now would be unreachable, each with the reason. */
+export function nodesThatCutOff(
+  state: StateView,
+  instance: Instance,
+  live: Reports,
+): readonly (readonly [string, string])[] {
+  const found = state.list('nodes').flatMap((node) => {
+    const cut_off = cutOffOn(state, instance, node, live(node.uuid));
+    return cut_off?.justifies_restart ? [[node.uuid, `would cut it off: ${cut_off.reason}`] as const] : [];
+  });
+  return found.some(([node]) => node === instance.owner.node) ? [] : found;
+}

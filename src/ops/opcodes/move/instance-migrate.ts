@@ -39,6 +39,7 @@ import { named } from '../../hooks/hook-environment.ts';
 import { copyBehind } from '../../maintenance/trouble.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { canMigrate } from '../../planning/can-migrate.ts';
+import { nodesThatCutOff } from '../../planning/cut-off.ts';
 import { lockedByOthers, nodesNotHeld } from '../../planning/opportunistic.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -310,7 +311,16 @@ async function planMigration(
   if (with_disks) needMovableSnapshots(state, facts);
   const locked =
     given.skein_repair && given.target === null ? lockedByOthers(nodesNotHeld(state, ctx.job)) : [];
-  const left_out = [...passed, ...locked, ...unfitNodes(ctx, facts.uuid, given.skein_cause, false)];
+  const cut_off =
+    given.target === null && !given.skein_repair
+      ? nodesThatCutOff(state, instance, (node) => ctx.ports.live(node))
+      : [];
+  const left_out = [
+    ...passed,
+    ...locked,
+    ...cut_off,
+    ...unfitNodes(ctx, facts.uuid, given.skein_cause, false),
+  ];
   const { node: target, warning } = with_disks
     ? await pickTargetWithDisks(ctx, instance, given.target, left_out)
     : await pickTarget(ctx, instance, given.target, false, left_out);
