@@ -27,8 +27,14 @@ for (const [seed, nodes] of [
   [4, 7],
 ] as const) {
   test(`seed ${seed}: ${nodes} hosts under load and faults hold what they must, and converge`, async () => {
-    const { jobs } = await runSeed({ seed, nodes, minutes: 2, protection_changes: false, turn });
+    const { jobs, marks } = await runSeed({ seed, nodes, minutes: 2, protection_changes: false, turn });
     assert.ok(jobs > 5, `${jobs} jobs`);
+    for (const mark of [
+      'drill: worked again despite a partial fault',
+      'drill: prediction compared',
+      'drill: protection compared',
+    ] as const)
+      assert.ok(marks.count(mark) > 0, mark);
   });
 }
 

@@ -9,6 +9,7 @@ export type SimulatorName =
   | 'scenes'
   | 'explore'
   | 'cluster'
+  | 'short'
   | 'drills'
   | 'shutdowns'
   | 'partial'

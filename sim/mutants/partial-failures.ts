@@ -8,7 +8,38 @@ function partial(name: string, danger: string, file: string, find: string, repla
   return { name, danger, simulator: 'partial', edits: [{ file, find, replace }] };
 }
 
+/** A mutant that even the shortest random runs must detect. */
+const short = (...args: Parameters<typeof partial>): Mutant => ({ ...partial(...args), simulator: 'short' });
+
 export const partial_failure_mutants: readonly Mutant[] = [
+  short(
+    'stalled-guest-waits-for-job',
+    'A guest that is paused or cut off stays so for as long as a job has its lock.',
+    'src/ops/engine/urgent-repairs.ts',
+    ' || job.ops[0]!.priority === urgent_priority',
+    '',
+  ),
+  short(
+    'waiting-repair-is-repeated',
+    'A repair migration that waits for a lock is submitted again and again.',
+    'src/node/cluster/ha/job-watch.ts',
+    'skein_if_ended === true || isRepair(job)',
+    "skein_if_ended === true || (isRepair(job) && job.ops[0]!.input.OP_ID !== 'OP_INSTANCE_MIGRATE')",
+  ),
+  short(
+    'prediction-ignores-start-checks',
+    'A restart is promised on a host that lacks the bridge of the guest.',
+    'src/ops/planning/obstacles.ts',
+    'prevents_start: !is_for_traffic',
+    'prevents_start: false',
+  ),
+  short(
+    'local-guest-is-listed-as-protected',
+    'The field protected promises the restart of a guest with local disks.',
+    'src/node/services/query/fields/protection-fields.ts',
+    "undefined : cause === 'protected'",
+    "undefined : cause === 'protected' || cause === 'local-disks'",
+  ),
   partial(
     'failed-start-stays',
     'A guest stays down on a host that cannot start it.',

@@ -11,6 +11,8 @@ export type Simulator = (seed: number, nth: number) => Promise<void>;
 /** The virtual time with faults in each run. */
 const raft_ms = 30_000;
 const cluster_minutes = 5;
+/** Such a run consists of little more than the drills that every run has. */
+const short_minutes = 0.01;
 const xen_runs = 50;
 const explored_states = 60_000;
 
@@ -21,10 +23,10 @@ async function raft(): Promise<Simulator> {
   };
 }
 
-async function cluster(turn: Turn): Promise<Simulator> {
+async function cluster(turn: Turn, minutes: number = cluster_minutes): Promise<Simulator> {
   const { runSeed } = await import('../cluster/runs/run-seed.ts');
   return async (seed) => {
-    await runSeed({ seed, nodes: null, minutes: cluster_minutes, protection_changes: false, turn });
+    await runSeed({ seed, nodes: null, minutes, protection_changes: false, turn });
   };
 }
 
@@ -130,6 +132,7 @@ export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<
   scenes,
   explore,
   cluster,
+  short: (turn) => cluster(turn, short_minutes),
   drills,
   shutdowns,
   partial,

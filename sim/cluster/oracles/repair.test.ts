@@ -1,5 +1,5 @@
 /**
- * Tests that the oracles O16 (repair time) and O17 (prediction by `ha what-if`) accept a timely, predicted
+ * Tests that the oracles O16 and O36 (repair time) and O17 (predictions) accept a timely, predicted
  * repair and report any other.
  */
 import assert from 'node:assert/strict';
@@ -13,7 +13,7 @@ import { hang_ms } from '../workload/recipe-jobs.ts';
 const instance_name = 'stock1';
 const start = (): Promise<QuietCluster> => startQuietCluster(1, 4, setImmediate);
 
-function hostDies({ cluster }: QuietCluster): Act {
+function hostDies({ cluster }: QuietCluster): Extract<Act, { do: 'drill-host' }> {
   const [instance] = cluster.leader()!.member.state.find('instances', `name ${instance_name}`);
   return { do: 'drill-host', host: [...cluster.oracles.hostsRunning(instance!.uuid)][0]! };
 }
@@ -50,4 +50,16 @@ test('O17 reports a failover that was not predicted', async () => {
   const call = agent.call.bind(agent);
   agent.call = async (method, params) => ({ ...((await call(method, params)) as WhatIf), restarted: [] });
   await assert.rejects(judge(quiet, hostDies(quiet)), /O17: stock\d failed over/);
+});
+
+test('O36 reports a repair that takes a guest back to the host that it has left', async () => {
+  const quiet = await start();
+  const { cluster, acts } = quiet;
+  const { host } = hostDies(quiet);
+  acts.perform({ do: 'partial-fault', host, fault: 'guests-die' });
+  acts.perform({ do: 'drill-partial' });
+  while (acts.perform({ do: 'end-guest', host }));
+  await cluster.run(40_000);
+  quiet.jobs.submit([op('INSTANCE_MIGRATE', { instance_name, target_node: host, skein_repair: true })]);
+  await assert.rejects(cluster.run(30_000), /O36: stock1 has moved back/);
 });

@@ -31,6 +31,7 @@ const warm_up_ms = 35_000;
 const linger_ms = 20_000;
 /** This exceeds every limit of oracle O36. */
 const verdict_ms = 300_000;
+const max_tries = 3;
 const storage_faults = ['full', 'hangs', 'fails'] as const;
 /** No check finds these faults before a guest is started, so no prediction can know of them. */
 const hidden_faults: readonly Fault[] = ['launch-fails', 'guests-die'];
@@ -87,9 +88,7 @@ export class Drills {
     const [cluster, acts, knobs] = [this.#cluster, this.#acts, this.#knobs];
     acts.perform({ do: 'reliable-guests', on: true });
     this.#jobs.restock();
-    await cluster.run(warm_up_ms);
-    const fault = knobs.pick<Fault>(knobs.chance(0.5) ? partial_faults : storage_faults);
-    await this.#breakHost(fault);
+    const fault = await this.#breakUntilRepaired();
     if (hidden_faults.includes(fault) || knobs.chance(0.5)) {
       acts.perform({ do: 'mend' });
       await cluster.run(linger_ms);
@@ -103,6 +102,19 @@ export class Drills {
       this.#jobs.submit([op('INSTANCE_REMOVE', { instance_name: name, shutdown_timeout: 0 })]);
     await this.#awaitJobs();
     acts.perform({ do: 'reliable-guests', on: false });
+  }
+
+  /** Nothing can be repaired if the victim has just given up its replica, so another fault then follows. */
+  async #breakUntilRepaired(): Promise<Fault> {
+    const [cluster, knobs] = [this.#cluster, this.#knobs];
+    for (let tries = 1; ; tries += 1) {
+      await cluster.run(warm_up_ms);
+      const fault = knobs.pick<Fault>(knobs.chance(0.5) ? partial_faults : storage_faults);
+      await this.#breakHost(fault);
+      if (cluster.marks.count('drill: worked again despite a partial fault') > 0 || tries === max_tries)
+        return fault;
+      this.#acts.perform({ do: 'mend' });
+    }
   }
 
   async #breakHost(fault: Fault): Promise<void> {
