@@ -143,14 +143,15 @@ test('a run hands over its history, line by line as the format has it, a breach 
     records = all;
   };
   const options = { seed: 33, nodes: 3, minutes: 1, protection_changes: false, turn, history };
-  await runSeed(options);
+  const { simulated_s, converged_s } = await runSeed(options);
+  const begin_ms = (simulated_s - converged_s - 60) * 1000;
   const lines = records.map(formatRecord);
   assert.ok(lines.length > 20, `${lines.length} lines`);
   lines.forEach((line, at) => void parseRecord(line, at + 1));
   const whole = lines.length;
   const fail = runSeed({
     ...options,
-    observe: (cluster) => void cluster.time.after(40_000, () => cluster.fail('O0: asked for')),
+    observe: (cluster) => void cluster.time.after(begin_ms + 40_000, () => cluster.fail('O0: asked for')),
   });
   await assert.rejects(fail, /O0: asked for/);
   assert.ok(records.length > 0 && records.length < whole);
