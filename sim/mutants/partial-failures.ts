@@ -26,13 +26,19 @@ export const partial_failure_mutants: readonly Mutant[] = [
     'skein_if_ended === true || isRepair(job)',
     "skein_if_ended === true || (isRepair(job) && job.ops[0]!.input.OP_ID !== 'OP_INSTANCE_MIGRATE')",
   ),
-  short(
-    'prediction-ignores-start-checks',
-    'A restart is promised on a host that lacks the bridge of the guest.',
-    'src/ops/planning/obstacles.ts',
-    'prevents_start: !is_for_traffic',
-    'prevents_start: false',
-  ),
+  {
+    name: 'prediction-ignores-start-checks',
+    danger: 'A restart is promised on a host that lacks the bridge of the guest.',
+    simulator: 'scenarios',
+    scenario: 'prediction-beside-missing-bridge',
+    edits: [
+      {
+        file: 'src/ops/planning/obstacles.ts',
+        find: 'prevents_start: !is_for_traffic',
+        replace: 'prevents_start: false',
+      },
+    ],
+  },
   short(
     'local-guest-is-listed-as-protected',
     'The field protected promises the restart of a guest with local disks.',
