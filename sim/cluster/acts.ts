@@ -227,7 +227,7 @@ export type Act =
    */
   | { readonly do: 'drill-host'; readonly host: string }
   | { readonly do: 'drill-guest'; readonly instance: string }
-  /** Times the repair of guests for as long as the present partial faults last (oracles/partial-failures.ts). */
+  /** Times the repair of guests while the present partial faults last (oracles/partial-failures.ts). */
   | { readonly do: 'drill-partial' }
   /** Ends all faults. See {@link Acts.healAll}. */
   | { readonly do: 'mend' };

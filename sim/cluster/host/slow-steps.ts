@@ -79,7 +79,8 @@ export class SlowSteps {
     for (let waited_ms = 0; this.has(verb) && waited_ms < this.#delay_ms; waited_ms += poll_ms) {
       await proc.sleep(poll_ms);
       if (signal.aborted) throw new Error(`${verb} was aborted`);
-      if (this.#spared.includes(verb) && waited_ms >= max_send_stall_ms) throw new Error('nothing could be sent');
+      if (this.#spared.includes(verb) && waited_ms >= max_send_stall_ms)
+        throw new Error('nothing could be sent');
     }
   }
 }

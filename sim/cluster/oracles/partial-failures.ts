@@ -16,7 +16,7 @@ import { runningJobsText } from './repair.ts';
 
 /** A mirrored guest writes at least once in this time. */
 const poll_ms = 500;
-/** An outage is over when the guest has worked for this long, which it does not on a host where guests die. */
+/** An outage is over when the guest has worked for this long. Where guests die, they end sooner. */
 const steady_ms = 4_000;
 const repair_ms = 60_000;
 /** The limit for a guest that has lost its network and cannot migrate. */

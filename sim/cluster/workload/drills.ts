@@ -81,7 +81,7 @@ export class Drills {
 
   /**
    * Breaks a part of one host under long jobs, and then cuts the power of another. The cluster must be new.
-   * It has no instances afterwards.
+   * Afterwards it is healthy and has no instances.
    * @throws Breach if an oracle is violated.
    */
   async runPartial(): Promise<void> {
@@ -101,6 +101,7 @@ export class Drills {
     for (const { name } of this.#instances())
       this.#jobs.submit([op('INSTANCE_REMOVE', { instance_name: name, shutdown_timeout: 0 })]);
     await this.#awaitJobs();
+    await this.#wait(verdict_ms, () => this.#isHealthy());
     acts.perform({ do: 'reliable-guests', on: false });
   }
 
@@ -164,6 +165,11 @@ export class Drills {
     return latestState(this.#cluster)?.list('instances') ?? [];
   }
 
+  #isHealthy(): boolean {
+    const nodes = this.#cluster.leader()?.member.state.list('nodes');
+    return nodes?.every(({ health }) => health === 'member') === true;
+  }
+
   #victim(): Instance | null {
     const isRested = (uuid: string): boolean =>
       this.#acts.now_ms - (this.#chosen_ms.get(uuid) ?? -stable_ms) >= stable_ms;
@@ -186,11 +192,8 @@ export class Drills {
       await cluster.run(1_000);
     }
     const [host] = cluster.oracles.hostsRunning(victim.uuid);
-    const is_healthy = cluster
-      .leader()
-      ?.member.state.list('nodes')
-      .every(({ health }) => health === 'member');
-    if (host !== undefined && is_healthy && knobs.chance(0.6)) acts.perform({ do: 'drill-host', host });
+    if (host !== undefined && this.#isHealthy() && knobs.chance(0.6))
+      acts.perform({ do: 'drill-host', host });
     else acts.perform({ do: 'drill-guest', instance: victim.name });
     await this.#awaitRepairs();
     if (host !== undefined) acts.perform({ do: 'power-on', host });
