@@ -197,6 +197,11 @@ class Player {
       case 'join':
       case 'renumber':
       case 'mend':
+      case 'drill-partial':
+      case 'drill-guest':
+      case 'reliable-guests':
+      case 'slow-steps':
+      case 'hooks':
       case 'dead-osd':
         return act;
       case 'submit': {
