@@ -50,6 +50,8 @@ export class Disaster {
     if (voters.length < 2 || sound.length < 2) return;
     const survivor = knobs.pick(sound);
     const others = knobs.shuffle(cluster.hosts.filter((host) => votes(host) && host !== survivor));
+    // A voter that is rebooting would restore the majority, and nobody would switch the lost hosts on.
+    if (2 * others.length < voters.length) return;
     const count = knobs.integer(Math.ceil(voters.length / 2), voters.length - 1);
     const learners = cluster.hosts.filter((host) => host.power && !votes(host) && knobs.chance(0.3));
     this.#lost = [...others.slice(0, count), ...learners];
