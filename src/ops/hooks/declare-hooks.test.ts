@@ -154,7 +154,12 @@ test('each operation has its nodes and its variables', async (t) => {
       for (const { uuid } of world.state.list('nodes'))
         world.apply({ type: 'node-hooks', time: 1, uuid, hooks: [`${hook}-post`, `${hook}-pre`] });
       const earlier = world.calls.length;
-      if (hook === 'instance-recreate-disks') world.nodes.get(node_uuid(3))!.disks.clear();
+      if (hook === 'instance-recreate-disks') {
+        world.nodes.get(node_uuid(3))!.disks.clear();
+        // A real host would have deleted the disks that the move has left behind.
+        for (const { disk, node } of world.state.list('former_disks').flatMap(({ volumes }) => volumes))
+          world.apply({ type: 'former-volume-gone', time: 1, disk, node });
+      }
       const [job] = world.submit([{ OP_ID: `OP_${id}`, ...params }]);
       await settle(world, () => ended(world, job!));
       // The job no longer exists if it has destroyed the cluster.
