@@ -5,7 +5,7 @@
 
 import type { GuestMirror, GuestMirroring } from '../../types.ts';
 import { type GuestFiles, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
-import { command_timeout_ms, withMonitor } from '../guest-monitor.ts';
+import { command_timeout_ms, queryStatus, withMonitor } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
 import type { GuestStatus } from '../status.ts';
@@ -81,8 +81,10 @@ export function createMirroring(
         const record = await needGuestRecord(files);
         const { guest } = record;
         const support = await mirrorSupport(client, files);
-        // QEMU cannot resize a disk that has a mirror job.
-        await dropReplica(client, guest.disks, disk);
+        // QEMU cannot resize a disk that has a mirror job, and can crash if a job ends during a write.
+        const drop = (): Promise<void> => dropReplica(client, guest.disks, disk);
+        const is_running = (await queryStatus(client, command_timeout_ms)) === 'running';
+        await (is_running ? status.whilePaused(name, client, renew_timeout_ms, drop) : drop());
         await growDisk(client, guest.disks, disk, size_bytes);
         // Write the record first. Otherwise, after a crash, the new job would be mistaken for the old job,
         // and would copy only a part of the disk.
