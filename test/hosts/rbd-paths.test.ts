@@ -72,4 +72,21 @@ test('guests on a Ceph that is partly broken', { skip }, async (t) => {
       assert.deepEqual([moves.breaches, stays.starts], [[], 1]);
     },
   );
+
+  await t.test('a guest whose client is blocklisted is reported, and restarts elsewhere', async () => {
+    await ceph.run('ceph', 'osd', 'blocklist', 'range', 'add', `${lab.node('n3').address}/32`);
+    await waitUntil(
+      async () => (await conditionOf('stays')) === 'unresponsive',
+      'a report',
+      timeout_ms,
+      1_000,
+    );
+    const before = stays.acknowledged;
+    await waitUntil(
+      () => stays.by === 'n1' && stays.acknowledged > before + 3,
+      'records from n1',
+      timeout_ms,
+    );
+    assert.deepEqual(await lostRecords(world, 'stays', stays.acknowledged), []);
+  });
 });

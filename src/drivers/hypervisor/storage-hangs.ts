@@ -4,9 +4,10 @@
 
 /**
  * `stalled` means that a request has waited long enough for the guest to be reported. `hung` means that a
- * mirrored guest is restarted on another node.
+ * mirrored guest is restarted on another node. `failing` means that writes make no progress because they
+ * all end in errors; a mirrored disk never has that state.
  */
-export type StorageHang = 'stalled' | 'hung';
+export type StorageHang = 'stalled' | 'hung' | 'failing';
 
 const stalled_ms = 15_000;
 /**

@@ -18,6 +18,7 @@ import { command_timeout_ms, queryStatus, stopForFencing, withMonitor } from './
 import { type GuestProcesses, guestIdentity, guestName } from './guest-processes.ts';
 import { hasWatchdog } from './hardware/crash-devices.ts';
 import { screenPort } from './hardware/screen.ts';
+import { FailedWrites } from './hung-storage/failed-writes.ts';
 import type { QmpClient } from './qmp.ts';
 import { memoryOf } from './resources/balloon.ts';
 import { assignmentOf } from './resources/cpu-binding.ts';
@@ -62,6 +63,7 @@ interface Observed {
   full_disks?: readonly number[] | undefined;
   state_disk_failed?: true | undefined;
   failed_disks?: readonly string[] | undefined;
+  writes?: FailedWrites | undefined;
   paused_by_disks?: readonly string[] | undefined;
   /** True if the guest was resumed, or was seen running, after the last call of `pause`. */
   may_run?: boolean;
@@ -103,6 +105,7 @@ export class GuestStatus {
     this.#note(name, { state: undefined, outlives_guest: false, paused_by_disks: undefined });
     this.#note(name, {
       failed_disks: undefined,
+      writes: undefined,
       state_disk_failed: undefined,
       details: undefined,
       own_pause: false,
@@ -151,6 +154,12 @@ export class GuestStatus {
     });
     const failed_disks = await failedDisks(client, disks, timeout_ms);
     if (failed_disks.length > 0) this.#note(name, { failed_disks });
+    // A write that has only paused the guest may be counted as failed too.
+    const writes =
+      status === 'running' ? (this.#observed.get(name)?.writes ?? new FailedWrites()) : undefined;
+    if (writes?.isDue(steadyMs(), disks))
+      writes.sample(steadyMs(), disks, await client.execute('query-blockstats', undefined, timeout_ms));
+    this.#note(name, { writes });
     if (await hasStateDiskFailed(this.#guests.files(name), disks))
       this.#note(name, { state_disk_failed: true });
     if (guest) {
@@ -244,7 +253,7 @@ export class GuestStatus {
     const is_state_assumed = !process.frozen && !this.#observed.get(name)?.is_state_known;
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
     const assignment = record && (await assignmentOf(process.pid, record.guest));
-    const { details, full_disks, failed_disks, state_disk_failed, paused_by_disks } =
+    const { details, full_disks, failed_disks, state_disk_failed, paused_by_disks, writes } =
       this.#observed.get(name) ?? {};
     return {
       name,
@@ -264,6 +273,7 @@ export class GuestStatus {
       ...(paused_by_disks && { paused_by_disks }),
       ...(record?.switched_to !== undefined && { switched_to: record.switched_to }),
       ...(process.held && { held: true }),
+      ...(writes?.is_failing && { storage_hang: 'failing' }),
       ...hang,
     };
   }

@@ -18,7 +18,8 @@ const in_trouble_ms = 5_000;
 const max_gap_ms = 75_000;
 
 export interface SharedStorageWatch {
-  note(key: string, verdict: StorageVerdict): void;
+  /** @param verdict Null if the storage neither works nor hangs. */
+  note(key: string, verdict: StorageVerdict | null): void;
   /** Returns the latest results, and probes Ceph in the background if that is due. */
   report(guests: LiveNode['guests']): LiveNode['shared_storage'];
 }
@@ -49,7 +50,8 @@ export function watchSharedStorage({
     for (const [key, { last_ms }] of results) if (env.now_ms() - last_ms > max_gap_ms) results.delete(key);
   }
 
-  function note(key: string, verdict: StorageVerdict): void {
+  function note(key: string, verdict: StorageVerdict | null): void {
+    if (verdict === null) return void results.delete(key);
     dropOld();
     const [before, last_ms] = [results.get(key), env.now_ms()];
     const is_same = before !== undefined && !before.verdict.problem === !verdict.problem;

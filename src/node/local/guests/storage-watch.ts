@@ -26,8 +26,8 @@ export interface StorageWatchDeps {
   readonly probe: Pick<StorageProbe, 'problemOf' | 'keepMounted'> | undefined;
   directories(): readonly StorageDir[];
   onChange(text: string): void;
-  /** Gets each test of a shared directory that works or hangs. */
-  onShare?(path: string, verdict: StorageVerdict): void;
+  /** Gets each test of a shared directory that works or hangs, and null if it returns an error. */
+  onShare?(path: string, verdict: StorageVerdict | null): void;
 }
 
 /**
@@ -49,8 +49,8 @@ export function createStorageWatch({
   async function test({ path, label, needed, shared }: StorageDir): Promise<void> {
     const problem = await probe?.problemOf(path);
     const text = problem && (needed || problem.kind === 'hangs') ? `${label} ${problem.text}` : undefined;
-    if (shared && needed && (!problem || problem.kind === 'hangs'))
-      onShare?.(path, text ? { problem: text } : {});
+    const verdict = text ? { problem: text } : {};
+    if (shared && needed) onShare?.(path, !problem || problem.kind === 'hangs' ? verdict : null);
     if (task.signal.aborted || text === problems.get(path)?.text) return;
     if (text === undefined) problems.delete(path);
     else

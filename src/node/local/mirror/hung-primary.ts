@@ -28,13 +28,16 @@ export async function stopForFailover(
   { to, if_hung }: NonNullable<Stop['args']['failover']>,
   stop: () => Promise<Stop['result']>,
 ): Promise<Stop['result']> {
+  // Storage that answers with errors does not hold up a shutdown, and the guest may have other disks to
+  // close.
+  if (listed.storage_hang === 'failing') return await stop();
   const guest = if_hung ? await afterFailedProbe(world, driver, listed) : listed;
   const { name, uuid, state, storage_hang } = guest;
   const hangs = storage_hang !== undefined || state === 'killed';
   if (if_hung && !hangs) throw new Error(`${name} was not stopped, because its storage answers again`);
   // The secondary replicas may have gone out of sync since the job was planned.
   if (hangs && !hasAllWrites(world, uuid, to))
-    throw new Error(`${name} was not stopped, because its secondary replicas are no longer in sync`);
+    throw new Error(`${name} was not stopped, because ${whyUnsafe(world, uuid)}`);
   try {
     if (!hangs) return await stop().finally(killIfItHangs(world, driver, guest, to));
     // Kill the guest directly. It could not shut down with hanging storage, and the rest of an ordinary stop
@@ -48,6 +51,11 @@ export async function stopForFailover(
     return { was_running: true, stuck: true };
   }
 }
+
+const whyUnsafe = (world: ActionWorld, uuid: string): string =>
+  mirroredDisks(world.state, instanceOf(world, uuid)).length > 0
+    ? 'its secondary replicas are no longer in sync'
+    : 'its writes may still reach the share';
 
 function hasAllWrites(world: ActionWorld, uuid: string, node: string): boolean {
   const instance = instanceOf(world, uuid);

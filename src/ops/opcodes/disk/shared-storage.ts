@@ -50,9 +50,12 @@ export function hungShares(report: Report): readonly string[] {
 /**
  * Returns why a node is no place for a guest that leaves a host with lost storage, worded to follow the
  * node's name, or null.
+ * @param needed The keys of the storage for which the guest is restarted, or none if it migrates.
  */
-export function whyNoBetter(report: Report, needs_ceph: boolean): string | null {
-  if (needs_ceph)
-    return keepsWorking(report, ceph_key) ? null : 'has not reached Ceph throughout the last minute';
-  return hungShares(report).length > 0 ? 'has a share that hangs' : null;
+export function whyNoBetter(report: Report, needed: readonly string[]): string | null {
+  if (needed.length === 0) return hungShares(report).length > 0 ? 'has a share that hangs' : null;
+  const key = needed.find((each) => !keepsWorking(report, each));
+  return key === undefined
+    ? null
+    : `has not reached ${key === ceph_key ? 'Ceph' : key} throughout the last minute`;
 }

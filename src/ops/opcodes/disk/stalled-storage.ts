@@ -31,6 +31,8 @@ export function primaryHangs(instance: Instance, live: Report): boolean {
 export function hangText(instance: Instance, node_name: string, live: Report): string | null {
   const hang = diskHang(instance, live);
   if (hang === undefined) return null;
+  if (hang === 'failing')
+    return `cannot write, because its storage returns errors on node ${node_name}; if the storage works again, reopen its disks with: skein instance reboot ${instance.name}`;
   const cause = `because the storage of node ${node_name} does not answer`;
   const command = `skein instance failover ${instance.name}`;
   if (!usesDiskGate(instance.disk_template))

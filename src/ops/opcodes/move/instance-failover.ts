@@ -269,10 +269,13 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
   };
   const { disk_gate, evicts_clients } = templateOf(facts.disk_template);
   const to_secondary =
-    (disk_gate || evicts_clients) && !holder && !given.heir && target.uuid !== facts.owner.node;
-  const if_hung = evicts_clients
-    ? has_lost_storage
-    : given.skein_repair && named !== null && soundNodeIn(state, instance) === null;
+    (disk_gate || evicts_clients || has_lost_storage) &&
+    !holder &&
+    !given.heir &&
+    target.uuid !== facts.owner.node;
+  const if_hung = disk_gate
+    ? given.skein_repair && named !== null && soundNodeIn(state, instance) === null
+    : has_lost_storage;
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },

@@ -8,7 +8,7 @@ import { nullable, oneOf } from '../../params.ts';
 import { cutOffOn, noRefugeFinder } from '../../planning/cut-off.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
-import { whyNoBetter } from '../disk/shared-storage.ts';
+import { sharedKeys, whyNoBetter } from '../disk/shared-storage.ts';
 import type { PassedOver } from './target-check.ts';
 
 /**
@@ -37,7 +37,10 @@ export function unfitNodes(
 ): PassedOver {
   if (cause === 'storage-lost')
     return state.list('nodes').flatMap((node) => {
-      const reason = whyNoBetter(ports.live(node.uuid), restarts);
+      const reason = whyNoBetter(
+        ports.live(node.uuid),
+        restarts ? sharedKeys(state, needInstance(state, uuid)) : [],
+      );
       return reason === null ? [] : [[node.uuid, reason] as const];
     });
   if (cause !== 'cut-off') return [];

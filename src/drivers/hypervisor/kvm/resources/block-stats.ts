@@ -23,19 +23,27 @@ interface BlockStats {
   readonly stats?: Readonly<Record<string, unknown>>;
 }
 
-/** Reads the answer to `query-blockstats`. QEMU runs without privileges, so its answer is not trusted. */
-export function diskCounters(answer: unknown, disks: GuestSpec['disks']): readonly DiskCounters[] {
+/**
+ * Returns a reader for one disk's counters in the answer to `query-blockstats`. QEMU runs without privileges,
+ * so its answer is not trusted.
+ */
+export function countersOf(answer: unknown, disk_name: string): ((key: string) => number) | undefined {
   const devices = Array.isArray(answer) ? (answer as readonly (BlockStats | null)[]) : [];
+  const id = deviceId(disk_name);
+  const stats = devices.find(
+    (one) => typeof one?.qdev === 'string' && one.qdev.split('/').includes(id),
+  )?.stats;
+  if (!stats) return undefined;
+  return (key) => {
+    const value = stats[key];
+    return typeof value === 'number' && value >= 0 && value <= 2 ** 64 ? value : 0;
+  };
+}
+
+export function diskCounters(answer: unknown, disks: GuestSpec['disks']): readonly DiskCounters[] {
   return diskNames(disks.filter(({ role }) => !role)).flatMap((name, index) => {
-    const id = deviceId(name);
-    const stats = devices.find(
-      (one) => typeof one?.qdev === 'string' && one.qdev.split('/').includes(id),
-    )?.stats;
-    if (!stats) return [];
-    const count = (key: string): number => {
-      const value = stats[key];
-      return typeof value === 'number' && value >= 0 && value <= 2 ** 64 ? value : 0;
-    };
+    const count = countersOf(answer, name);
+    if (count === undefined) return [];
     const requests = {
       reads: count('rd_operations'),
       writes: count('wr_operations'),

@@ -13,7 +13,7 @@ import { guestDown, shutDownByUser } from './symptoms/down.ts';
 import { failedPrimary } from './symptoms/failed-primary.ts';
 import { failedStateDisk } from './symptoms/failed-state-disk.ts';
 import { lostSecondary } from './symptoms/lost-secondary.ts';
-import { besideHungShare, hangsOnCeph } from './symptoms/lost-storage.ts';
+import { besideHungShare, failsToWrite, hangsOnCeph } from './symptoms/lost-storage.ts';
 import { stalledPrimary } from './symptoms/stalled-primary.ts';
 
 /**
@@ -25,6 +25,7 @@ const finders: readonly ((subject: Subject) => Symptom | null)[] = [
   failedPrimary,
   stalledPrimary,
   hangsOnCeph,
+  failsToWrite,
   guestDown,
   cutOff,
   failedStateDisk,

@@ -39,7 +39,7 @@ function isTrueElsewhere(
 }
 
 function whyWaitForCeph({ world, owner, report }: Subject, is_killed: boolean): Hindrance | null {
-  if (!isTrueElsewhere(world, owner, (other) => whyNoBetter(other, true) === null))
+  if (!isTrueElsewhere(world, owner, (other) => whyNoBetter(other, [ceph_key]) === null))
     return { cause: 'no-target', text: 'no other node has reached all of Ceph throughout the last minute' };
   if (is_killed || lastingFailure(report, ceph_key)) return null;
   return { cause: 'unknown', text: `${owner.name} has not been without Ceph for a whole minute` };
@@ -49,7 +49,8 @@ function whyWaitForCeph({ world, owner, report }: Subject, is_killed: boolean): 
 export function hangsOnCeph(subject: Subject): Symptom | null {
   const { world, instance, owner, report } = subject;
   const hang = mayAct(subject) ? diskHang(instance, report) : undefined;
-  if (hang === undefined || !sharedKeys(world.state, instance).includes(ceph_key)) return null;
+  if (hang === undefined || hang === 'failing' || !sharedKeys(world.state, instance).includes(ceph_key))
+    return null;
   const text = `its requests to Ceph hang on ${owner.name}`;
   // Administrators disarm HA for work on the network.
   const hindrance = whyDisarmed(subject) ?? whyWaitForCeph(subject, hang === 'killed');
@@ -60,6 +61,28 @@ export function hangsOnCeph(subject: Subject): Symptom | null {
     harm: 'stalled',
     remedies: [{ ...restartElsewhere({ skein_cause }), reason, hindrance }],
     retry: { first_ms: 10_000, last_ms: 120_000 },
+  };
+}
+
+/**
+ * Its Ceph client is blocklisted, for example, or its share's mount is dead. It cannot migrate, because QEMU
+ * would first have to flush the disk.
+ */
+export function failsToWrite(subject: Subject): Symptom | null {
+  const { world, instance, owner, report } = subject;
+  if (!mayAct(subject) || diskHang(instance, report) !== 'failing') return null;
+  const keys = sharedKeys(world.state, instance);
+  if (keys.length === 0) return null;
+  const hindrance: Hindrance | null = isTrueElsewhere(world, owner, (other) => !whyNoBetter(other, keys))
+    ? whyDisarmed(subject)
+    : { cause: 'no-target', text: 'no other node has reached its storage throughout the last minute' };
+  return {
+    cause: 'failing-writes',
+    text: `all its writes to a shared disk fail on ${owner.name}`,
+    harm: 'stalled',
+    remedies: [{ ...restartElsewhere({ skein_cause, shutdown_timeout: 15 }), after_ms: 45_000, hindrance }],
+    retry: { first_ms: 10_000, last_ms: 120_000 },
+    relapse: { first_ms: 600_000, last_ms: 3_600_000 },
   };
 }
 
