@@ -48,6 +48,7 @@ async function start(t: TestContext) {
         nics: [],
       }),
     grow: () => mirror.grow(name, uuid, 2 * size_bytes),
+    renew: () => mirror.renew(name, uuid, 4, size_bytes),
     until: (state: string) => waitFor(state, timeout_ms, async () => (await job()).state === state),
     write: () =>
       withMonitor(files, timeout_ms, async (client) => {
@@ -57,6 +58,29 @@ async function start(t: TestContext) {
       }),
   };
 }
+
+async function watchEvents(t: TestContext, files: { reset_qmp: string }) {
+  const events: string[] = [];
+  const watcher = connect(files.reset_qmp)
+    .on('data', (chunk) =>
+      events.push(...(String(chunk).match(/return|STOP|RESUME|aborting|created/g) ?? [])),
+    )
+    .on('error', () => undefined);
+  t.after(() => watcher.destroy());
+  watcher.write('{"execute":"qmp_capabilities"}\n');
+  await waitFor('the second monitor', timeout_ms, () => events.shift() === 'return');
+  return events;
+}
+
+test('the job of a replaced replica ends only while the guest is paused', { skip }, async (t) => {
+  const { files, plug, until, renew } = await start(t);
+  await plug();
+  await until('in-sync');
+  const events = await watchEvents(t, files);
+  await renew();
+  await until('in-sync');
+  assert.deepEqual([...new Set(events)], ['STOP', 'aborting', 'RESUME', 'created']);
+});
 
 test('a write to a plugged disk before its job exists voids that job', { skip }, async (t) => {
   const { plugUnmirrored, write, plug, job } = await start(t);
@@ -74,15 +98,7 @@ test('a growth pauses the guest between the jobs, copies nothing, and keeps the 
   await until('in-sync');
   const larger = await serve(2 * size_bytes);
   larger.content.fill(9);
-  const events: string[] = [];
-  const watcher = connect(files.reset_qmp)
-    .on('data', (chunk) =>
-      events.push(...(String(chunk).match(/return|STOP|RESUME|aborting|created/g) ?? [])),
-    )
-    .on('error', () => undefined);
-  t.after(() => watcher.destroy());
-  watcher.write('{"execute":"qmp_capabilities"}\n');
-  await waitFor('the second monitor', timeout_ms, () => events.shift() === 'return');
+  const events = await watchEvents(t, files);
   await grow();
   await until('in-sync');
   await write();
