@@ -22,7 +22,10 @@ export function notConverged(cluster: SimCluster): string | null {
   const leader = cluster.leader();
   if (leader === null) return 'no leader';
   const { state, replica } = leader.member;
-  const { commit, term } = replica.status();
+  const { commit, term, configuration } = replica.status();
+  const { voters } = configuration;
+  const lost = state.list('nodes').filter((one) => voters.includes(one.member) && isLost(cluster, one.name));
+  if (2 * lost.length >= voters.length) return 'the leader has lost its majority for good';
   for (const node of state.list('nodes')) {
     const host = cluster.hosts.find((one) => one.name === node.name)!;
     if (host.lost) continue;
