@@ -81,7 +81,7 @@ test('a mutant that the simulator cannot see survives, and the run fails', () =>
   // The number of seeds and the time budget are too small to detect this mutant.
   const { status, text } = run(
     '--mutant',
-    'undo-skipped',
+    'joint-skipped',
     '--base',
     '1',
     '--seeds',
@@ -90,7 +90,7 @@ test('a mutant that the simulator cannot see survives, and the run fails', () =>
     '0.001',
   );
   assert.equal(status, 1, text);
-  assert.match(text, /SURVIVED undo-skipped/);
+  assert.match(text, /SURVIVED joint-skipped/);
 });
 
 test('breaches are named after their oracle', () => {

@@ -39,7 +39,7 @@ test('grants that a host forwards are not its own, and do not displace its own',
     handle: (method, handler) => handlers.set(method, handler),
     raft: { send: () => true },
   };
-  watchMesh(mesh, 'a', () => 1, { leases: oracle, calls: () => undefined });
+  watchMesh(mesh, 'a', () => 1, { watcher: { leases: oracle, calls: () => undefined } });
   mesh.handle('relay.renew', (_from, params) => mesh.call(1, 'lead.renew', params));
   await mesh.call(1, 'lead.renew', { renewal: { sent_at_ms: 1_000 } });
   for (let other = 1; other <= 200; other += 1)
