@@ -179,7 +179,8 @@ export function createSimStorage(
         }),
       hash: (disk, offset, length, block_bytes) =>
         proc.answer(5, () => {
-          const content = contentOf(disk);
+          // A replaced replica differs even from a disk that has never been written.
+          const content = ages.spoiled.has(disk.uuid) ? { write: 0, damage: 0xffff_ffff } : contentOf(disk);
           return Array.from({ length: Math.ceil(length / block_bytes) }, (_, at) =>
             hashOf(content, offset + at * block_bytes, block_bytes),
           );
