@@ -154,6 +154,8 @@ export class SimDisk {
   #names = new Map<string, Inode>();
   /** An injected fault: reads, writes and syncs fail while this is set. */
   broken = false;
+  /** Whether that fault has hit the process that has the disk open. */
+  has_failed = false;
   /** An injected fault: the maximum total size of all files. Null if there is no limit. */
   room_bytes: number | null = null;
 
@@ -211,8 +213,10 @@ export class SimDisk {
   }
 
   open(given: DiskGate): LogDisk {
+    this.has_failed = false;
     const gate: DiskGate = async (act) => {
       await given(act);
+      this.has_failed ||= this.broken;
       if (this.broken) throw diskError('EIO', act);
     };
     const find = (name: string) => {

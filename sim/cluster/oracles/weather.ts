@@ -183,10 +183,12 @@ export class Weather {
 
 /**
  * Returns whether the hosts are a majority of the voters, in both parts of a joint configuration. It uses the
- * newest Raft configuration among them. Voters with damaged storage do not count.
+ * newest Raft configuration among them. Voters with damaged or failed storage do not count.
  */
 function majority(hosts: readonly SimHost[]): boolean {
-  const members = hosts.flatMap((host) => (host.member === null ? [] : [host.member]));
+  const members = hosts.flatMap((host) =>
+    host.member === null || host.log_disk.has_failed ? [] : [host.member],
+  );
   const statuses = members.map((member) => member.replica.status());
   const newest = statuses.toSorted((a, b) => b.applied - a.applied)[0];
   if (newest === undefined) return false;
