@@ -15,6 +15,8 @@ const timeout_ms = 210_000;
 test('guests on a Ceph that is partly broken', { skip }, async (t) => {
   const world = await withCephLab(t, { lease: 'default' });
   const { lab, ceph } = world;
+  // This tells a fault of Ceph itself from one of Skein.
+  t.afterEach(async (each) => each.diagnostic((await ceph.run('ceph', 'pg', 'stat')).trim()));
   async function addGuest(name: string, node: string) {
     const recorder = recorderOf(lab, name);
     t.after(() => recorder.stop());

@@ -81,6 +81,8 @@ bluestore block size = ${8 * 2 ** 30}
 bluestore cache autotune = false
 bluestore cache size = ${64 << 20}
 osd op num shards = 1
+# Read leases outlast a test's stop of the OSD. An expired one may block a placement group with one replica.
+osd pool default read lease ratio = 30
 `;
 }
 
