@@ -34,3 +34,8 @@ test('read-only and mirrored disks are not watched', () => {
   for (const changes of [{ mode: 'ro' }, { mirror: {} }])
     assert.equal(isFailingAfter('5/0 5/1 5/2 5/3', changes), false);
 });
+
+test('a write that failed before the watch began does not count against an idle disk', () => {
+  assert.equal(isFailingAfter('900/1 900/1/1 900/1/1 900/1/1'), false);
+  assert.equal(isFailingAfter('900/1 900/2 900/2 900/2'), true);
+});

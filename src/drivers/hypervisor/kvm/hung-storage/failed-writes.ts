@@ -42,7 +42,8 @@ export class FailedWrites {
         const before = this.#samples.get(key);
         const [done, failed] = [count(`${kind}_operations`), count(`failed_${kind}_operations`)];
         const idle = before?.done === done ? before : undefined;
-        const is_suspect = failed > (before?.failed ?? 0) || idle?.is_suspect === true;
+        // The errors in the first sample may be months old.
+        const is_suspect = failed > (before?.failed ?? failed) || idle?.is_suspect === true;
         const has_failed = idle !== undefined && is_suspect && errors > idle.errors;
         const failing_since_ms = idle?.failing_since_ms ?? (has_failed ? now_ms : undefined);
         samples.set(key, { done, failed, errors, is_suspect, failing_since_ms });
