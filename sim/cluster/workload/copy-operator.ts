@@ -63,6 +63,8 @@ export class CopyOperator {
     const { nodes, in_sync } = state.get('disks', disk)!.mirror!;
     const owner = state.get('nodes', instance.owner.node)!;
     const second = state.get('nodes', nodes.find((uuid) => uuid !== owner.uuid) ?? '');
+    if (second?.drained && !this.#scene.on)
+      return op('NODE_SET_PARAMS', { node_name: second.name, drained: false });
     if (second === undefined || !isUsable(second)) return null;
     const [own, other] = [owner, second].map(({ name }) => data.contentOf(data.find(name, disk)));
     // The operator has checked the data in the guest, and sometimes prefers its latest writes to the damage.
