@@ -120,6 +120,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       ...['boot-entries', 'tpm-store', 'variable-store'].map((name) =>
         all(`src/drivers/hypervisor/kvm/firmware/${name}.ts`),
       ),
+      all('src/config/levels.ts'),
       all('src/config/limits.ts'),
       all('src/drivers/outbound/request.ts'),
       ...['confinement', 'privileges', 'program-path'].map((name) => all(`src/drivers/process/${name}.ts`)),

@@ -109,6 +109,15 @@ export class Session {
     return String(rows[0]?.['name']);
   }
 
+  /** Returns the cluster's feature level, or 1 if an old server does not tell it. It needs no particular right. */
+  async featureLevel(): Promise<number> {
+    await this.prepare();
+    const cluster = this.remote
+      ? await this.remote.json<Row>('GET', '/skein/v1/session')
+      : (await this.call('query', { resource: 'cluster', fields: ['feature_level'] })).rows[0];
+    return Number(cluster?.['feature_level'] ?? 1);
+  }
+
   private async open(): Promise<ApiClient> {
     await this.prepare();
     return this.remote

@@ -107,6 +107,7 @@ const since = {
   'leaving a host that has lost its storage': 7,
   'a failover to a released replica': 7,
   'a failure that outlasts a replacement': 7,
+  'a migration to a node without a replica': 7,
 };
 
 type Feature = keyof typeof since;

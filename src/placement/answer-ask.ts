@@ -300,8 +300,8 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
     removePrimary(table, primary, table.demands[index]!, commonLocations(table, primary, kept));
     if (kept >= 0) removeSecondary(table, kept, table.demands[index]!, primary);
   }
-  // If the target is the instance's secondary node, the primary and the secondary swap roles.
-  const other = kept === node ? primary : kept;
+  // If a replicated instance leaves its primary node, that node becomes its secondary.
+  const other = kept >= 0 && node !== primary ? primary : kept;
   const second =
     ask.second === undefined ? other : cluster.nodes.findIndex(({ uuid }) => uuid === ask.second);
   const waiting = cluster.instances.length;

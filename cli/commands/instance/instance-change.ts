@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { hasDisks, isReplicated, listTemplates, templateOf } from '../../../src/config/disk-templates.ts';
 import { user_data_params } from '../../../src/config/instances/os-parameters.ts';
+import { levelHas } from '../../../src/config/levels.ts';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { parseDeviceChanges } from '../../options/device-changes.ts';
@@ -168,6 +169,12 @@ export function migrateOp(name: string, options: MigrateOptions): OpInput {
   return op;
 }
 
+/** Ganeti's command keeps its refusal, and the leader of a cluster at a lower level may not know the parameter. */
+async function allowsNewReplica(session: Session, { targetNode, cleanup }: MigrateOptions): Promise<boolean> {
+  if (targetNode === undefined || cleanup || session.globals.ganeti) return false;
+  return levelHas(await session.featureLevel(), 'a migration to a node without a replica');
+}
+
 interface RemoveOptions extends SubmitOptions {
   readonly force?: boolean;
   readonly shutdownTimeout?: string;
@@ -210,6 +217,17 @@ async function routeOf(session: Session, name: string, target: string | undefine
   if (to === row.pnode)
     throw new CliError(`instance ${row.name} is already on node ${to}`, 'another node, or leave out -n');
   return `${row.name} from ${row.pnode} to ${to}`;
+}
+
+/** Returns the sentence of a migration's prompt that announces a new replica, or '' if none is needed. */
+async function newReplicaText(session: Session, name: string, target: string): Promise<string> {
+  const { snodes } = await session.queryOne('instance', name);
+  const [second] = Array.isArray(snodes) ? snodes : [];
+  if (second === undefined) return '';
+  const to = (await session.queryOne('node', target)).name;
+  return to === second
+    ? ''
+    : ` Its disks are first copied to ${to}, and its replica on ${second} is then deleted.`;
 }
 
 export function registerInstanceChange(parent: Command, wrap: Wrap): void {
@@ -301,12 +319,14 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .action(
       wrap(async (session, name: string, options: MigrateOptions) => {
         const op = migrateOp(name, options);
+        const allow_new_replica = await allowsNewReplica(session, options);
         if (!options.cleanup && !options.force) {
           const route = await routeOf(session, name, options.targetNode);
           const restart = options.allowFailover ? ', or restart it there' : '';
-          await confirm(session, `This will move instance ${route} while it runs${restart}.`, false);
+          const copy = allow_new_replica ? await newReplicaText(session, name, options.targetNode!) : '';
+          await confirm(session, `This will move instance ${route} while it runs${restart}.${copy}`, false);
         }
-        return submitJobs(session, [[op]], options);
+        return submitJobs(session, [[{ ...op, ...(allow_new_replica && { allow_new_replica }) }]], options);
       }),
     );
   addSubmitOptions(addExamples(parent.command('failover'), 'skein instance failover -n n3 web1'))

@@ -11,6 +11,7 @@ import { disksOf } from '../copies/survivors.ts';
 import { usesDiskGate } from '../disk-templates.ts';
 import * as is from '../field-schemas.ts';
 import { checkEpoch } from '../instances/epoch.ts';
+import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance } from '../model.ts';
 import { refuseWithSnapshots } from '../snapshots/apply-snapshot.ts';
@@ -44,8 +45,10 @@ export const move_commands = {
       moves: z.array(move).min(1).max(limits.disks_per_instance),
       /** The instance may be up, because its guest writes to the old and the new disks. */
       live: z.boolean(),
+      /** The node with the secondary replicas of the copies, if it is not that of the old disks. */
+      second: z.exactOptional(is.id),
     },
-    apply(draft, { uuid, if_epoch, moves, live, time }): void {
+    apply(draft, { uuid, if_epoch, moves, live, second, time }): void {
       const instance = draft.instance(uuid);
       checkEpoch(instance, if_epoch);
       if (instance.migration || (instance.admin_state === 'up' && !live))
@@ -54,6 +57,7 @@ export const move_commands = {
           `instance ${instance.name} has been started or migrated since its disks were copied`,
           because('instance-running', { instance: instance.name }),
         );
+      if (second !== undefined) checkNewSecond(draft, instance, second, live ? moves.length : 0);
       const former = moves.map(({ from }) => from);
       refuseWithSnapshots(draft, instance, 'move these disks', former);
       if (recordedDifference(draft, instance)) checkDifference(draft, instance, 'drop');
@@ -63,7 +67,7 @@ export const move_commands = {
         const disk = draft.get('disks', one.from);
         if (disk === undefined || !instance.disks.includes(one.from))
           refuse('not-found', `instance ${instance.name} has no disk ${one.from}`);
-        const mirror = disk.mirror && { mirror: mirrorOfCopy(instance, disk, one, live) };
+        const mirror = disk.mirror && { mirror: mirrorOfCopy(instance, disk, one, live, second) };
         replaceDisk(draft, { ...disk, ...mirror }, one.to, time);
       }
       const disks = instance.disks.map((disk) => moves[former.indexOf(disk)]?.to.uuid ?? disk);
@@ -86,13 +90,28 @@ export const move_commands = {
 export const isSuspect = (mirror: DiskMirror | undefined): boolean =>
   Boolean(mirror?.own_failed || mirror?.outdated || mirror?.doubted);
 
+/** The secondary replicas of an instance are all on one node, and only a running guest fills them there. */
+function checkNewSecond(draft: Draft, instance: Instance, second: string, live_copies: number): void {
+  checkLevel('a migration to a node without a replica', draft.cluster().feature_level);
+  const { name, owner, disks, disk_template } = instance;
+  if (draft.node(second).uuid === owner.node)
+    refuse('invalid', `the secondary node of instance ${name} cannot be its primary node`);
+  if (!usesDiskGate(disk_template) || live_copies !== disks.length)
+    refuse(
+      'invalid',
+      `only copies of all mirrored disks of the running instance ${name} can change its secondary node`,
+    );
+}
+
 function mirrorOfCopy(
   { name, owner, forthcoming }: Instance,
   { mirror, iv_name, dev_type, size }: Disk,
   { to, if_disk_epoch }: Infer<typeof move>,
   live: boolean,
+  second: string | undefined,
 ): DiskMirror {
-  const { nodes, epoch, even, in_sync } = mirror!;
+  const { epoch, even, in_sync } = mirror!;
+  const nodes = second === undefined ? mirror!.nodes : [owner.node, second];
   const is_unchanged = live || forthcoming || (epoch === if_disk_epoch && in_sync.length === 2);
   if (isSuspect(mirror) || !is_unchanged)
     refuse(

@@ -6,6 +6,7 @@
 import type { StateView } from '../../config/api.ts';
 import { stepKey } from '../../config/keys.ts';
 import type { Job, JobOp } from '../../config/model.ts';
+import { isPlan } from '../planning/choices.ts';
 import type { GuestEffect, Opcode } from '../types.ts';
 import type { NodeVerbs } from '../verbs/node-verbs.ts';
 
@@ -106,6 +107,18 @@ function exportsRestartedGuest(state: StateView, job: Job): boolean {
   }
 }
 
+/** A migration leaves the guest alone while it fills a new replica, which may take hours. */
+function fillsReplica(state: StateView, job: Job): boolean {
+  const op = job.ops.findLastIndex(hasBegun);
+  if (job.ops[op]?.input['allow_new_replica'] !== true) return false;
+  for (let at = 0, has_begun = false; ; at++) {
+    const step = state.get('steps', stepKey(job.id, op, at));
+    if (step === undefined) return has_begun;
+    if (has_begun && isPlan(step)) return false;
+    has_begun ||= step.verb === 'disk.may-mirror';
+  }
+}
+
 /**
  * The effect of a job at this moment. An earlier op of the job may have stopped the guest for the later ones.
  */
@@ -118,7 +131,8 @@ export function effectOf(opcodes: Opcodes, state: StateView, job: Job, instance_
   const is_acting =
     phase === null &&
     !holdsForOtherOps(opcodes, state, job, instance_name) &&
-    !exportsRestartedGuest(state, job);
+    !exportsRestartedGuest(state, job) &&
+    !fillsReplica(state, job);
   if (is_acting && effects.at(-1) !== 'none') return effects.at(-1)!;
   return (phase === 'pre' ? begun.slice(0, -1) : begun).some(keepsStopped) ? 'power' : 'none';
 }

@@ -36,6 +36,7 @@ import { needNamedPools } from './pool-claims.ts';
 import type { SizedDisk } from './pool-space.ts';
 import { unlikeSectors } from './sector-sizes.ts';
 import { keepStandbyMemory, nodesKeptForStandbys } from './standby-memory.ts';
+import { wayToNode } from './way-to-node.ts';
 
 /** A chosen node, and a warning for the job's log. The warning is '' if there is none. */
 export interface Picked {
@@ -478,7 +479,7 @@ export async function pickCopy(
     if (may_stay && named === null) return { node: needNode(state, from), warning: '' };
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance.name} ${named === null ? 'cannot move to another node' : `cannot move to node ${named.name}`}: its disks are in sync only on ${nodes.join(' and ')}`,
+      `instance ${instance.name} ${named === null ? 'cannot move to another node' : `cannot move to node ${named.name}`}: its disks are in sync only on ${nodes.join(' and ')}${named === null ? '' : `; ${wayToNode(state, instance, named)}`}`,
       'wrong_state',
     );
   }
@@ -492,8 +493,8 @@ export async function pickCopy(
 }
 
 /**
- * Checks that the node of the other replica has enough capacity for the instance. It does not check whether
- * that node is drained.
+ * Checks that the node of the other replica, or of a new one, has enough capacity for the instance. It does not
+ * check whether that node is drained.
  */
 export async function admitOnReplica(
   ctx: RunContext,

@@ -46,7 +46,11 @@ export function claimsOfJobs(state: StateView, choices: readonly Choice[]): read
     if (instance === undefined || instance.forthcoming) return [];
     const { disks, nodes } = storageOf(state, instance);
     if (choice.kind === 'making') return claimsOn(state, nodes, instance.disk_template, choice.unmade ?? []);
-    const copies = usesNodeSpace(instance.disk_template) && !nodes.includes(choice.node);
+    // A migration that creates a replica has claimed its space itself.
+    const has_claimed = choices.some(
+      ({ kind, job, op }) => kind === 'space' && job === choice.job && op === choice.op,
+    );
+    const copies = usesNodeSpace(instance.disk_template) && !nodes.includes(choice.node) && !has_claimed;
     return copies && last_moves.get(instance.uuid) === choice
       ? claimsOn(state, [choice.node], instance.disk_template, disks)
       : [];

@@ -89,6 +89,20 @@ export const move_scenarios: readonly Scenario[] = [
     },
   },
   {
+    name: 'migrate to a node without a replica',
+    op: { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'web', target_node: 'n3', allow_new_replica: true },
+    prepare: withWeb({ template: 'mirror' }),
+    check: (w) => {
+      assert.deepEqual(runsOn(w), [node_uuid(3)]);
+      const { uuid, mirror } = w.state.get('disks', web(w)!.disks[0]!)!;
+      assert.deepEqual(mirror?.in_sync.toSorted(), [node_uuid(1), node_uuid(3)]);
+      assert.deepEqual(
+        [...w.nodes.values()].map(({ disks }) => [...disks]),
+        [[uuid], [], [uuid]],
+      );
+    },
+  },
+  {
     name: 'migrate by post-copy',
     op: { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'web', target_node: 'n3' },
     prepare: (w) => {

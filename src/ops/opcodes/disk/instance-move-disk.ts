@@ -46,7 +46,7 @@ const parse = parser({
 /** How long the resync of new DRBD replicas may be impossible before the job stops waiting for it. */
 const idle_ms = 30_000;
 
-interface Move extends MovePlan {
+export interface Move extends MovePlan {
   readonly copies: readonly NewDisk[];
   readonly made: readonly PlacedDisk[];
   readonly former: readonly PlacedDisk[];
@@ -76,20 +76,21 @@ export const instanceMoveDisk: Opcode<MoveRequest> = {
         `disk ${index} (${copy.size} MiB) ${isDryRun(ctx) ? 'would move' : 'is moving'} to pool ${given.pool}`,
       );
     if (moves.length === 0) await ctx.log(`nothing to move: the disks are already in pool ${given.pool}`);
-    else if (facts.forthcoming)
+    else if (facts.forthcoming) {
       await switchDisks(
         ctx,
         plan,
         moves.map(({ copy }) => copy),
       );
-    else if (facts.admin_state === 'up') await moveLive(ctx, await checkNodes(ctx, plan, given));
-    else await moveStopped(ctx, await checkNodes(ctx, plan, given));
+      ctx.pointOfNoReturn();
+    } else if (facts.admin_state === 'up') await moveLive(ctx, await checkNodes(ctx, plan, given.rate_limit));
+    else await moveStopped(ctx, await checkNodes(ctx, plan, given.rate_limit));
     return null;
   },
 };
 
 /** Asks the nodes before anything changes, so that a dry run makes these checks too. */
-async function checkNodes(ctx: RunContext, plan: MovePlan, given: MoveRequest): Promise<Move> {
+export async function checkNodes(ctx: RunContext, plan: MovePlan, rate_mib_s: number | null): Promise<Move> {
   const { facts, moves, second } = plan;
   const { node } = facts.owner;
   const old = moves.map(({ index }) => facts.disks[index]!);
@@ -118,7 +119,7 @@ async function checkNodes(ctx: RunContext, plan: MovePlan, given: MoveRequest): 
     made,
     former: old.map(({ template, spec }) => ({ template, spec })),
     others: [...new Set(old.flatMap(({ others = [] }) => others))],
-    limit: given.rate_limit === null ? {} : { rate_mib_s: given.rate_limit },
+    limit: rate_mib_s === null ? {} : { rate_mib_s },
   };
 }
 
@@ -139,9 +140,9 @@ async function switchDisks(ctx: RunContext, plan: MovePlan, copies: readonly New
       if_epoch: owner.epoch,
       moves,
       live,
+      ...(plan.changes_second && { second: plan.second! }),
     }),
   ]);
-  ctx.pointOfNoReturn();
 }
 
 async function moveStopped(ctx: RunContext, move: Move): Promise<void> {
@@ -155,6 +156,7 @@ async function moveStopped(ctx: RunContext, move: Move): Promise<void> {
     copies_second: usesDiskGate(disk_template),
   });
   await switchDisks(ctx, move, move.copies);
+  ctx.pointOfNoReturn();
   const behind =
     usesDrbd(disk_template) &&
     (await awaitSecondCopy(ctx, 'copy', uuid, () => !canCopy(ctx, uuid), idle_ms, true));
@@ -167,21 +169,33 @@ async function moveStopped(ctx: RunContext, move: Move): Promise<void> {
 }
 
 async function moveLive(ctx: RunContext, move: Move): Promise<void> {
+  const problem = await liveMoveProblem(ctx, move);
+  if (problem !== null) throw mustStop(move.facts, problem, 'moved');
+  const settle = await copyAndSwitch(ctx, move);
+  ctx.pointOfNoReturn();
+  await settleAndRemove(ctx, move.facts, settle, move.former, move.others);
+}
+
+/** Returns why the disks cannot be copied while the guest runs, or null if they can. */
+export async function liveMoveProblem(
+  ctx: RunContext,
+  { facts, made, former }: Move,
+): Promise<string | null> {
+  const grown = made.find(({ spec }, at) => spec.size !== former[at]!.spec.size)?.spec;
+  if (grown !== undefined)
+    return `disk ${grown.index} would have to grow to ${grown.size} MiB, a whole number of extents; you can also grow it first`;
+  const args = { instance: facts.uuid, disks: former.map(({ spec }) => spec.uuid) };
+  return (await ctx.step('may-mirror', facts.owner.node, 'disk.may-mirror', args)).problem;
+}
+
+/** Fills the new disks and enters them in the Raft log. The guest writes to the old ones too until it is settled. */
+export async function copyAndSwitch(ctx: RunContext, move: Move): Promise<SettleArgs> {
   const { facts, made: disks, former, second, others, limit } = move;
   const {
     uuid: instance,
     owner: { node, epoch },
   } = facts;
-  const grown = disks.find(({ spec }, at) => spec.size !== former[at]!.spec.size)?.spec;
-  if (grown !== undefined)
-    throw mustStop(
-      facts,
-      `disk ${grown.index} would have to grow to ${grown.size} MiB, a whole number of extents; you can also grow it first`,
-      'moved',
-    );
   const moving = former.map(({ spec }) => spec.uuid);
-  const { problem } = await ctx.step('may-mirror', node, 'disk.may-mirror', { instance, disks: moving });
-  if (problem !== null) throw mustStop(facts, problem, 'moved');
   await announceRemoval(ctx, former, [node, ...others]);
   await makeNewDisks(ctx, facts, disks, node, second, null);
   const volumes = disks.map(({ spec }) => spec.uuid);
@@ -190,5 +204,5 @@ async function moveLive(ctx: RunContext, move: Move): Promise<void> {
   const args = { instance, epoch, disks, ...limit, ...(second !== null && { second }) };
   await ctx.step('mirror', node, 'disk.mirror', args, { undo });
   await switchDisks(ctx, move, move.copies);
-  await settleAndRemove(ctx, facts, settle, former, others);
+  return settle;
 }

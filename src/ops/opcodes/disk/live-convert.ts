@@ -87,14 +87,17 @@ export async function convertLive(
   await settleAndRemove(ctx, facts, settle.args, former, []);
 }
 
-/** Leaves the guest on the new disks, which the Raft log names by now, and removes the old ones. */
+/**
+ * Leaves the guest on the new disks, which the Raft log names by now, and removes the old ones. Returns false
+ * if the guest may still use them.
+ */
 export async function settleAndRemove(
   ctx: RunContext,
   facts: InstanceFacts,
   args: SettleArgs,
   former: readonly PlacedDisk[],
   others: readonly string[],
-): Promise<void> {
+): Promise<boolean> {
   const { node } = facts.owner;
   const problem_after = await ctx.step('settle', node, 'disk.settle', args, { tolerate_lost: true }).then(
     (done) => (done ? null : 'the node is down'),
@@ -107,4 +110,5 @@ export async function settleAndRemove(
   // remove them.
   if (problem_after === null) await removeFormer(ctx, former, node, others);
   else await ctx.log(`node ${facts.node_name} will remove the old disks later: ${problem_after}`, 'warning');
+  return problem_after === null;
 }

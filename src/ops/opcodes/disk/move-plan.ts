@@ -40,6 +40,8 @@ export interface MovePlan {
   /** The disks that are not in the pool yet. `epoch` is that of the disk's replicas. */
   readonly moves: readonly { readonly index: number; readonly copy: NewDisk; readonly epoch?: number }[];
   readonly second: string | null;
+  /** Set if `second` is not the secondary node of the old disks. */
+  readonly changes_second?: true;
   /** Set if the hosts keep a former replica by themselves until its successor is in sync. */
   readonly hosts_keep?: true;
   readonly space?: ReturnType<typeof claimPoolSpace>;

@@ -1,7 +1,7 @@
 /**
  * Live-migrates a running guest to another node (docs/internals/fencing.md). Local disks are copied with it,
  * and shared disks stay where they are. A guest with mirrored disks moves to its secondary node, and the two
- * replicas swap roles.
+ * replicas swap roles. Any other target first becomes the secondary node (new-replica.ts).
  *
  * The order of the steps keeps the guest from running twice:
  * - The migration is recorded in the Raft log before anything is sent.
@@ -20,6 +20,7 @@ import { waysBack } from '../../../config/copies/return-to-former.ts';
 import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
 import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { outdatedReplicas } from '../../../config/disks/generations.ts';
+import { lacksReplicaOn } from '../../../config/disks/new-replica.ts';
 import { switchedTo } from '../../../config/disks/switched.ts';
 import { nicLink } from '../../../config/firewall/nic-link.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
@@ -38,10 +39,17 @@ import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
 import { named } from '../../hooks/hook-environment.ts';
 import { copyBehind } from '../../maintenance/trouble.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
+import type { PoolClaim } from '../../placement-types.ts';
 import { canMigrate } from '../../planning/can-migrate.ts';
 import { nodesThatCutOff } from '../../planning/cut-off.ts';
 import { lockedByOthers, nodesNotHeld } from '../../planning/opportunistic.ts';
-import { built_in_allocator, pickTarget, pickTargetWithDisks } from '../../planning/pick-node.ts';
+import {
+  admitOnReplica,
+  built_in_allocator,
+  needUsableNode,
+  pickTarget,
+  pickTargetWithDisks,
+} from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
@@ -49,14 +57,17 @@ import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import {
   chosenLocks,
   clusterOf,
+  diskLocks,
   groupOfNode,
   type InstanceFacts,
   instance_ref,
   instanceFacts,
   moveLocks,
   needInstance,
+  needNode,
   refOf,
 } from '../common/lookup.ts';
+import { placed } from '../disk/new-disks.ts';
 import { neverCopied } from '../disk/secondary-replica.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { startGuest } from '../instance/instance-steps.ts';
@@ -66,10 +77,11 @@ import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { awaitOldCopies, dropOldCopies, needMovableSnapshots, sendSnapshots } from './local-snapshots.ts';
 import { cleanUp } from './migration-cleanup.ts';
 import { migrationMemory, shrinkForMigration } from './migration-memory.ts';
+import { fillNewReplica, type NewReplica, planNewReplica } from './new-replica.ts';
 import { claimVolumes, shareVolumes } from './provider-access.ts';
 import { type RepairCause, repair_cause, unfitNodes } from './repair-cause.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
-import { firstAble, type Needs, type PassedOver, problemsOn } from './target-check.ts';
+import { cannotTake, firstAble, type Needs, type PassedOver, problemsOn } from './target-check.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -83,6 +95,7 @@ const parse = parser({
   cleanup: optional(flag, false),
   iallocator: { ...nullable(built_in_allocator), unused: true },
   allow_failover: optional(flag, false),
+  allow_new_replica: optional(flag, false),
   // If true, the job runs in one of the slots that are reserved for repairs.
   skein_repair: optional(flag, false),
   skein_cause: repair_cause,
@@ -108,6 +121,8 @@ interface MigrateParams {
   readonly cleanup: boolean;
   /** If true, a guest that cannot be migrated is stopped and restarted on the target. */
   readonly allow_failover: boolean;
+  /** If true, a named target that has no replica of the mirrored disks gets one first. */
+  readonly allow_new_replica?: boolean;
   readonly skein_repair?: boolean;
   /**
    * The reason why automatic repair moves the guest. It is set only if the target must be checked for that
@@ -121,8 +136,11 @@ interface Plan {
   readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
   /** Whether the disks are local to the source node, and are copied with the guest. */
   readonly with_disks: boolean;
-  /** Whether the disks are mirrored, so that the target already has a replica. */
+  /** Whether the disks are mirrored, so that the target has a replica when the guest is sent. */
   readonly mirrored: boolean;
+  /** Set if the target must get its replica first. The migration is then planned again. */
+  readonly new_replica?: NewReplica;
+  readonly space?: readonly PoolClaim[];
   /** The UUIDs of the shared disks that the target must be able to access. */
   readonly shared_disks?: readonly string[];
   readonly memory_mib: number;
@@ -169,7 +187,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
   rights: {
     kind: 'instance',
     verb: 'move',
-    params: ['mode', 'live', 'target_node', 'cleanup', 'allow_failover'],
+    params: ['mode', 'live', 'target_node', 'cleanup', 'allow_failover', 'allow_new_replica'],
   },
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, live, mode, ...rest } = parse(input);
@@ -182,13 +200,20 @@ export const instanceMigrate: Opcode<MigrateParams> = {
     };
   },
   summary: (given) => summary('OP_INSTANCE_MIGRATE', given.instance),
-  locks: (given, state) => moveLocks(state, given.instance, given.target),
+  locks: (given, state) => [
+    ...moveLocks(state, given.instance, given.target),
+    ...(given.allow_new_replica ? diskLocks(state, given.instance) : []),
+  ],
   locksLeft: chosenLocks,
   async run(ctx: RunContext, given) {
     if (given.cleanup) return cleanUp(ctx, given.instance);
     if (isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
     const first = await learnPlan(ctx, given);
     if ('failover' in first) return failOverInstead(ctx, given, first);
+    if (first.new_replica !== undefined) {
+      await addReplica(ctx, first, first.new_replica);
+      return instanceMigrate.run(ctx, { ...given, target: first.target.uuid, allow_new_replica: false });
+    }
     const { uuid, name: instance_name, hypervisor, owner } = first.facts;
     const named = { instance: uuid, name: instance_name, hypervisor };
     const stay = {
@@ -214,6 +239,19 @@ export const instanceMigrate: Opcode<MigrateParams> = {
     return null;
   },
 };
+
+/** Checks the target as for the migration, so that nothing is copied in vain, and then fills its replica. */
+async function addReplica(ctx: RunContext, plan: Plan, new_replica: NewReplica): Promise<void> {
+  const { facts, target } = plan;
+  const named = { instance: facts.uuid, name: facts.name, hypervisor: facts.hypervisor };
+  const described = await ctx.step('describe', facts.owner.node, 'instance.describe', named);
+  const problems = await problemsOn(ctx, 'check', target.uuid, needsOf(plan, described));
+  if (problems.length > 0) throw cannotTake(target.name, facts.name, problems);
+  ctx.foretell({ target: target.uuid });
+  if (plan.warning) await ctx.log(plan.warning, 'warning');
+  if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+  await fillNewReplica(ctx, facts, target, new_replica);
+}
 
 /** Runs a failover instead of the migration. Its result tells the client that the guest was restarted. */
 async function failOverInstead(
@@ -321,9 +359,13 @@ async function planMigration(
     ...cut_off,
     ...unfitNodes(ctx, facts.uuid, given.skein_cause, false),
   ];
+  const named = given.allow_new_replica && given.target !== null ? needNode(state, given.target) : null;
+  const needs_replica = named !== null && lacksReplicaOn(state, instance, named.uuid);
   const { node: target, warning } = with_disks
     ? await pickTargetWithDisks(ctx, instance, given.target, left_out)
-    : await pickTarget(ctx, instance, given.target, false, left_out);
+    : needs_replica
+      ? await admitOnReplica(ctx, instance, needUsableNode(named))
+      : await pickTarget(ctx, instance, given.target, false, left_out);
   checkMoveInProject(ctx.state, instance, target);
   const hvparams = fillHvParams(cluster, instance);
   return {
@@ -338,6 +380,7 @@ async function planMigration(
     port: Number(hvparams['migration_port'] ?? 0),
     warning,
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy),
+    ...(needs_replica && planNewReplica(ctx, instance, target)),
   };
 }
 
@@ -593,7 +636,7 @@ async function awaitSecond(
 }
 
 function needsOf(
-  { facts, memory_mib, nics, with_disks, shared_disks = [] }: Plan,
+  { facts, memory_mib, nics, with_disks, shared_disks = [], new_replica }: Plan,
   { guest, platform }: NodeVerbs['instance.describe']['result'],
 ): Needs {
   const check = {
@@ -604,7 +647,7 @@ function needsOf(
     hvparams: { ...guest.hvparams },
     ...(platform && { platform }),
     nics,
-    new_disks: with_disks ? heldDisks(facts) : [],
+    new_disks: with_disks ? heldDisks(facts) : placed(facts.name, new_replica?.disks ?? []),
   };
   return { check, disks: shared_disks };
 }

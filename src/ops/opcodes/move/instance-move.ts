@@ -17,6 +17,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
 import { pickTargetWithDisks } from '../../planning/pick-node.ts';
+import { wayToNode } from '../../planning/way-to-node.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { compression } from '../backup/transfer-params.ts';
@@ -28,6 +29,7 @@ import {
   instanceFacts,
   moveLocks,
   needInstance,
+  needNode,
   refOf,
 } from '../common/lookup.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
@@ -134,10 +136,11 @@ export const instanceMove: Opcode<MoveParams> = {
 async function makePlan(ctx: RunContext, given: MoveParams): Promise<Plan> {
   const facts = instanceFacts(ctx.state, given.instance);
   const { name: instance_name, disk_template, node_name, node_offline } = facts;
+  const instance = needInstance(ctx.state, facts.uuid);
   if (!isLocal(disk_template))
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance_name} has disk template ${disk_template}, but move only copies local disks; use skein instance migrate or skein instance failover`,
+      `instance ${instance_name} has disk template ${disk_template}, but move only copies local disks; ${wayToNode(ctx.state, instance, needNode(ctx.state, given.target))}`,
       'wrong_state',
     );
   if (node_offline)
@@ -147,7 +150,6 @@ async function makePlan(ctx: RunContext, given: MoveParams): Promise<Plan> {
       'wrong_state',
     );
   needMovableSnapshots(ctx.state, facts);
-  const instance = needInstance(ctx.state, facts.uuid);
   const { node: target, warning } = await pickTargetWithDisks(ctx, instance, given.target);
   checkMoveInProject(ctx.state, instance, target);
   const may_return =
