@@ -6,7 +6,9 @@ import { commandOf, unknownWord } from '../runtime/command-words.ts';
 import { processTerminal } from '../runtime/terminal.ts';
 import { type FakeAgent, runCli, startFakeAgent } from '../testing/fake-agent.ts';
 import { resetFakeCluster } from '../testing/fake-rows.ts';
-import { hints, replacements } from './table.ts';
+import { markedHint } from './hint.ts';
+import { subjects } from './subjects.ts';
+import { argument_hints, replacements } from './table.ts';
 
 let agent: FakeAgent;
 before(async () => {
@@ -110,7 +112,7 @@ const refused = `
   pull debian                         => skein image add
   cluster create prod                 => skein setup
   cluster add n4                      => skein node add
-  cluster halt                        => Did you mean shutdown?
+  cluster halt                        => skein cluster shutdown
   node restart n1                     => skein maintenance run
   ps -a                               => without it
   list --format json                  => --json
@@ -145,7 +147,7 @@ test('a guess that is unclear or dangerous sends nothing, and names the command'
 
 test('the table names only commands and options that exist', async () => {
   const program = (await allPrograms(processTerminal()))[0]!.version('0');
-  const hinted = hints.flatMap(([, hint]) => hint.split('skein ').slice(1));
+  const hinted = argument_hints.flatMap(([, hint]) => hint.split('skein ').slice(1));
   const wrong = [...hinted, ...replacements.map(([, meant]) => meant)].filter((line) => {
     const argv = line.split(/,? /);
     const command = commandOf(program, argv);
@@ -153,6 +155,118 @@ test('the table names only commands and options that exist', async () => {
     return unknownWord(command, argv) || argv.some((arg) => arg.startsWith('-') && !known.includes(arg));
   });
   assert.deepEqual(wrong, []);
+});
+
+/** Real commands of the other tools, and the command that each hint must name first. */
+const foreign = `
+  instance move-disk, move_disk, storage volume move, blockcopy     => disk move
+  delsnapshot, snapshot-delete, storage volume snapshot delete      => snapshot delete
+  cluster delnode, cluster remove n1, pvecm delnode, remove-node    => node remove
+  cluster addnode, cluster join, add node                           => node add
+  ha config, ha list, ha-manager status                             => list -o name,protection
+  storage create, storage add, pool-define-as, pool-build           => storage pool add
+  storage delete, storage remove, pool-undefine                     => storage pool remove
+  pvesm status, pool-info, pvesm list                               => storage pool list
+  storage volume list, vol-list, domblklist                         => disk list
+  storage free, vol-delete, storage volume delete                   => disk remove
+  network list-leases, net-dhcp-leases, domifaddr                   => list -o name,known_address
+  dumpxml, config 100, config show, pending, domstate, domiflist    => instance info
+  vcpucount, config device list, instance config                    => instance info
+  attach-disk, storage alloc, vol-create-as, storage volume attach  => instance modify --disk add
+  config device add, attach-device                                  => instance modify --disk add
+  detach-disk, disk unlink, unlink, config device remove            => instance modify --disk 1:detach
+  attach-interface, network attach                                  => instance modify --net add
+  detach-interface, network detach                                  => instance modify --net 1:remove
+  blockresize, vol-resize, disk resize, instance resize             => instance grow-disk
+  setmem, setmaxmem, memtune, config edit                           => instance modify --memory
+  setvcpus                                                          => instance modify --cpus
+  vcpupin, emulatorpin                                              => instance modify -H cpu_mask
+  migrate-setspeed, migrate-setmaxdowntime                          => instance modify -H migration_
+  blkdeviotune                                                      => instance modify --disk 0:total-iops
+  change-media                                                      => instance modify --iso
+  cloudinit update, instance cloud-init                             => instance modify --user-data
+  domrename                                                         => instance rename
+  importdisk, disk import, vol-upload, image import, iso upload     => image add
+  importovf, import web1.tar                                        => instance import
+  export web1                                                       => instance export
+  template, publish, instance copy                                  => instance clone
+  domstats, cpu-stats, domblkstat, nodememstats                     => top
+  domjobabort, operation delete                                     => job cancel
+  unlock, domjobinfo                                                => job list
+  snapshot-revert, qmrestore, instance rollback                     => snapshot rollback
+  backup-begin, vzdump, checkpoint-create                           => backup create
+  storage prune-backups                                             => backup prune
+  ha-manager add                                                    => ha protect
+  ha relocate, ha migrate                                           => instance migrate
+  ha remove                                                         => repair suspend instance
+  cluster evacuate, ha crm-command node-maintenance enable          => node drain
+  cluster restore, ha crm-command node-maintenance disable          => node undrain
+  node migrateall, migrateall                                       => node migrate
+  node stopall                                                      => instance stop --primary
+  pvecm nodes                                                       => node list
+  nodeinfo, capabilities, nodedev-list                              => node info
+  admin init, cluster enable, pvecm create                          => setup
+  cluster expected, cluster qdevice setup                           => raft status
+  cluster updatecerts, cluster update-certificate                   => cluster renew-crypto
+  cluster group create                                              => group add
+  config trust add                                                  => token add
+  network acl create, nwfilter-define                               => firewall add
+  net-define, net-create                                            => network add
+  net-destroy                                                       => network disconnect
+  net-dumpxml, network forward list                                 => network info
+  net-edit, network unset, network forward delete                   => network modify --help
+  project edit                                                      => project modify --help
+  backup target edit                                                => backup target modify --help
+  guest exec, qemu-agent-command, ttyconsole                        => instance console`;
+
+/** These look like a deletion of something that Skein has, but mean something else. */
+const no_deletions = `net-port-delete, network zone delete, network peer delete, image alias delete, pool-destroy,
+  storage bucket delete, nwfilter-binding-delete, secret-undefine, managedsave-remove, checkpoint-delete,
+  config template delete, profile delete, file delete, ha groupremove, cluster role remove, vol-wipe,
+  backup config delete, iface-undefine, nodedev-destroy, cluster qdevice remove, network acl rule remove`;
+
+test('the words of a command of Proxmox, Incus or virsh lead to the right hint', async () => {
+  for (const [guesses, meant] of pairs(foreign))
+    for (const guess of guesses.split(', ')) {
+      const { status, err, sent } = await run(guess);
+      assert.deepEqual([status, sent], [2, '[]'], guess);
+      assert.ok(err.includes(`\nTry: skein ${meant}`), `${guess}: ${err}`);
+    }
+});
+
+test('no hint deletes or recovers something that was not meant', async () => {
+  for (const guess of no_deletions.split(/,\s+/)) {
+    const { status, err } = await run(guess);
+    assert.equal(status, 2, guess);
+    assert.doesNotMatch(err, /(skein [a-z ]+|mean) (remove|delete|destroy|recover)\b/, guess);
+  }
+});
+
+test('a typing error still gets the nearest command', async () => {
+  for (const line of ['instnace', 'netwrok', 'instance grow-dsik', 'instance lsit', 'import proxmx'])
+    assert.match((await run(line)).err, /Did you mean/, line);
+});
+
+test('every command in a hint exists and parses', async () => {
+  const program = (await allPrograms(processTerminal()))[0]!;
+  const find = async (argv: readonly string[]) => commandOf(program, argv);
+  const texts = subjects.flatMap(({ hints = {}, otherwise = [] }) =>
+    [Object.values(hints), otherwise].flat(),
+  );
+  for (const { nouns, group, otherwise } of subjects) {
+    assert.ok(group ?? otherwise, `${nouns} has a hint for every verb`);
+    for (const verb of group ? ['list', 'info', 'add', 'remove', 'modify', 'rename', 'prune'] : [])
+      texts.push((await markedHint(program, [`${nouns.join('-')}-${verb}`], find))!);
+  }
+  for (const line of new Set(texts.flatMap((text) => text.match(/(?<=^|[ ])`[^`]+`/g) ?? []))) {
+    const argv = line.slice(1, -1).split(' ');
+    const command = commandOf(program, argv);
+    assert.equal(unknownWord(command, argv), undefined, line);
+    if (['--help', '--version'].includes(argv.at(-1)!)) continue;
+    assert.equal(command.commands.length, 0, line);
+    command.action(() => undefined);
+    await assert.doesNotReject(program.parseAsync(argv, { from: 'user' }), line);
+  }
 });
 
 test('storage list also shows the pools, but only on a terminal', async () => {

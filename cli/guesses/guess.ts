@@ -5,11 +5,17 @@
 import type { Command } from 'commander';
 import { childOf, isWord, namesOf, unknownWord, words } from '../runtime/command-words.ts';
 import { usageError } from '../runtime/exit-status.ts';
-import { type Guesses, hints, instance_verbs, last_arguments, replacements, verbs } from './table.ts';
+import { type Find, hintFor } from './hint.ts';
+import {
+  argument_hints,
+  type Guesses,
+  instance_verbs,
+  last_arguments,
+  replacements,
+  verbs,
+} from './table.ts';
 
 type Line = readonly string[];
-/** Loads the deepest command that a line names, without running it. */
-type Find = (argv: Line) => Promise<Command>;
 
 const lookUp = (table: Guesses, typed: Line): string | undefined =>
   table.find(([alternatives]) => alternatives.split(', ').includes(typed.join(' ')))?.[1];
@@ -43,13 +49,17 @@ async function correctWord(argv: Line, find: Find): Promise<Line | null> {
     const meant = lookUp(replacements, phrase);
     if (meant) return replaceWords(argv, phrase.length, meant.split(' '));
   }
-  const hint = lookUp(hints, typed) ?? (group.name() === 'instance' ? lookUp(hints, [word]) : undefined);
-  if (hint) throw usageError(`unknown command '${word}'`, hint);
   if (path.length === 0 && instance_verbs.includes(word)) return replaceWords(argv, 1, ['instance', word]);
   const verb = lookUp(verbs, [word]);
-  if (verb && childOf(group, verb)) return replaceWords(argv, typed.length, [...path, verb]);
+  // `backup remove` and `backup delete` differ, so `backup rm` is unclear.
+  const is_unclear = verb === 'remove' && childOf(group, 'delete') !== childOf(group, verb);
+  if (verb && childOf(group, verb) && !is_unclear) return replaceWords(argv, typed.length, [...path, verb]);
   const noun = singularOf(group, word);
-  if (!noun || !childOf(await find([...path, noun]), 'list')) return null;
+  if (!noun || !childOf(await find([...path, noun]), 'list')) {
+    const hint = await hintFor(group, words(argv), find);
+    if (hint) throw usageError(`unknown command '${word}'`, hint);
+    return null;
+  }
   // A word after an option of `list` is the value of that option, and no verb.
   const next = argv.slice(argv.lastIndexOf(word) + 1).find((arg) => arg !== '--json');
   const has_verb = next !== undefined && !next.startsWith('-');
@@ -79,7 +89,7 @@ export function guessArgument(argv: Line, command: Command): Line | null {
   const path = namesOf(command);
   const flag = last_arguments[path.join(' ')]?.(value);
   const option = flag && command.options.find(({ long }) => long === flag);
-  const hint = option ? `${flag} ${value}, given once` : lookUp(hints, path);
+  const hint = option ? `${flag} ${value}, given once` : lookUp(argument_hints, path);
   if (hint === undefined || value.startsWith('-')) return null;
   const at = argv.indexOf(value);
   const is_clear = at === argv.lastIndexOf(value) && !argv.includes('--');

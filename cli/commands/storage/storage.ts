@@ -47,7 +47,12 @@ export const register: Register = (program, wrap) => {
       wrap(async (session, names: string[]) => {
         const [missing] = await printProviders(session, names);
         if (missing !== undefined)
-          throw new CliError(`there is no storage provider "${missing}"`, 'skein storage list');
+          throw new CliError(
+            `there is no storage provider "${missing}"`,
+            session.globals.ganeti
+              ? 'skein storage list'
+              : 'skein storage list, or skein storage pool list for pools',
+          );
       }),
     );
   addExamples(storage.command('diagnose'), 'skein storage diagnose')
