@@ -84,6 +84,7 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'balance.plan': read({ max_moves: 1_000, min_gain: 0, gain_per_gib: 0, gain_per_down_s: 0 }),
   'evacuation.plan': read(({ leader }) => ({ node: leader, mode: 'all', allow_restart: true }), two_callers),
   'ha.what-if': read(({ leader }) => ({ node: leader })),
+  'ha.protect-plan': read({ all: true }),
   'ha.status': read(),
   'ha.history': send(),
   'ha.disarm': send({ for_s: 60 }),

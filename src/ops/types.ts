@@ -26,7 +26,7 @@ import type { TaskEnv } from '../runtime/task.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
 import type { ProbeReport } from './host-problems.ts';
-import type { PlacementQueue } from './placement-types.ts';
+import type { PlacementQueue, PoolClaim } from './placement-types.ts';
 import type { OpRights } from './rights.ts';
 import type { ImportOffer } from './verbs/export-verbs.ts';
 import type { NodeCopy, NodeVerifyReport } from './verbs/host-verbs.ts';
@@ -134,6 +134,8 @@ export interface OpsPorts {
    * feature level 3.
    */
   verifyNode(node_uuid: string, signal: AbortSignal): Promise<NodeVerifyReport>;
+  readonly askNode: AskNode;
+  readonly supposePlacement: SupposePlacement;
   /**
    * Resolves when the node's agent answers. It retries and rejects like {@link OpsPorts.call}, but needs no
    * step.
@@ -624,3 +626,24 @@ export interface WritePath {
   /** Which guest operations free space on both replicas: only writing zeros, or discards as well. */
   readonly frees?: 'zeros' | 'discards';
 }
+
+/**
+ * Runs a read-only verb on a node without a step, for a preview. Resolves to null if the node's release
+ * cannot do that.
+ * @throws OpError if the verb fails, or the node does not answer in time.
+ */
+export type AskNode = (
+  node_uuid: string,
+  verb: VerbName,
+  args: unknown,
+) => Promise<{ readonly result: unknown } | null>;
+
+/**
+ * Returns a queue for a hypothetical cluster. Its choices reserve nothing in the real one.
+ * @param claims Returns the space that is taken there, but that the nodes report as free.
+ */
+export type SupposePlacement = (
+  state: StateView,
+  live: (node_uuid: string) => LiveNode | undefined,
+  claims: () => readonly PoolClaim[],
+) => PlacementQueue;

@@ -73,7 +73,7 @@ export const register: Register = (program, wrap) => {
     .option('--allow-restart', 'restart instances that cannot be migrated or converted while they run')
     .option('--shutdown-timeout <time>', 'how long a guest may take to shut down for a restart (default: 2m)')
     .option('--reason <text>', 'a note to record with the jobs')
-    .option('--dry-run', 'show and check the next step for each instance, but change nothing')
+    .option('--dry-run', 'show and check all steps and the space that they need, but change nothing')
     .action(
       wrap(async (session, names: string[], options: ProtectOptions) =>
         (await import('./protect.ts')).protect(session, names, options),

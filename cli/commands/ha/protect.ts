@@ -1,19 +1,18 @@
-/** `skein ha protect`: makes running guests fail over, one guest at a time. */
+/** `skein ha protect`: shows or runs the server's plan that makes running guests fail over. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { hasReason } from '../../../src/errors/error-info.ts';
 import { ApiCallError } from '../../../src/node/services/api/api-client.ts';
+import type {
+  ApiMethods,
+  ProtectPlan,
+  ProtectStep,
+  ProtectVerdict,
+} from '../../../src/node/services/api/api-types.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';
-import { checkStep, type JobSettings, runStep } from './protect-jobs.ts';
-import {
-  type Guest,
-  guest_fields,
-  nextStep,
-  type Step,
-  step_texts,
-  type Verdict,
-  type Wishes,
-} from './protect-plan.ts';
+import { runStep } from './protect-jobs.ts';
 
 export interface ProtectOptions {
   readonly all?: boolean;
@@ -23,103 +22,71 @@ export interface ProtectOptions {
   readonly reason?: string;
 }
 
-type Settings = Wishes & JobSettings;
+type Request = ApiMethods['ha.protect-plan']['params'];
 
 interface Attempt {
-  /** The steps that have succeeded, or in a dry run the one that comes first. */
-  readonly steps: readonly Step[];
-  readonly failure: string | null;
-  /** True if the step that failed would be accepted with a restart. */
-  readonly restart_helps?: boolean;
+  /** The steps that have succeeded, or in a dry run all that are planned. */
+  readonly steps: readonly ProtectStep[];
+  readonly failure?: string;
 }
 
-interface Outcome {
-  readonly name: string;
-  readonly result: Verdict['result'] | 'planned';
-  readonly reason: string;
-  readonly steps: readonly Step[];
+interface Outcome extends Pick<ProtectVerdict, 'name' | 'result' | 'reason'> {
+  readonly steps: readonly ProtectStep['kind'][];
+  readonly details: readonly ProtectStep[];
 }
 
 const settle_timeout_s = 20;
+/** The plan asks the hosts about each guest. */
+const plan_timeout_ms = 600_000;
 
-async function readGuests(session: Session, names: readonly string[]): Promise<readonly Guest[]> {
-  const rows = await session.query('instance', names, false, guest_fields);
-  if (rows.some((row) => !('protection_cause' in row)))
+function askPlan(session: Session, request: Request): Promise<ProtectPlan> {
+  return session.call('ha.protect-plan', request, { timeout_ms: plan_timeout_ms }).catch((error: unknown) => {
+    if (!hasReason(error, 'unknown-method')) throw error;
     throw new CliError(
-      'this node runs an older release, which cannot tell which guests are protected',
-      'the same command after an upgrade of Skein',
+      'this node runs an older release, which cannot plan the protection of guests',
+      'the same command on that node, or after an upgrade of Skein',
     );
-  return rows as unknown as readonly Guest[];
+  });
 }
 
 /** A host that has just joined needs a moment to get its vote, and a busy node to predict the failovers. */
-async function settledGuests(
+async function settledPlan(
   session: Session,
-  names: readonly string[],
-  passing: readonly Guest['protection_cause'][],
-): Promise<readonly Guest[]> {
+  request: Request,
+  passing: readonly ProtectVerdict['cause'][],
+): Promise<ProtectPlan> {
   const deadline_ms = performance.now() + settle_timeout_s * 1000;
   for (let round = 0; ; round += 1) {
-    const guests = await readGuests(session, names);
-    if (!guests.some(({ protection_cause }) => passing.includes(protection_cause))) return guests;
-    if (performance.now() > deadline_ms) return guests;
+    const plan = await askPlan(session, request);
+    if (!plan.guests.some(({ cause }) => passing.includes(cause))) return plan;
+    if (performance.now() > deadline_ms) return plan;
     if (round === 0) session.terminal.err(`Waiting up to ${settle_timeout_s} s for all hosts to be ready.\n`);
     await sleep(1_000);
   }
 }
 
-async function secondHostTime(session: Session): Promise<number> {
-  const nodes = await session.query('node', [], false, ['ctime', 'vm_capable']);
-  const times = nodes.filter((node) => node['vm_capable']).map((node) => Number(node['ctime']));
-  return times.sort((a, b) => a - b)[1] ?? 0;
-}
+const disturbs = ({ migrates, restarts }: ProtectStep): boolean => migrates || restarts;
 
-const with_restart: Partial<Record<Step, Step>> = { migrate: 'restart', 'convert-live': 'convert' };
-
-/** Replaces a step that the cluster refuses for a running guest by one with a restart, if that is allowed. */
-async function feasible(session: Session, step: Step, guest: Guest, settings: Settings): Promise<Step> {
-  const other = with_restart[step];
-  if (other === undefined || !settings.allow_restart) return step;
-  const refusal = await checkStep(session, step, guest, settings);
-  if (refusal === null) return step;
-  session.terminal.err(`${guest.name} cannot be protected while it runs: ${refusal}\n`);
-  return other;
-}
-
-async function restartHelps(
+/**
+ * Runs the planned steps of one guest. A step may have taken hours, so the server is asked before each
+ * whether it is still the next one.
+ */
+async function protectGuest(
   session: Session,
-  step: Step,
-  guest: Guest,
-  settings: Settings,
-): Promise<boolean> {
-  const other = settings.allow_restart ? undefined : with_restart[step];
-  return other !== undefined && (await checkStep(session, other, guest, settings)) === null;
-}
-
-async function planGuest(session: Session, guest: Guest, first: Step, settings: Settings): Promise<Attempt> {
-  const step = await feasible(session, first, guest, settings);
-  const failure = await checkStep(session, step, guest, settings);
-  return {
-    steps: [step],
-    failure,
-    restart_helps: failure !== null && (await restartHelps(session, step, guest, settings)),
-  };
-}
-
-async function protectGuest(session: Session, uuid: string, settings: Settings): Promise<Attempt> {
-  const steps: Step[] = [];
-  const tried = new Set<Step>();
+  request: Request,
+  planned: readonly ProtectStep[],
+  options: ProtectOptions,
+): Promise<Attempt> {
+  const steps: ProtectStep[] = [];
   for (;;) {
-    const guest = (await readGuests(session, [uuid]))[0]!;
-    const wanted = nextStep(guest, settings);
-    // Replicas may need a sync both before and after another step. Nothing else is done twice.
-    if (typeof wanted !== 'string' || (wanted === 'sync' ? steps.at(-1) === wanted : tried.has(wanted)))
-      return { steps, failure: null };
-    tried.add(wanted);
-    const step = await feasible(session, wanted, guest, settings);
-    const failure = await runStep(session, step, guest, settings);
-    if (failure !== null)
-      return { steps, failure, restart_helps: await restartHelps(session, step, guest, settings) };
+    const [next] = (await askPlan(session, request)).steps;
+    if (next === undefined || (disturbs(next) && !planned.some(disturbs))) return { steps };
+    const done = next.kind === 'sync' ? steps.slice(-1) : steps;
+    if (done.some(({ kind }) => kind === next.kind)) return { steps };
+    // The nodes of the whole plan leave enough space for the other guests.
+    const step = (steps.length === 0 && planned[0]?.kind === next.kind && planned[0]) || next;
+    const failure = await runStep(session, step, options);
+    if (failure !== null) return { steps, failure };
     steps.push(step);
   }
 }
@@ -134,52 +101,88 @@ function refusedAttempt(error: unknown): Attempt {
   return { steps: [], failure: error.message };
 }
 
-function outcomeOf(guest: Guest, attempt: Attempt | undefined, wishes: Wishes, is_dry: boolean): Outcome {
-  const { name, protection_cause, protection_advice } = guest;
-  const { steps = [], failure = null } = attempt ?? {};
-  if (failure !== null && protection_cause !== 'protected') {
-    const next = attempt?.restart_helps
-      ? ` To allow a restart: skein ha protect --allow-restart ${name}`
-      : '';
-    return { name, steps, result: 'unprotected', reason: `Error: ${failure}.${next}` };
+const outcomeOf = ({ name, result, reason }: ProtectVerdict, { steps }: Attempt): Outcome => ({
+  name,
+  result,
+  reason,
+  steps: steps.map(({ kind }) => kind),
+  details: steps,
+});
+
+/** @param now The verdict of a plan that was made after all steps had run. */
+function finalVerdict(
+  now: ProtectVerdict,
+  first: ProtectVerdict | undefined,
+  attempt: Attempt,
+): ProtectVerdict {
+  if (now.cause === 'protected') return { ...now, result: 'protected', reason: '' };
+  if (attempt.failure !== undefined) {
+    const next = now.restart_helps ? ` To allow a restart: skein ha protect --allow-restart ${now.name}` : '';
+    return { ...now, result: 'unprotected', reason: `Error: ${attempt.failure}.${next}` };
   }
-  const verdict = nextStep(guest, wishes);
-  if (typeof verdict !== 'string') return { name, steps, ...verdict };
-  return { name, steps, result: is_dry ? 'planned' : 'unprotected', reason: protection_advice };
+  if (now.result !== 'planned') return now;
+  return first?.result === 'unprotected' ? first : { ...now, result: 'unprotected' };
 }
 
-function outcomeLine({ name, result, reason, steps }: Outcome): string {
-  if (result === 'planned') return `${name}: would ${step_texts[steps[0]!]}.`;
-  if (result === 'protected') return `${name} is ${steps.length > 0 ? 'now' : 'already'} protected.`;
-  return `${name} ${result === 'skipped' ? 'was skipped' : 'is not protected'}. ${reason}`;
+const stepsOf = ({ steps }: ProtectPlan, name: string): readonly ProtectStep[] =>
+  steps.filter(({ instance }) => instance === name);
+
+async function runPlan(
+  session: Session,
+  request: Request,
+  plan: ProtectPlan,
+  options: ProtectOptions,
+): Promise<readonly Outcome[]> {
+  const attempts = new Map<string, Attempt>();
+  for (const { name, uuid } of plan.guests) {
+    const planned = stepsOf(plan, name);
+    if (planned.length === 0) continue;
+    const own = { ...request, all: false, instances: [uuid] };
+    attempts.set(uuid, await protectGuest(session, own, planned, options).catch(refusedAttempt));
+  }
+  const after = attempts.size === 0 ? plan : await settledPlan(session, request, ['unknown']);
+  const first = new Map(plan.guests.map((guest) => [guest.uuid, guest]));
+  return after.guests.map((now) => {
+    const attempt = attempts.get(now.uuid) ?? { steps: [] };
+    return outcomeOf(finalVerdict(now, first.get(now.uuid), attempt), attempt);
+  });
 }
+
+function outcomeLine({ name, result, reason, steps }: Outcome, is_dry: boolean): string {
+  if (result === 'planned') return `${name} would then be protected.`;
+  if (result === 'protected') return `${name} is ${steps.length > 0 ? 'now' : 'already'} protected.`;
+  if (result === 'skipped') return `${name} was skipped. ${reason}`;
+  return `${name} ${is_dry ? 'would not be' : 'is not'} protected. ${reason}`;
+}
+
+const plannedLine = ({ instance, text }: ProtectStep): string =>
+  `${instance}: would ${text[0]!.toLowerCase()}${text.slice(1)}`;
 
 export async function protect(
   session: Session,
-  names: readonly string[],
+  instances: readonly string[],
   options: ProtectOptions,
 ): Promise<ExitStatus> {
   const { all = false, allowRestart: allow_restart = false, dryRun: is_dry = false } = options;
-  if (all === names.length > 0)
+  if (all === instances.length > 0)
     throw usageError('expected either the names of instances or --all', 'skein ha protect --all --dry-run');
   const shutdown_timeout_s = parseDuration(options.shutdownTimeout ?? '2m', '--shutdown-timeout');
-  const before = await settledGuests(session, names, ['quorum', 'unknown']);
-  const second_host_s = all ? await secondHostTime(session) : 0;
-  const settings = { ...options, all, allow_restart, shutdown_timeout_s, second_host_s };
-  const attempts = new Map<string, Attempt>();
-  for (const guest of before) {
-    const step = nextStep(guest, settings);
-    if (typeof step !== 'string') continue;
-    const attempt = is_dry
-      ? planGuest(session, guest, step, settings)
-      : protectGuest(session, guest.uuid, settings);
-    attempts.set(guest.uuid, await attempt.catch(refusedAttempt));
-  }
-  // All guests are judged again, because a later one may have taken the capacity that an earlier one needs.
-  const after = is_dry || attempts.size === 0 ? before : await settledGuests(session, names, ['unknown']);
-  const outcomes = after.map((guest) => outcomeOf(guest, attempts.get(guest.uuid), settings, is_dry));
+  const request = { instances: [...instances], all, allow_restart, shutdown_timeout_s };
+  const plan = await settledPlan(session, request, ['quorum', 'unknown']);
+  const outcomes = is_dry
+    ? plan.guests.map((guest) => outcomeOf(guest, { steps: stepsOf(plan, guest.name) }))
+    : await runPlan(session, request, plan, options);
+  const lines = outcomes.flatMap((outcome) => [
+    ...(is_dry ? outcome.details.map(plannedLine) : []),
+    outcomeLine(outcome, is_dry),
+  ]);
   if (session.globals.json) session.printJson(outcomes);
-  else session.printLines(outcomes.length > 0 ? outcomes.map(outcomeLine) : ['There are no instances.']);
-  if (is_dry) session.terminal.err('This was a dry run: nothing was changed.\n');
+  else session.printLines(lines.length > 0 ? lines : ['There are no instances.']);
+  if (is_dry) {
+    const space = plan.space.map(({ text }) => text);
+    if (session.globals.json) for (const text of space) session.terminal.err(`${text}\n`);
+    else session.printLines(space);
+    session.terminal.err('This was a dry run: nothing was changed.\n');
+  }
   return outcomes.some(({ result }) => result === 'unprotected') ? exit_status.failure : exit_status.ok;
 }

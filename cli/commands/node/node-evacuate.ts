@@ -123,24 +123,34 @@ export async function proposeEvacuation(
   return String(node);
 }
 
+/** The plan asks the hosts about each guest. */
+const plan_timeout_ms = 600_000;
+
 function askPlan(session: Session, node: string, options: EvacuateOptions): Promise<Answer> {
   const { mode, to, allow_restart } = requestOf(options);
-  return session.call('evacuation.plan', {
-    node,
-    mode,
-    allow_restart,
-    ...(to === undefined ? {} : { to }),
-    ...(options.localDisks && { local_disks: options.localDisks }),
-  });
+  return session.call(
+    'evacuation.plan',
+    {
+      node,
+      mode,
+      allow_restart,
+      ...(to === undefined ? {} : { to }),
+      ...(options.localDisks && { local_disks: options.localDisks }),
+      ...(options.earlyRelease && { early_release: true }),
+    },
+    { timeout_ms: plan_timeout_ms },
+  );
 }
 
 /** Prints the plan. If the evacuation would be refused, it throws the same error as the real command. */
 async function dryRunOf(session: Session, name: string, options: EvacuateOptions): Promise<ExitStatus> {
-  const { plan, refused, needs_local_disks } = await askPlan(session, name, options);
-  if (session.globals.json) session.printJson({ plan, refused });
+  const answer = await askPlan(session, name, options);
+  const { plan, refused, needs_local_disks, effects, space, warnings = [] } = answer;
+  if (session.globals.json) session.printJson({ plan, refused, effects, space });
   else if (stepCount(plan) + plan.stuck.length === 0)
     session.print(`node ${plan.node.name}: nothing to move`);
-  else session.printLines(planLines(plan));
+  else session.printLines([...planLines(plan), ...detailLines(answer)]);
+  for (const warning of warnings) session.terminal.err(`WARNING: ${warning}\n`);
   if (refused !== null) throw refusalError(refused, name, needs_local_disks);
   return exit_status.ok;
 }
@@ -197,6 +207,17 @@ function planLines({ moves, copies, stuck, local = [] }: Plan): readonly string[
     ...stuck.map(({ instance, reason }) => [instance.name, '-', `cannot move: ${reason}`]),
   ];
   return formatTable(columns, rows, { headers: true, separator: null });
+}
+
+/** Returns what the table leaves open: the way of each instance with local disks, deletions and space. */
+function detailLines({ plan: { local = [] }, effects = [], space = [] }: Answer): readonly string[] {
+  const with_local_disks = new Set<string | null>(local.map(({ instance }) => instance.name));
+  return [
+    ...effects
+      .filter(({ kind, instance }) => kind === 'delete' || with_local_disks.has(instance))
+      .map(({ text }) => `It would ${text}.`),
+    ...space.map(({ text }) => `It would need ${text}.`),
+  ];
 }
 
 function lossOf({ node, moves, copies }: Plan): string {

@@ -152,6 +152,8 @@ export interface PeerMethods {
    * details as the job step `node.verify`.
    */
   'node.verify': { params: { index?: number }; result: NodeVerifyReport };
+  /** Runs a read-only verb without a step, for a preview. Releases up to 0.3.0 lack this method. */
+  'node.ask': { params: Pick<StepCall, 'index' | 'verb' | 'args'>; result: { result: unknown } };
   /**
    * Looks at copies of a guest's data, before another one is given up. Releases up to 0.3.0 lack this method.
    */

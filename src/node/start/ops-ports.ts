@@ -10,7 +10,11 @@ import type { Evidence } from '../../config/model.ts';
 import { encodeCommand } from '../../config/store/codec.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import { infoOf } from '../../errors/error-info.ts';
-import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
+import {
+  createPlacementQueue,
+  type PlacementEngine,
+  supposedPlacement,
+} from '../../ops/planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
 import { type VerbName, verbTraits } from '../../ops/verbs/node-verbs.ts';
 import { backoffDelay } from '../../runtime/backoff.ts';
@@ -19,6 +23,7 @@ import { sleep } from '../../runtime/sleep.ts';
 import { startTask } from '../../runtime/task.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import { forecastFailures } from '../cluster/ha/what-if.ts';
+import { nodeAsker } from '../cluster/leader/ask-node.ts';
 import { CommandRefused } from '../cluster/leader/command-refused.ts';
 import { measuredLoad, periodLoads } from '../services/monitor/measured-load.ts';
 import { surveyProviders } from '../services/query/fields/provider-fields.ts';
@@ -177,6 +182,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       return problems.map((text) => `node ${node.name}: ${text}`);
     },
     placement,
+    supposePlacement: supposedPlacement(deps.placement),
+    askNode: nodeAsker(state, mesh, env.now_ms),
     forecast(uuids) {
       const { leader, configuration } = replica.status();
       const view = { state, live: liveNodes(), leader, voters: configuration.voters, wall_s: env.wall_s() };

@@ -29,7 +29,7 @@ import { readOwnLog } from '../services/api/methods/log-methods.ts';
 
 export interface NodeMethodsDeps {
   readonly world: ActionWorld;
-  readonly steps: Pick<StepServer, 'serve'>;
+  readonly steps: Pick<StepServer, 'serve' | 'ask'>;
   readonly mesh: Pick<Mesh, 'handle' | 'handleStream'>;
   readonly host: Pick<Host, 'readLog'>;
   /** Whether other members may run commands and write files here. */
@@ -53,6 +53,7 @@ export function serveNodeMethods({
 }: NodeMethodsDeps): void {
   const { env, state, drivers, node_uuid, boot } = world;
   mesh.handle('node.call', (_from, call, ctx) => steps.serve(call, (progress) => ctx.note(progress)));
+  mesh.handle('node.ask', async (_from, call, ctx) => ({ result: await steps.ask(call, ctx.signal) }));
   mesh.handle('node.verify', async (_from, { index = 0 }) => {
     await waitApplied(index, catch_up_timeout_ms);
     return verifyNode(world);

@@ -1,11 +1,12 @@
 /**
  * Implements dry runs. A dry run executes the real opcode, including its checks and its read-only node calls,
  * and ends successfully just before the first change. It therefore rejects the same requests as a real run
- * would up to that point.
+ * would up to that point. What the opcode intends from there on is previewed (dry-run-report.ts).
  */
 
 import type { Command } from '../../config/commands.ts';
 import { jobKey } from '../../config/keys.ts';
+import type { Intention } from '../preview/preview-types.ts';
 import type { OpContext } from '../types.ts';
 import { verbTraits } from '../verbs/node-verbs.ts';
 import type { RunContext } from './op-context.ts';
@@ -15,10 +16,12 @@ import { opErrorOfRefusal } from './op-result.ts';
 export class DryRunEnds extends Error {
   /** The result that the op reports. */
   readonly result: unknown;
-  constructor(result: unknown) {
+  readonly intention: Intention | null;
+  constructor(result: unknown, intention: Intention | null) {
     super('this was a dry run');
     this.name = 'DryRunEnds';
     this.result = result;
+    this.intention = intention;
   }
 }
 
@@ -26,8 +29,7 @@ export class DryRunEnds extends Error {
  * Lets an opcode make extra checks in a dry run, which a real run leaves to its later steps or to its child
  * jobs.
  */
-export const isDryRun = ({ state, job, op }: RunContext): boolean =>
-  state.get('jobs', jobKey(job))?.ops[op]?.input['dry_run'] === true;
+export const isDryRun = ({ is_dry }: RunContext): boolean => is_dry;
 
 /** Whether this is a dry run whose previous op would have stopped the instance in a real run. */
 export function followsDryShutdown(ctx: RunContext, instance_uuid: string): boolean {
@@ -40,10 +42,15 @@ export function followsDryShutdown(ctx: RunContext, instance_uuid: string): bool
 /** Wraps a context so that every operation that would change something ends the dry run instead. */
 export function dryContext(context: RunContext): RunContext {
   let result: unknown = null;
+  let intention: Intention | null = null;
   function end(): never {
-    throw new DryRunEnds(result);
+    throw new DryRunEnds(result, intention);
   }
   const dry = {
+    is_dry: true,
+    intend(given: Intention) {
+      intention = given;
+    },
     answerIfDry(answer: unknown) {
       result = answer;
     },

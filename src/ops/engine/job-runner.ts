@@ -21,6 +21,7 @@ import { guardStandby } from '../opcodes/site/standby/guard.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { toPlain } from './args-hash.ts';
 import { DryRunEnds, dryContext } from './dry-run.ts';
+import { reportIntention } from './dry-run-report.ts';
 import { createOpRun, type OpRun } from './op-context.ts';
 import {
   CommandRefused,
@@ -96,14 +97,10 @@ export function runJob(
       wake();
       try {
         if (plan.reject) throw plan.reject;
-        const result = await runOpcode(run, op, version);
+        const result = await runOpcode(run, op, version).catch((error) => endDryRun(run, error));
         await run.settle();
         return { status: 'success', result, ...(run.problems && { error: run.problems }) };
       } catch (error) {
-        if (error instanceof DryRunEnds && session.live) {
-          await session.wait(run.settle());
-          return { status: 'success', result: error.result };
-        }
         if (error instanceof EngineStopped || !session.live) throw new EngineStopped();
         if (!(error instanceof OpError || error instanceof OpCanceled)) {
           ports.log('error', `job ${id} op ${op}: ${error instanceof Error ? error.stack : String(error)}`);
@@ -119,6 +116,14 @@ export function runJob(
     }
     if (!run.past_no_return) await rollBack(session, id, op, run.records, failure);
     return failure;
+  }
+
+  /** Returns the result of a dry run that has reached its first change. Throws any other error again. */
+  async function endDryRun(run: OpRun, error: unknown): Promise<unknown> {
+    if (!(error instanceof DryRunEnds && session.live)) throw error;
+    await session.wait(run.settle());
+    if (error.intention !== null) await reportIntention(session, opcodes, run.context, error.intention);
+    return error.result;
   }
 
   async function runOpcode(run: OpRun, op: number, version: number): Promise<unknown> {

@@ -25,6 +25,7 @@ import type { Step } from '../../config/model.ts';
 import type { ErrorInfo } from '../../errors/error-info.ts';
 import type { Foretold } from '../hooks/hook-spec.ts';
 import { memberText } from '../members/member-text.ts';
+import type { PreviewIn } from '../preview/effect-types.ts';
 import { NodeCallError, type OpContext, OpError, type Progress } from '../types.ts';
 import type { NodeVerifyReport } from '../verbs/host-verbs.ts';
 import { toPlain } from './args-hash.ts';
@@ -53,6 +54,13 @@ export interface RunContext extends OpContext {
   readonly promised: Session['promised'];
   /** Sets the result that a dry run returns instead of null. It must be plain data. */
   answerIfDry(result: unknown): void;
+  /** True in a dry run and in a preview, which both end at the first change. */
+  readonly is_dry: boolean;
+  /**
+   * Says what the opcode would move, restart, create and delete. Call it before the first change. A later
+   * call replaces an earlier one, and a real run ignores it.
+   */
+  intend(intention: (preview: PreviewIn<RunContext>) => unknown): void;
   /**
    * Attaches a machine-readable description of problems to the result of an opcode that succeeds although it
    * has found them.
@@ -209,6 +217,8 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     foretell: () => undefined,
     promised: session.promised,
     answerIfDry: () => undefined,
+    is_dry: false,
+    intend: () => undefined,
     reportProblems(info) {
       problems = info;
     },

@@ -7,12 +7,16 @@
  * the maintenance on hold, and is retried when an operator resumes it. If the maintenance is canceled before
  * the reboot, it reverts its changes.
  */
+
 import type { OpInput } from '../../config/model.ts';
 import type { MaintenanceAction, MaintenanceStep } from '../../placement/maintenance/maintenance-plan.ts';
 import { runChild } from '../engine/child-jobs.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { awaitSecondCopy } from '../opcodes/disk/secondary-replica.ts';
 import { moveOp, runPlannedMove } from '../planning/move-op.ts';
+import { previewMove } from '../preview/child-moves.ts';
+import { toPower } from '../preview/intentions.ts';
+import type { Preview } from '../preview/preview-types.ts';
 import { OpError } from '../types.ts';
 import { cancelWanted, holdJob, whileHeld } from './hold.ts';
 import { type RebootRules, rebootAll, rebootBatches } from './reboots.ts';
@@ -34,8 +38,7 @@ export async function runGroup(
   steps: readonly MaintenanceStep[],
   rules: GroupRules,
 ): Promise<Outcome> {
-  const reboot_at = steps.findIndex(({ action }) => action.kind === 'reboot');
-  const back_at = steps.findLastIndex(({ action }) => action.kind === 'check') + 1;
+  const { reboot_at, back_at } = phasesOf(steps);
   const nodes = steps.flatMap(({ action }) => (action.kind === 'reboot' ? [action.node] : []));
   const work = new GroupWork(ctx, nth, rules);
 
@@ -63,6 +66,47 @@ export async function runGroup(
   }
   await work.putBack(steps.slice(back_at));
   return stopped ? 'canceled' : 'done';
+}
+
+function phasesOf(steps: readonly MaintenanceStep[]): { reboot_at: number; back_at: number } {
+  const reboot_at = steps.findIndex(({ action }) => action.kind === 'reboot');
+  const back_at = steps.findLastIndex(({ action }) => action.kind === 'check') + 1;
+  return { reboot_at, back_at };
+}
+
+/** No instance can move back to a drained node. */
+function undrainsFirst(steps: readonly MaintenanceStep[]): readonly MaintenanceStep[] {
+  const last = (step: MaintenanceStep): number => (step.action.kind === 'undrain' ? 0 : 1);
+  return steps.toSorted((a, b) => last(a) - last(b));
+}
+
+/** Previews {@link runGroup}. */
+export async function previewGroup(
+  preview: Preview,
+  steps: readonly MaintenanceStep[],
+  rules: GroupRules,
+): Promise<void> {
+  const { reboot_at, back_at } = phasesOf(steps);
+  const touched = new Set<string>();
+  async function act(action: MaintenanceAction, may_choose: boolean): Promise<void> {
+    const planned = opOf(action, rules);
+    const op = planned && whatIsLeft(preview.context, action, planned);
+    if (op === null) return;
+    if (isMove(action)) await previewMove(preview, action.instance, op, may_choose);
+    else if (action.kind === 'stop' || action.kind === 'start')
+      await toPower(action.instance.uuid, action.kind)(preview);
+    else preview.cluster.setDrained(subjectOf(action), action.kind === 'drain');
+  }
+  for (const { action } of steps.slice(0, reboot_at)) {
+    if (opOf(action, rules) === null || isAlreadyDone(preview.context, action)) continue;
+    touched.add(subjectOf(action));
+    await act(action, true);
+  }
+  for (const { action } of steps)
+    if (action.kind === 'reboot')
+      preview.add({ kind: 'reboot', instance: null, text: `reboot node ${action.node.name}` });
+  for (const { action } of undrainsFirst(steps.slice(back_at)))
+    if (touched.has(subjectOf(action)) && (rules.move_back || !isMove(action))) await act(action, false);
 }
 
 /**
@@ -118,9 +162,7 @@ class GroupWork {
    * warning.
    */
   async putBack(steps: readonly MaintenanceStep[]): Promise<void> {
-    // Undrain the nodes first, because no instance can move back to a drained node.
-    const last = (step: MaintenanceStep): number => (step.action.kind === 'undrain' ? 0 : 1);
-    for (const { action } of steps.toSorted((a, b) => last(a) - last(b))) {
+    for (const { action } of undrainsFirst(steps)) {
       const name = this.#next();
       const op = opOf(action, this.#rules);
       if (op === null || !this.#touched.has(subjectOf(action))) continue;

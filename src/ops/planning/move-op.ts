@@ -51,6 +51,20 @@ export function anyMoveOp(how: HowItMoves, instance: Instance, to: Named, may_re
   return needsCopyOp(how, instance) ? copyOp(instance, to) : moveOp(instance, to, how, may_restart);
 }
 
+/** Returns the move with a target that placement chooses. */
+export const withoutTarget = ({ target_node: _name, target_node_uuid: _uuid, ...op }: OpInput): OpInput => op;
+
+/** Returns the opcode that moves the secondary replica of an instance. */
+export const secondaryOp = (instance: Named, to: Named, early_release: boolean): OpInput => ({
+  OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
+  instance_name: instance.name,
+  instance_uuid: instance.uuid,
+  mode: 'replace_new_secondary',
+  remote_node: to.name,
+  remote_node_uuid: to.uuid,
+  ...(early_release && { early_release }),
+});
+
 /**
  * Runs a move whose target Skein has planned. If that node turns out to lack something, placement chooses
  * among the others. Parameters as {@link runChild}.
@@ -82,7 +96,6 @@ export async function beginPlannedMove(
     const end = await awaitChild(ctx, name, job, isEnough, enough_ms);
     if (end.info.reason !== 'node-unsuitable') return end;
     await ctx.log(`${end.problem}; trying another node`, 'warning');
-    const { target_node: _name, target_node_uuid: _uuid, ...anywhere } = op;
-    return runChild(ctx, `${name}-elsewhere`, anywhere, why, isEnough, enough_ms);
+    return runChild(ctx, `${name}-elsewhere`, withoutTarget(op), why, isEnough, enough_ms);
   };
 }

@@ -6,6 +6,7 @@
  * The {@link PlacementEngine} decides where the search runs: directly in tests and simulations, and on a
  * worker thread in an agent. Whether a single node has enough memory needs no search, and is answered here.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import { answerAsk } from '../../placement/answer-ask.ts';
@@ -18,8 +19,8 @@ import type {
 import { makeReport, type Report, type ReportOf } from '../../placement/reports.ts';
 import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
 import { createQueue } from '../../runtime/turns.ts';
-import type { Choice, ChoiceOf, PlacementQueue } from '../placement-types.ts';
-import { type LiveNode, OpError } from '../types.ts';
+import type { Choice, ChoiceOf, PlacementQueue, PoolClaim } from '../placement-types.ts';
+import { type LiveNode, OpError, type SupposePlacement } from '../types.ts';
 import { plan_step, recordedChoices } from './choices.ts';
 import { createScope } from './placement-scope.ts';
 import { createPlacementViewer } from './placement-view.ts';
@@ -50,12 +51,19 @@ export interface PlacementQueueDeps {
   readonly state: StateView;
   readonly engine: PlacementEngine;
   live(node_uuid: string): LiveNode | undefined;
+  /** Returns space that counts as taken, although no job has claimed it. */
+  claims?(): readonly PoolClaim[];
 }
 
 /** Limits the length of the queue. Further requests are refused, because they would wait too long. */
 export const most_waiting = 200;
 
-export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps): PlacementQueue {
+export const supposedPlacement =
+  (engine: PlacementEngine): SupposePlacement =>
+  (state, live, claims) =>
+    createPlacementQueue({ state, engine, live, claims });
+
+export function createPlacementQueue({ state, engine, live, claims }: PlacementQueueDeps): PlacementQueue {
   const viewer = createPlacementViewer(state);
   const scopeOf = createScope(state);
   /**
@@ -69,7 +77,13 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
   function choices(): readonly Choice[] {
     for (const [job, [choice]] of pending_choices) if (!isPending(state, choice)) pending_choices.delete(job);
     for (const [job, choice] of pending_space) if (!isPending(state, choice)) pending_space.delete(job);
-    return [...recordedChoices(state), ...[...pending_choices.values()].flat(), ...pending_space.values()];
+    const supposed: Choice[] = claims ? [{ kind: 'space', job: -1, op: 0, claims: claims() }] : [];
+    return [
+      ...recordedChoices(state),
+      ...[...pending_choices.values()].flat(),
+      ...pending_space.values(),
+      ...supposed,
+    ];
   }
 
   async function serve(given: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer> {

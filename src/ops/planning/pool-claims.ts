@@ -16,7 +16,7 @@ import { poolNeedsOn } from './pool-needs.ts';
 
 type TypedDisk = SizedDisk & Pick<Disk, 'dev_type'>;
 
-function claimsOn(
+export function claimsOn(
   state: StateView,
   nodes: readonly string[],
   template: string,

@@ -5,13 +5,20 @@
  * the test advances it.
  */
 
+import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { isReplicated, usesDrbd } from '../../config/disk-templates.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import type { Evidence, Job, OpInput } from '../../config/model.ts';
 import { createState } from '../../config/store/state.ts';
-import { createPlacementQueue, direct_placement, type PlacementEngine } from '../planning/placement-queue.ts';
-import { NodeCallError, type OpsPorts, type StepKey } from '../types.ts';
+import type { PlacementQueue } from '../placement-types.ts';
+import {
+  createPlacementQueue,
+  direct_placement,
+  type PlacementEngine,
+  supposedPlacement,
+} from '../planning/placement-queue.ts';
+import { NodeCallError, OpError, type OpsPorts, type StepKey } from '../types.ts';
 import type { VerbName } from '../verbs/node-verbs.ts';
 import { createFakeClock } from './fake-clock.ts';
 import { initCluster } from './fake-cluster.ts';
@@ -205,16 +212,19 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           ReturnType<OpsPorts['verifyNode']>
         >;
       },
-      placement: {
-        ...queue,
-        report: async (ask, supposed) =>
-          ask.type === 'evacuation' ||
-          ask.type === 'stranded' ||
-          ask.type === 'allocator' ||
-          ask.type === 'capacity'
-            ? queue.report(ask, supposed)
-            : (pretendedReport(state, ask) as never),
+      supposePlacement: (view, ...rest) =>
+        withPretendedPlans(view, supposedPlacement(hooks.placement ?? direct_placement)(view, ...rest)),
+      async askNode(uuid, verb, args) {
+        try {
+          needAlive(uuid);
+          const call = { node: uuid, key: { job: 0, op: 0, step: 0, undo: false }, verb, args } as CallSeen;
+          await hooks.call?.(call, calls.length);
+          return { result: await act(nodeOf(nodes, uuid), uuid, verb, call.args) };
+        } catch (error) {
+          throw new OpError('OpExecError', (error as Error).message, 'environment_error');
+        }
       },
+      placement: withPretendedPlans(state, queue),
       // The agent implements real queries. This fake returns one row that shows the form of the request.
       query: async ({ form }) => [[form]],
       sites: {
@@ -402,4 +412,17 @@ export function enableDrbd(world: FakeWorld): void {
   const enabled_disk_templates = [...new Set([...before, 'plain', 'drbd'])];
   const changes = { drbd_enabled: true, volume_group_name: 'xenvg', enabled_disk_templates };
   world.apply({ type: 'cluster-set', time: 1, changes });
+}
+
+function withPretendedPlans(state: StateView, queue: PlacementQueue): PlacementQueue {
+  return {
+    ...queue,
+    report: async (ask, supposed) =>
+      ask.type === 'evacuation' ||
+      ask.type === 'stranded' ||
+      ask.type === 'allocator' ||
+      ask.type === 'capacity'
+        ? queue.report(ask, supposed)
+        : (pretendedReport(state, ask) as never),
+  };
 }

@@ -38,7 +38,7 @@ const expectations = {
     GET /2/jobs/{#id}/wait ~/jobs/{#id}/events ~/jobs/{#id}/why ~/instance-choices ~/firewall-check`,
   /** These routes are refused for every object, with the same message. */
   refused: `
-    GET /2/info /2/os ~/firewall/status ~/failovers ~/storage ~/plans/drain ~/plans/balance ~/plans/maintenance
+    GET /2/info /2/os ~/firewall/status ~/failovers ~/storage ~/plans/protect ~/plans/drain ~/plans/balance ~/plans/maintenance
     PUT /2/redistribute-config /2/modify
     GET,PUT,DELETE /2/tags /2/nodes/{name}/tags /2/filters/{uuid} ~/backup-targets/{name}
     POST /2/groups /2/networks
@@ -208,7 +208,7 @@ export const method_routes: Readonly<Record<string, string>> = {
  * what their routes check first.
  */
 export const refused_methods: readonly string[] = `
-  backup-target.list backup-target.check maintenance.plan balance.plan evacuation.plan ha.what-if ha.history
+  backup-target.list backup-target.check maintenance.plan balance.plan evacuation.plan ha.what-if ha.history ha.protect-plan
   filter.set filter.delete job.watch job.hold token.create token.revoke token.list user.add user.set user.remove user.list
   realm.add realm.set realm.remove realm.grant realm.revoke realm.list firewall.status storage.pools node.log
   alert.target-add alert.target-set alert.target-list alert.target-remove alert.test site.list site.status

@@ -61,3 +61,16 @@ export function protectionText(cause: ProtectionCause, instance: string, node: s
   const [label, reason, command] = rows[cause];
   return { label, reason, command: command(instance, node) };
 }
+
+/** Returns why the instance is not protected and which command to run, or '' if it is protected. */
+export function protectionAdvice(
+  cause: ProtectionCause,
+  instance: string,
+  node: string,
+  lead = 'Run',
+): string {
+  if (cause === 'protected') return '';
+  const { reason, command } = protectionText(cause, instance, node);
+  const then = cause === 'too-few-hosts' ? `, and with three hosts: ${protect(instance)}` : '';
+  return `${reason}. ${lead}: ${command}${then}`;
+}

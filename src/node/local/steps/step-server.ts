@@ -33,12 +33,16 @@ export class StepRefused extends Error {
   readonly code = 'refused';
 }
 
+type Question = Pick<StepCall, 'index' | 'verb' | 'args'>;
+
 export interface StepServer {
   /**
    * Resolves to the action's result. Rejects with the code `failed` and the action's error message, or with
    * the code `refused`.
    */
   serve(call: StepCall, onProgress: (progress: Progress) => void): Promise<unknown>;
+  /** Runs a read-only verb that belongs to no step. It rejects like `serve`. */
+  ask(call: Question, signal: AbortSignal): Promise<unknown>;
   running(): readonly ActProgress[];
   /** Aborts the actions whose step is over. Call it whenever Raft log entries were applied. */
   wake(): void;
@@ -91,7 +95,7 @@ async function untilCurrent(world: ActionWorld, deadline_ms: number, signal?: Ab
 async function actWhenCurrent(
   actions: Actions,
   world: ActionWorld,
-  call: StepCall,
+  call: Question,
   ctx: ActionContext,
 ): Promise<unknown> {
   const action = actions[call.verb] as (w: ActionWorld, a: unknown, c: ActionContext) => Promise<unknown>;
@@ -106,6 +110,12 @@ async function actWhenCurrent(
       if (ctx.signal.aborted || world.env.now_ms() >= deadline_ms) throw error;
     }
   }
+}
+
+function resultOf(outcome: Outcome): unknown {
+  if (!outcome.ok)
+    throw withInfo(new StepFailed(outcome.message), receivedInfo(outcome.info, outcome.message));
+  return outcome.value;
 }
 
 export function createStepServer(deps: StepServerDeps): StepServer {
@@ -152,7 +162,7 @@ export function createStepServer(deps: StepServerDeps): StepServer {
     return { ...recorded.undo, generation };
   }
 
-  async function act(call: StepCall, ctx: ActionContext): Promise<Outcome> {
+  async function act(call: Question, ctx: ActionContext): Promise<Outcome> {
     try {
       // Writing the step's key to the journal may have taken a long time, so check again. The outcome is
       // stored permanently, so only the abort is checked here, which unlike other conditions cannot be
@@ -196,9 +206,7 @@ export function createStepServer(deps: StepServerDeps): StepServer {
     const outcome = await acts.join(call.key, call.verb, onProgress, (ctx) =>
       journal.once(call.key, call.verb, () => act(call, ctx), undoOf(call.key)),
     );
-    if (!outcome.ok)
-      throw withInfo(new StepFailed(outcome.message), receivedInfo(outcome.info, outcome.message));
-    return outcome.value;
+    return resultOf(outcome);
   }
 
   return {
@@ -210,6 +218,13 @@ export function createStepServer(deps: StepServerDeps): StepServer {
       return await (cleanups.covers(call)
         ? cleanups.run(call, () => run(call, onProgress))
         : run(call, onProgress));
+    },
+    async ask(call, signal) {
+      if (!Object.hasOwn(actions, call.verb) || !verbTraits(call.verb).read_only)
+        throw new StepRefused(`${call.verb} runs only as a step of a job`);
+      await deps.waitApplied(call.index, catch_up_timeout_ms);
+      if (closed !== null) throw new StepRefused(closed);
+      return resultOf(await act(call, { signal, progress: () => undefined }));
     },
     running: acts.progress,
     wake() {

@@ -96,6 +96,7 @@ const methods: Verdicts = {
     backup.browse backup.extract config.get node.report`,
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
+  'admin reader* planner*': 'ha.protect-plan',
   'admin reader planner* nodes* jobs* shop* bank*': 'events',
   'admin reader': `alert.list firewall.check firewall.status query site.status storage.pools
     cluster.capacity cluster.readiness ha.status placement.cluster raft.status status`,

@@ -43,6 +43,7 @@ import { support_methods } from './methods/support-methods.ts';
 import { token_methods } from './methods/token-methods.ts';
 import { upload_methods } from './methods/upload-methods.ts';
 import { user_methods } from './methods/user-methods.ts';
+import { protect_methods } from './protect/protect-methods.ts';
 
 /**
  * The groups of methods whose only dependency is the `Member` object, which is this node's part in its
@@ -70,6 +71,7 @@ const member_methods = {
   ...console_methods,
   ...firewall_methods,
   ...ha_methods,
+  ...protect_methods,
   ...instance_methods,
   ...raft_methods,
   ...renumber_methods,

@@ -15,6 +15,7 @@ export type { InstanceUsage, NodeUsage, Usage } from '../monitor/usage-types.ts'
 export type { QueryKind } from '../query/fields/index.ts';
 export type { Cell, FieldDefinition, FieldKind } from '../query/types.ts';
 export type { FailoverReport, WhatIf } from './plan-types.ts';
+export type { ProtectPlan, ProtectStep, ProtectVerdict } from './protect/protect-types.ts';
 
 type Declared = typeof api_methods;
 

@@ -94,7 +94,7 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
 export const unrecorded_methods: ReadonlySet<string> = new Set(
   `acme.status alert.list alert.target-list api-token.list audit.list backup-target.check backup-target.list backup.list
   balance.plan cluster.capacity cluster.info cluster.readiness
-  cluster.time config.get evacuation.plan events filter.list firewall.check
+  cluster.time config.get evacuation.plan events filter.list firewall.check ha.protect-plan
   firewall.counters firewall.log firewall.totals
   firewall.status ha.history ha.status ha.what-if health host.check host.survey instance.choices instance.consoles
   instance.dry-start instance.why job.watch job.why maintenance.plan metrics.node node.log node.report

@@ -7,6 +7,7 @@ import { otherInstanceRefusal, ownerOf } from '../../../config/backups/backup-ow
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, parser, wrongInput } from '../../params.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { forgetPoints } from '../site/forget-points.ts';
@@ -54,6 +55,12 @@ export const backupDelete: Opcode<ReturnType<typeof parse>> = {
     // A backup whose manifest cannot be read is refused too, because it may belong to any instance.
     const foreign = series.owner && ids.find((id) => ownerOf(existing.get(id)!) !== series.owner);
     if (foreign) throw wrongInput(otherInstanceRefusal(foreign, series.name));
+    ctx.intend(
+      toDelete(
+        series.name,
+        ...ids.map((id) => `delete backup ${id} of ${series.name} from target ${target}`),
+      ),
+    );
     await forgetPoints(ctx, series, ids);
     ctx.pointOfNoReturn();
     const { freed_bytes } = await ctx.step('delete', node, 'backup.delete', { ...series, ids });

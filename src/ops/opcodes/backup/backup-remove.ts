@@ -2,9 +2,11 @@
  * Removes the exports of an instance from every reachable node. The instance itself does not have to exist
  * any more.
  */
+
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, findInstance, instance_ref, refOf } from '../common/lookup.ts';
@@ -35,6 +37,7 @@ export const backupRemove: Opcode<string> = {
       const asked = ctx.state.list('nodes').filter(({ offline }) => !offline);
       return { name: found, nodes: asked.map(({ uuid }) => uuid) };
     });
+    ctx.intend(toDelete(name, `delete the export of ${name} from every node that has one`));
     const removed = await Promise.all(
       nodes.map((node, at) =>
         ctx.step(`remove-${at}`, node, 'backup.remove', { name }, { tolerate_lost: true }),

@@ -9,6 +9,7 @@ import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { commitIfAny } from '../../engine/optional-steps.ts';
 import { flag, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { diskLocks, findInstance, instanceFacts, needInstance } from '../common/lookup.ts';
@@ -76,6 +77,12 @@ async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: Re
     return { ...found, ...planDisksInPlace(ctx, located, instance, given.disk_map) };
   });
   for (const note of facts.notes ?? []) await ctx.log(note, 'warning');
+  ctx.intend(
+    toDelete(
+      facts.name,
+      `overwrite the disks of instance ${facts.name} with backup ${backup.id}, and discard the changes made since`,
+    ),
+  );
   await awaitDown(ctx, facts);
   // The backup is verified first, so that a damaged backup does not destroy the data that is still on the
   // disks.

@@ -2,6 +2,7 @@
  * Moves a detached disk to another storage pool. No lock protects such a disk, so the copy replaces it only
  * if it has not been attached in the meantime. Ganeti does not have this opcode.
  */
+
 import { type JobCommand, withoutData } from '../../../config/copies/permitted.ts';
 import type { Disk } from '../../../config/model.ts';
 import { isOnNode, poolOnNode } from '../../../config/storage/pools.ts';
@@ -9,6 +10,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { opErrorOfRefusal } from '../../engine/op-result.ts';
 import { name, parser, wrongInput } from '../../params.ts';
 import { claimPoolSpace } from '../../planning/pool-claims.ts';
+import { spaceOf } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { findInstance, isLost } from '../common/lookup.ts';
@@ -41,6 +43,13 @@ export const diskMove: Opcode<Given> = {
       return null;
     }
     const { disk, node } = plan;
+    ctx.intend((preview) => {
+      const what = `the detached disk ${disk.name ?? disk.uuid}`;
+      const text = `copy ${what} (${disk.size} MiB) to pool ${given.pool}`;
+      preview.add({ kind: 'create', instance: null, text, needs: plan.space });
+      const frees = spaceOf(ctx.state, [node], [disk]);
+      preview.add({ kind: 'delete', instance: null, text: `delete the old copy of ${what}`, frees });
+    });
     // The volume may have been extended by hand, and the copy must not lose its end.
     const { size_mib } = await ctx.step('size', node, 'disk.info', { disk: disk.uuid });
     const copies = await fitNewDisks(ctx, node, home.name, [

@@ -2,9 +2,11 @@
  * Deletes a detached disk. It is removed from the configuration first, so that a half-deleted disk cannot be
  * attached. Ganeti does not have this opcode.
  */
+
 import { asAsked } from '../../../config/copies/permitted.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, isLost, nodeLock } from '../common/lookup.ts';
@@ -32,6 +34,7 @@ export const diskRemove: Opcode<ReturnType<typeof parse>> = {
       return { disk: found, node: found.detached?.node ?? any?.uuid ?? ctx.ports.leader() };
     });
     const former = placed('', [disk]);
+    ctx.intend(toDelete(null, `delete the detached disk ${disk.name ?? disk.uuid} (${disk.size} MiB)`));
     await announceRemoval(ctx, former, [node]);
     await ctx.commit('remove', [
       asAsked({ type: 'disk-remove', time: ctx.wall(), uuid: disk.uuid, if_serial: disk.serial_no }),

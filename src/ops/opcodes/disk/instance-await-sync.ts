@@ -12,7 +12,7 @@ import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, diskLocks, instance_ref, needInstance, refOf } from '../common/lookup.ts';
-import { awaitSecondCopy, canCopy } from './secondary-replica.ts';
+import { awaitSecondCopy, canCopy, resyncObstacle } from './secondary-replica.ts';
 
 const parse = parser(instance_ref);
 /**
@@ -20,6 +20,9 @@ const parse = parser(instance_ref);
  * `wait_for_sync`, which only warns.
  */
 const idle_ms = 30_000;
+
+const outOfSync = (instance: string, why: string): OpError =>
+  new OpError('OpExecError', `instance ${instance}: ${why}`, 'wrong_state', because('replica-out-of-sync'));
 
 export const instanceAwaitSync: Opcode<{ readonly instance: string }> = {
   id: 'OP_INSTANCE_AWAIT_SYNC',
@@ -38,14 +41,15 @@ export const instanceAwaitSync: Opcode<{ readonly instance: string }> = {
       const instance = needInstance(ctx.state, given.instance);
       return { uuid: instance.uuid, name: instance.name };
     });
+    if (ctx.is_dry) {
+      const obstacle = resyncObstacle(ctx, uuid);
+      if (obstacle !== null) throw outOfSync(name, obstacle);
+      ctx.intend(({ cluster }) => cluster.setInSync(uuid));
+      // A dry run does not wait.
+      ctx.pointOfNoReturn();
+    }
     const behind = await awaitSecondCopy(ctx, 'copy', uuid, () => !canCopy(ctx, uuid), idle_ms);
-    if (behind !== null)
-      throw new OpError(
-        'OpExecError',
-        `instance ${name}: ${behind.text}`,
-        'wrong_state',
-        because('replica-out-of-sync'),
-      );
+    if (behind !== null) throw outOfSync(name, behind.text);
     return null;
   },
 };

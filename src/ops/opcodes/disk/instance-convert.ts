@@ -24,6 +24,8 @@ import {
 import { newViolations, obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { claimNamedPoolSpace } from '../../planning/pool-claims.ts';
 import type { SizedDisk } from '../../planning/pool-space.ts';
+import { deleteFormer, disksOf, holdersOf, nodesText, spaceOf } from '../../preview/intentions.ts';
+import type { Intention } from '../../preview/preview-types.ts';
 import { OpError } from '../../types.ts';
 import { checkDevices } from '../common/device-check.ts';
 import {
@@ -42,7 +44,7 @@ import { holdPoolQuota } from '../project/project-limits.ts';
 import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { checkLiveConversion, convertLive } from './live-convert.ts';
-import { makeNewDisks, type NewDisk, placed, planNewDisks, requestsLike } from './new-disks.ts';
+import { checkStorage, makeNewDisks, type NewDisk, placed, planNewDisks, requestsLike } from './new-disks.ts';
 import { permitFor, refuseIfForbidden } from './secondary-permit.ts';
 import { unusedSubDirectory } from './sub-directory.ts';
 import { fitNewDisks, needRecordedSizes } from './whole-volumes.ts';
@@ -88,6 +90,7 @@ export function conversionLocks(
 export async function convertDisks(ctx: RunContext, given: Conversion): Promise<void> {
   const plan = await ctx.learn('plan', () => makePlan(ctx, given));
   const { facts, second, others } = plan;
+  ctx.intend(toConvert(plan, given.disk_template));
   for (const warning of plan.warnings) await ctx.log(warning, 'warning');
   await needRecordedSizes(ctx, facts);
   await holdPoolQuota(
@@ -96,6 +99,10 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
     facts.disks.map(({ spec }) => spec.uuid),
     plan.disks,
   );
+  // A real run checks the storage only after its first change.
+  if (ctx.is_dry && !facts.forthcoming)
+    for (const [at, node] of nodesOf(plan).entries())
+      await checkStorage(ctx, `dry-storage-${at}`, facts, node, placed(facts.name, plan.disks));
   if (facts.admin_state === 'up') return await convertLive(ctx, facts, given.disk_template, plan.disks);
   const former = facts.disks.map(({ template, spec }) => ({ template, spec }));
   const { node } = facts.owner;
@@ -125,6 +132,26 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   await ctx.log(`converted instance ${name} to disk template ${disk_template}`);
   await removeFormer(ctx, former, node, others);
 }
+
+const nodesOf = ({ facts: { owner }, second }: Plan): readonly string[] =>
+  second === null ? [owner.node] : [owner.node, second];
+
+const toConvert =
+  (plan: Plan, template: string): Intention =>
+  (preview) => {
+    const { state } = preview.cluster;
+    const { uuid, name, admin_state, forthcoming } = plan.facts;
+    const how = admin_state === 'up' ? ' while it runs' : '';
+    preview.add({
+      kind: 'create',
+      instance: name,
+      text: `convert the disks of instance ${name} to ${template} on ${nodesText(state, nodesOf(plan))}${how}`,
+      needs: spaceOf(state, nodesOf(plan), plan.disks),
+      ...(plan.second !== null && { to: plan.second }),
+    });
+    if (!forthcoming) deleteFormer(preview, name, disksOf(state, uuid), holdersOf(state, uuid));
+    preview.cluster.replaceDisks(uuid, template, plan.disks);
+  };
 
 async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   const { state } = ctx;

@@ -14,6 +14,7 @@ import { noCapacity } from '../../planning/no-capacity.ts';
 import { admitReservation } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { claimPoolSpace } from '../../planning/pool-claims.ts';
+import { disksOf, spaceOf } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -70,6 +71,12 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     const { facts, disk, nodes, ignored, shared } = plan;
     if (ignored) await ctx.log(ignored, 'warning');
     const { uuid, owner } = facts;
+    ctx.intend((preview) => {
+      const before = disksOf(ctx.state, facts.uuid)[given.disk]!;
+      const text = `grow disk ${given.disk} of instance ${facts.name} to ${plan.size} MiB`;
+      const needs = spaceOf(ctx.state, nodes, [{ ...before, size: plan.size - before.size }]);
+      preview.add({ kind: 'create', instance: facts.name, text, needs });
+    });
     if (shared) await checkSharedSpace(ctx, owner.node, shared.directory, shared.more_mib);
     await checkPrimaryReplicas(ctx, uuid);
     const { template, spec } = facts.disks[given.disk]!;

@@ -8,9 +8,10 @@ import { permitted } from '../../../config/copies/permitted.ts';
 import { usesDiskGate, usesDrbd } from '../../../config/disk-templates.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import { limits } from '../../../config/limits.ts';
-import { isDryRun } from '../../engine/dry-run.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, listOf, name, nullable, type Param, parser, wrongInput } from '../../params.ts';
+import { deleteFormer, disksOf, holdersOf, spaceOf } from '../../preview/intentions.ts';
+import type { Intention } from '../../preview/preview-types.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
@@ -71,10 +72,9 @@ export const instanceMoveDisk: Opcode<MoveRequest> = {
     await checkPrimaryReplicas(ctx, given.instance);
     const plan = await ctx.learn('plan', () => planMove(ctx, given));
     const { facts, moves } = plan;
-    for (const { index, copy } of moves)
-      await ctx.log(
-        `disk ${index} (${copy.size} MiB) ${isDryRun(ctx) ? 'would move' : 'is moving'} to pool ${given.pool}`,
-      );
+    ctx.intend(toMoveDisks(plan, given.pool));
+    for (const { index, copy } of ctx.is_dry ? [] : moves)
+      await ctx.log(`disk ${index} (${copy.size} MiB) is moving to pool ${given.pool}`);
     if (moves.length === 0) await ctx.log(`nothing to move: the disks are already in pool ${given.pool}`);
     else if (facts.forthcoming) {
       await switchDisks(
@@ -88,6 +88,19 @@ export const instanceMoveDisk: Opcode<MoveRequest> = {
     return null;
   },
 };
+
+const toMoveDisks =
+  ({ facts: { uuid, name: instance, forthcoming }, moves }: MovePlan, pool: string): Intention =>
+  (preview) => {
+    const { state } = preview.cluster;
+    const [disks, nodes] = [disksOf(state, uuid), holdersOf(state, uuid)];
+    for (const { index, copy } of moves) {
+      const text = `move disk ${index} (${copy.size} MiB) of instance ${instance} to pool ${pool}`;
+      preview.add({ kind: 'create', instance, text, needs: spaceOf(state, nodes, [copy]) });
+    }
+    const former = moves.map(({ index }) => disks[index]!);
+    if (!forthcoming && former.length > 0) deleteFormer(preview, instance, former, nodes);
+  };
 
 /** Asks the nodes before anything changes, so that a dry run makes these checks too. */
 export async function checkNodes(ctx: RunContext, plan: MovePlan, rate_mib_s: number | null): Promise<Move> {

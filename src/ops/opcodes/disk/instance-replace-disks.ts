@@ -21,6 +21,8 @@ import type { PoolClaim } from '../../placement-types.ts';
 import { built_in_allocator, needUsableNode, pickSecond, secondWarning } from '../../planning/pick-node.ts';
 import { claimNamedPoolSpace, needNamedPools } from '../../planning/pool-claims.ts';
 import { needLikeSectors } from '../../planning/sector-sizes.ts';
+import { disksOf, spaceOf } from '../../preview/intentions.ts';
+import type { Intention } from '../../preview/preview-types.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -173,6 +175,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     const in_place = from === to.uuid || plan.deletes_kept === true;
     const new_disks = facts.disks.filter(({ spec }) => !reused.includes(spec.uuid));
     ctx.foretell({ target: to.uuid });
+    ctx.intend(toReplace(plan));
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     const { problems } = await ctx.step('check', to.uuid, 'node.check', {
@@ -221,6 +224,36 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     return null;
   },
 };
+
+const toReplace =
+  ({ facts: { uuid, name: instance }, from, to, keeps, reused = [], ...plan }: Plan): Intention =>
+  (preview) => {
+    const { state } = preview.cluster;
+    const disks = disksOf(state, uuid);
+    function deleteOn(node: string, when: string): void {
+      const text = `delete the old secondary replica of instance ${instance} on node ${nodeName(state, node)} ${when}`;
+      // A replica that is kept holds its space beyond the end of the job.
+      const frees = when === first ? spaceOf(state, [node], disks) : [];
+      preview.add({ kind: 'delete', instance, text, frees });
+    }
+    const first = 'before the new one is in sync';
+    const is_kept = from === to.uuid ? plan.may_set_aside : keeps;
+    if (plan.deletes_kept) deleteOn(to.uuid, first);
+    if (from !== null && !is_kept) deleteOn(from, first);
+    preview.add({
+      kind: 'create',
+      instance,
+      to: to.uuid,
+      text: `create a secondary replica of instance ${instance} on node ${to.name}`,
+      needs: spaceOf(
+        state,
+        [to.uuid],
+        disks.filter((disk) => !reused.includes(disk.uuid)),
+      ),
+    });
+    if (from !== null && is_kept) deleteOn(from, 'when the new one is in sync');
+    preview.cluster.setSecondary(uuid, to.uuid);
+  };
 
 /**
  * A user who rebuilds the secondary, releases it early, or replaces it when asked to choose has decided for

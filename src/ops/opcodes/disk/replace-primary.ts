@@ -10,6 +10,7 @@ import type { OpInput } from '../../../config/model.ts';
 import { because, type ErrorInfo } from '../../../errors/error-info.ts';
 import { submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { previewChild } from '../../preview/child-moves.ts';
 import { OpError } from '../../types.ts';
 import { needInstance } from '../common/lookup.ts';
 
@@ -38,6 +39,7 @@ export async function replacePrimary(
 ): Promise<{ readonly jobs: readonly (readonly [true, number])[] }> {
   const ops = await ctx.learn('plan-primary', () => planOps(ctx, ref));
   await ctx.log('the instance moves to its secondary node while its primary replica is rebuilt');
+  ctx.intend((preview) => previewChild(preview, needInstance(ctx.state, ref).name, ops));
   ctx.pointOfNoReturn();
   const jobs = await submitChildren(
     ctx,

@@ -67,10 +67,19 @@ export function awaitSecondCopy(
         text: `its secondary replica is still out of sync after ${Math.round(timeout_ms / 60_000)} min`,
         late: true,
       };
-    const [problem] = reported(ctx, uuid).flatMap((one) => one.problem ?? []);
-    const not_yet = `its secondary replica is not in sync yet${problem ? ` (${problem})` : ''}`;
-    return { text: hindrance(ctx, uuid, holds_lock) ?? not_yet, late: false };
+    return { text: hindrance(ctx, uuid, holds_lock) ?? notYet(ctx, uuid), late: false };
   });
+}
+
+function notYet(ctx: RunContext, uuid: string): string {
+  const [problem] = reported(ctx, uuid).flatMap((one) => one.problem ?? []);
+  return `its secondary replica is not in sync yet${problem ? ` (${problem})` : ''}`;
+}
+
+/** Returns why a wait for the resync would be in vain as things are now, or null. */
+export function resyncObstacle(ctx: RunContext, uuid: string): string | null {
+  if (isInSync(ctx, uuid)) return null;
+  return hindrance(ctx, uuid, false) ?? (canCopy(ctx, uuid) ? null : notYet(ctx, uuid));
 }
 
 function disksOf({ state }: RunContext, uuid: string): readonly Disk[] {

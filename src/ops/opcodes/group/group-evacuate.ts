@@ -12,6 +12,8 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { groupHooks, targetGroupsEnv } from '../../hooks/declare-hooks.ts';
 import { flag, listOf, name, nullable, optional, parser } from '../../params.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
+import { previewChild } from '../../preview/child-moves.ts';
+import type { Preview } from '../../preview/preview-types.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { findGroup, needGroup } from '../common/lookup.ts';
@@ -61,6 +63,9 @@ export const groupEvacuate: Opcode<EvacuateParams> = {
         .sort((a, b) => (a.uuid < b.uuid ? -1 : 1));
       return { group: found.uuid, instances: [...new Map(there.map((each) => [each.uuid, each.name]))] };
     });
+    ctx.intend((preview) => previewMoves(preview, given, instances, group));
+    // A dry run ends here, so that its preview judges each instance after the moves before it.
+    if (ctx.is_dry) ctx.pointOfNoReturn();
     await ctx.log(`moving ${counted(instances.length, 'instance')} out of group ${given.group_name}`);
     const jobs: (readonly [true, number])[] = [];
     let failed = 0;
@@ -106,18 +111,34 @@ async function move(
   instance: string,
   group: string,
 ): Promise<number | string | null> {
-  const plan = await ctx.learn(`plan-${instance}`, async () => {
-    try {
-      if (!isIn(ctx.state, instance, group)) return copyLeft(ctx.state, instance, group);
-      return await planChangeOfGroup(ctx, { ...given, instance });
-    } catch (error) {
-      if (error instanceof OpError) return error.message;
-      throw error;
-    }
-  });
+  const plan = await ctx.learn(`plan-${instance}`, () => planMove(ctx, given, instance, group));
   if (plan === null || typeof plan === 'string') return plan;
   await ctx.log(`moving instance ${plan.instance} to node ${plan.node} in group ${plan.group}`);
   const why = `evacuation ${ctx.job} of group ${given.group_name}`;
   const { job, problem } = await runChild(ctx, instance, plan.op, why);
   return problem === null ? job : `job ${job} failed: ${problem}`;
+}
+
+/** Returns the plan, the reason why the instance cannot move, or null if it has left the group. */
+async function planMove(ctx: RunContext, given: EvacuateParams, instance: string, group: string) {
+  try {
+    if (!isIn(ctx.state, instance, group)) return copyLeft(ctx.state, instance, group);
+    return await planChangeOfGroup(ctx, { ...given, instance });
+  } catch (error) {
+    if (error instanceof OpError) return error.message;
+    throw error;
+  }
+}
+
+async function previewMoves(
+  preview: Preview,
+  given: EvacuateParams,
+  instances: readonly (readonly [uuid: string, name: string])[],
+  group: string,
+): Promise<void> {
+  for (const [uuid, instance] of instances) {
+    const plan = await planMove(preview.context, given, uuid, group);
+    if (typeof plan === 'string') preview.refuse(instance, new OpError('OpPrereqError', plan, 'wrong_state'));
+    else if (plan !== null) await previewChild(preview, instance, plan.op);
+  }
 }

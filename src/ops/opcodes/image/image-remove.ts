@@ -6,6 +6,7 @@
 import { os_image_param, os_iso_params } from '../../../config/instances/os-parameters.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared } from '../common/lookup.ts';
@@ -37,6 +38,7 @@ export const imageRemove: Opcode<ReturnType<typeof parse>> = {
       const online = ctx.state.list('nodes').filter(({ offline }) => !offline);
       return { uuid, nodes: online.map((node) => node.uuid), made: using(os_image_param).length };
     });
+    ctx.intend(toDelete(null, `delete image ${image_name} from all nodes`));
     ctx.pointOfNoReturn();
     await ctx.commit('remove', [{ type: 'image-remove', time: ctx.wall(), name: image_name }]);
     if (made > 0)

@@ -7,6 +7,7 @@
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, oneOf, optional, parser } from '../../params.ts';
+import { toPower } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { guardWouldChange, instance_ref, instanceFacts, refOf } from '../common/lookup.ts';
@@ -80,6 +81,7 @@ export const instanceReboot: Opcode<RebootParams> = {
         instanceStartup.parse({ OP_ID: instanceStartup.id, instance_name: uuid }),
       );
     }
+    ctx.intend(toPower(uuid, 'restart'));
     if (given.reboot_type !== 'soft') await checkRestart(ctx, facts);
     else await checkDryStart(ctx, facts);
     // An interrupted reboot must continue until the guest runs again, and is never rolled back.

@@ -6,6 +6,7 @@
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -114,6 +115,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
         ...(cloud_init.length > 0 && { cloud_init }),
       };
     });
+    ctx.intend(toDelete(facts.name, `overwrite the data of instance ${facts.name} with a new installation`));
     await awaitDown(ctx, facts);
     for (const warning of cloud_init) await ctx.log(warning, 'warning');
     await checkOs(ctx, facts, neededOs(os, given.force_variant));

@@ -13,6 +13,7 @@ import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
+import { toRemove } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { factsOfAny, type InstanceFacts, instance_ref, isLost, refOf } from '../common/lookup.ts';
@@ -64,6 +65,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
     checkCreation(ctx, given.instance, given);
     if (!given.ignore_failures) await failOverIfStranded(ctx, given.instance, 'removal');
     const facts = await ctx.learn('facts', () => factsOfAny(ctx.state, given.instance));
+    ctx.intend(toRemove(facts.uuid));
     if (facts.forthcoming) {
       await removeFromConfig(ctx, facts, as_asked);
       ctx.pointOfNoReturn();

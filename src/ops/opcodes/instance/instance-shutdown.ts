@@ -11,6 +11,7 @@ import type { Evidence } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, nullable, oneOf, optional, parser } from '../../params.ts';
+import { toPower } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -91,6 +92,7 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
       await ctx.log(`instance ${facts.name} is running again`);
       return null;
     }
+    ctx.intend(toPower(facts.uuid, 'stop'));
     ctx.pointOfNoReturn();
     if (!given.no_remember && facts.admin_state !== 'offline') {
       await commitAdminState(ctx, facts, 'down', given.admin_state_source ?? 'admin');

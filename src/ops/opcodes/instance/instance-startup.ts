@@ -13,6 +13,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, params, parser, wrongInput } from '../../params.ts';
 import { admitStart } from '../../planning/pick-node.ts';
+import { toPower } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -111,6 +112,7 @@ export const instanceStartup: Opcode<StartupParams> = {
       return { ...found, guard_changes };
     });
     const hvparams = checkHvParams(facts.hypervisor, given.hvparams);
+    if (!facts.node_offline) ctx.intend(toPower(facts.uuid, 'start'));
     if (!facts.node_offline) await checkDryStart(ctx, facts, { hvparams, beparams: given.beparams });
     if (!given.no_remember) await commitAdminState(ctx, facts, 'up');
     if (facts.node_offline) {

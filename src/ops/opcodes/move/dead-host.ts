@@ -14,6 +14,7 @@ import type { Instance, LockRequest, Node } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { nodesNotHeld } from '../../planning/opportunistic.ts';
 import { whyUnusable } from '../../planning/pick-node.ts';
+import { inTurn, toMove, toPower, toRemove } from '../../preview/intentions.ts';
 import {
   clusterOf,
   findInstance,
@@ -108,6 +109,8 @@ export async function failOverIfStranded(ctx: RunContext, ref: string, purpose: 
   );
   const { facts, target, warning } = plan;
   ctx.foretell({ target: target.uuid });
+  const then = purpose === 'removal' ? toRemove(facts.uuid) : toPower(facts.uuid, 'start');
+  ctx.intend(inTurn(toMove(facts.uuid, target.uuid, false), then));
   if (warning) await ctx.log(warning, 'warning');
   await changeOwner(ctx, plan, given);
   await ctx.log(

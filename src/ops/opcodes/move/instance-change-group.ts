@@ -11,10 +11,11 @@ import { submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, targetGroupsEnv } from '../../hooks/declare-hooks.ts';
 import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';
-import { anyMoveOp, howItMoves, moveOp } from '../../planning/move-op.ts';
+import { anyMoveOp, howItMoves, moveOp, secondaryOp } from '../../planning/move-op.ts';
 import { noNodeFits } from '../../planning/no-capacity.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { wantedInstance } from '../../planning/placement-view.ts';
+import { previewChild } from '../../preview/child-moves.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -68,7 +69,9 @@ export const instanceChangeGroup: Opcode<ChangeGroupParams> = {
       async ({ target, needs }, step) => (needs === null ? [] : problemsOn(ctx, step, target.uuid, needs)),
       (passed) => planChangeOfGroup(ctx, given, passed),
     );
-    await ctx.log(`moving instance ${plan.instance} to node ${plan.node} in group ${plan.group}`);
+    ctx.intend((preview) => previewChild(preview, plan.instance, plan.op));
+    if (!ctx.is_dry)
+      await ctx.log(`moving instance ${plan.instance} to node ${plan.node} in group ${plan.group}`);
     // A submitted job is not rolled back.
     ctx.pointOfNoReturn();
     const jobs = await submitChildren(ctx, 'move', [plan.op], `change of group, job ${ctx.job}`);
@@ -200,14 +203,7 @@ function opsFor(
 ): readonly OpInput[] {
   const { name: instance_name, uuid: instance_uuid } = instance;
   const named = { instance_name, instance_uuid };
-  const copyTo = (node: Node): OpInput => ({
-    OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
-    ...named,
-    mode: 'replace_new_secondary',
-    remote_node: node.name,
-    remote_node_uuid: node.uuid,
-    ...(early_release && { early_release }),
-  });
+  const copyTo = (node: Node): OpInput => secondaryOp(instance, node, early_release);
   if (instance.forthcoming) return [anyMoveOp(how, instance, target, true), copyTo(second)];
   return [
     copyTo(target),

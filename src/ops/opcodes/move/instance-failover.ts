@@ -38,6 +38,7 @@ import {
   pickTarget,
 } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
+import { toMove } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -164,6 +165,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
     if (given.cleanup) return cleanUp(ctx, given.instance);
     if (!given.skein_repair && isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
     const first = await ctx.learn('plan', () => makePlan(ctx, given, []));
+    ctx.intend(toMove(first.facts.uuid, first.target.uuid, false));
     if (first.added_since_kept)
       await prepareKeptDisks(ctx, first.facts, first.target, first.added_since_kept);
     const { plan, passed } = await firstAble(
@@ -176,6 +178,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
     const did_not_start = given.skein_cause === 'does-not-start';
     if (did_not_start) await needStillDown(ctx, facts);
     ctx.foretell({ target: target.uuid });
+    ctx.intend(toMove(facts.uuid, target.uuid, false));
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     if (plan.former !== undefined) await announceReturn(ctx, facts);

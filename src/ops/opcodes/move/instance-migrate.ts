@@ -50,6 +50,7 @@ import {
   pickTarget,
   pickTargetWithDisks,
 } from '../../planning/pick-node.ts';
+import { toMove } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import type { PlacedDisk } from '../../verbs/disk-verbs.ts';
@@ -215,6 +216,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
       return instanceMigrate.run(ctx, { ...given, target: first.target.uuid, allow_new_replica: false });
     }
     const { uuid, name: instance_name, hypervisor, owner } = first.facts;
+    ctx.intend(toMove(uuid, first.target.uuid, true));
     const named = { instance: uuid, name: instance_name, hypervisor };
     const stay = {
       instance: uuid,
@@ -233,6 +235,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
       given.target === null ? (passed) => planMigration(ctx, given, first.facts, passed) : null,
     );
     ctx.foretell({ target: plan.target.uuid });
+    ctx.intend(toMove(uuid, plan.target.uuid, true));
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     await migrate(ctx, plan, described.guest);

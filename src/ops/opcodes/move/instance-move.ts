@@ -18,6 +18,7 @@ import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.t
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
 import { pickTargetWithDisks } from '../../planning/pick-node.ts';
 import { wayToNode } from '../../planning/way-to-node.ts';
+import { toMove } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { compression } from '../backup/transfer-params.ts';
@@ -103,6 +104,7 @@ export const instanceMove: Opcode<MoveParams> = {
     const plan = await ctx.learn('plan', () => makePlan(ctx, given));
     const { facts, target } = plan;
     ctx.foretell({ target: target.uuid });
+    ctx.intend(toMove(facts.uuid, target.uuid, false));
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     await needRecordedSizes(ctx, facts);

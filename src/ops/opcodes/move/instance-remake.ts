@@ -18,6 +18,7 @@ import type { PoolClaim } from '../../placement-types.ts';
 import { leastMemory } from '../../planning/ballooning.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from '../../planning/pick-node.ts';
 import { claimNamedPoolSpace } from '../../planning/pool-claims.ts';
+import { inTurn, toCreateDisks, toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -93,6 +94,12 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
 export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolean): Promise<Owner> {
   const { facts, target, second, disks } = plan;
   ctx.foretell({ target: target.uuid });
+  ctx.intend(
+    inTurn(
+      toCreateDisks(facts.name, disks, disks[0]?.mirror?.nodes ?? [target.uuid]),
+      toDelete(facts.name, `give up the disks of instance ${facts.name} on node ${facts.node_name}`),
+    ),
+  );
   if (plan.warning) await ctx.log(plan.warning, 'warning');
   await checkTarget(ctx, install ? plan : { ...plan, os: '' });
   const made = placed(facts.name, disks);

@@ -35,7 +35,7 @@ const powerOp = (OP_ID: string, { name, uuid }: Named): OpInput => ({
   instance_uuid: uuid,
 });
 
-interface Drain {
+export interface Drain {
   readonly node: Named;
   /** The name or UUID of the target for all instances, or null if placement chooses. */
   readonly to: string | null;
@@ -43,7 +43,7 @@ interface Drain {
 }
 
 /** Returns the opcodes for one instance, based on the current state. Call it inside `ctx.learn`. */
-async function opsFor(
+export async function opsFor(
   ctx: RunContext,
   drain: Drain,
   { instance: { uuid }, action }: LocalStep,

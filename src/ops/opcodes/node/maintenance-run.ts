@@ -14,8 +14,9 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
 import { holdJob } from '../../maintenance/hold.ts';
 import { needRebootPrograms } from '../../maintenance/reboots.ts';
-import { type GroupRules, gate, runGroup } from '../../maintenance/run-group.ts';
+import { type GroupRules, gate, previewGroup, runGroup } from '../../maintenance/run-group.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
+import type { Preview } from '../../preview/preview-types.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { nodesToReboot } from '../common/lookup.ts';
@@ -67,6 +68,7 @@ export const maintenanceRun: Opcode<MaintenanceParams> = {
   summary: (given) => summary(maintenance_id, given.nodes.join(',') || (given.group ?? 'all nodes')),
   locks: () => [],
   async run(ctx: RunContext, given) {
+    ctx.intend((preview) => previewMaintenance(preview, given));
     // Reboots cannot be rolled back. Instead, the job checks for cancellation between its steps.
     ctx.pointOfNoReturn();
     const groups = await ctx.learn('groups', () => findGroups(ctx, given));
@@ -117,16 +119,31 @@ async function planGroup(
   nodes: readonly Named[],
   offline: boolean,
 ): Promise<readonly MaintenanceStep[] | null> {
-  const uuids = nodes.map((node) => node.uuid);
-  const request = { type: 'reboots', nodes: uuids, together: true, at_once: null, offline } as const;
   for (let turn = 0; ; turn += 1) {
     if (!(await gate(ctx, `plan-${nth}-${turn}`))) return null;
-    const found = await ctx.learn(`plan-${nth}-${turn}`, async () => {
-      const plan = await ctx.ports.placement.report(request);
-      return 'problem' in plan ? { problem: plan.problem } : { steps: plan.groups[0]!.steps };
-    });
+    const found = await ctx.learn(`plan-${nth}-${turn}`, () => stepsOf(ctx, nodes, offline));
     if ('steps' in found) return found.steps;
     await holdJob(ctx, `plan-${nth}-${turn}`, found.problem);
+  }
+}
+
+async function stepsOf(
+  ctx: RunContext,
+  nodes: readonly Named[],
+  offline: boolean,
+): Promise<{ readonly problem: string } | { readonly steps: readonly MaintenanceStep[] }> {
+  const uuids = nodes.map((node) => node.uuid);
+  const request = { type: 'reboots', nodes: uuids, together: true, at_once: null, offline } as const;
+  const plan = await ctx.ports.placement.report(request);
+  return 'problem' in plan ? { problem: plan.problem } : { steps: plan.groups[0]!.steps };
+}
+
+async function previewMaintenance(preview: Preview, given: MaintenanceParams): Promise<void> {
+  for (const nodes of await findGroups(preview.context, given)) {
+    const found = await stepsOf(preview.context, nodes, given.offline);
+    if ('steps' in found) await previewGroup(preview, found.steps, given.rules);
+    else
+      preview.refuse(namesOf(nodes), new OpError('OpPrereqError', found.problem, 'insufficient_resources'));
   }
 }
 

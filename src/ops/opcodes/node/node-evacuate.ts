@@ -30,14 +30,14 @@ import {
 import { type GivenMove, given_moves } from '../../planning/given-moves.ts';
 import { gaveWay, goesDown } from '../../planning/going-down.ts';
 import { rememberHome, setDrained } from '../../planning/home.ts';
-import { howItMoves, moveOp, runPlannedMove } from '../../planning/move-op.ts';
+import { howItMoves, moveOp, runPlannedMove, secondaryOp } from '../../planning/move-op.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, findNode, node_ref, refOf } from '../common/lookup.ts';
 import { awaitSecondCopy } from '../disk/secondary-replica.ts';
-import { checkDryMoves } from './dry-moves.ts';
 import { drainLocal } from './local-instances.ts';
+import { previewEvacuation } from './preview-evacuation.ts';
 
 export const evacuate_id = 'OP_NODE_EVACUATE';
 
@@ -132,13 +132,7 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
         ...(plan.local && { local: plan.local }),
       };
     });
-    const planned = [
-      ...moves.map(({ instance, to }) => ({ instance: instance.uuid, to: to.uuid })),
-      ...local.flatMap(({ instance, action }) =>
-        action === 'move' ? { instance: instance.uuid, to: given.to } : [],
-      ),
-    ];
-    await checkDryMoves(ctx, planned, given.to === null);
+    ctx.intend((preview) => previewEvacuation(preview, { node, moves, copies, local }, given));
     // Completed moves are not rolled back.
     ctx.pointOfNoReturn();
     if (given.drain) await setDrained(ctx, node, true);
@@ -261,15 +255,7 @@ async function replaceCopy(
   const { job, problem } = await runChild(
     ctx,
     `copy-${at}`,
-    {
-      OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
-      instance_name: instance.name,
-      instance_uuid: instance.uuid,
-      mode: 'replace_new_secondary',
-      remote_node: to.name,
-      remote_node_uuid: to.uuid,
-      ...(early_release && { early_release }),
-    },
+    secondaryOp(instance, to, early_release),
     `evacuation ${ctx.job} of node ${node.name}`,
   );
   if (problem !== null)

@@ -20,6 +20,9 @@ import { planEvacuation } from '../../planning/evacuation.ts';
 import { go_down_id } from '../../planning/going-down.ts';
 import { rememberHome } from '../../planning/home.ts';
 import { beginPlannedMove, howItMoves, moveOp } from '../../planning/move-op.ts';
+import { previewMove } from '../../preview/child-moves.ts';
+import { toPower } from '../../preview/intentions.ts';
+import type { Preview } from '../../preview/preview-types.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { clusterOf, findNode, needNode, node_ref, refOf } from '../common/lookup.ts';
@@ -80,11 +83,12 @@ export const nodeGoDown: Opcode<GoDownParams> = {
     { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
   ],
   async run(ctx: RunContext, given) {
+    ctx.intend((preview) => previewGoingDown(preview, given.node));
     // There is no rollback, because even a partly finished job helps the shutdown.
     ctx.pointOfNoReturn();
     const { node, drained, may_drain, log_drains, how, until_s } = await ctx.learn('plan', () => {
       const found = needNode(ctx.state, given.node);
-      const { host_shutdown = 'migrate', host_shutdown_ms = 300_000 } = clusterOf(ctx.state).ha;
+      const { host_shutdown_ms = 300_000 } = clusterOf(ctx.state).ha;
       return {
         node: { name: found.name, uuid: found.uuid, boot: given.skein_boot ?? found.boot },
         log_drains: levelHasCommand(clusterOf(ctx.state).feature_level, 'node-going-down'),
@@ -95,7 +99,7 @@ export const nodeGoDown: Opcode<GoDownParams> = {
           ? { drained: true }
           : {},
         drained: found.drained && found.returns !== 'undrained',
-        how: tooManyGoDown(ctx.state.list('nodes'), found) ? ('stop' as const) : host_shutdown,
+        how: howItGoesDown(ctx, found),
         until_s: ctx.wall() + (given.time_limit ?? host_shutdown_ms / 1000),
       };
     });
@@ -132,6 +136,31 @@ const shutdown_descriptions: { readonly [how in HostShutdown]: string } = {
 };
 
 type Name = Pick<Node, 'name' | 'uuid' | 'boot'>;
+
+function howItGoesDown({ state }: RunContext, node: Node): HostShutdown {
+  return tooManyGoDown(state.list('nodes'), node) ? 'stop' : (clusterOf(state).ha.host_shutdown ?? 'migrate');
+}
+
+const leaves = (way: EvacuationMove['how'], may_restart: boolean): boolean =>
+  way === 'migrates' || (way === 'restarts' && may_restart);
+
+async function previewGoingDown(preview: Preview, ref: string): Promise<void> {
+  const { context: ctx, cluster } = preview;
+  const node = needNode(ctx.state, ref);
+  const how = howItGoesDown(ctx, node);
+  const may_restart = how === 'failover';
+  cluster.setDrained(node.uuid, true);
+  const request = { node: node.uuid, to: null, mode: 'primary-only' } as const;
+  const plan = how === 'stop' ? null : await planEvacuation(ctx.state, ctx.ports.placement.report, request);
+  for (const { instance, to, how: way } of plan?.moves ?? []) {
+    if (!leaves(way, may_restart)) continue;
+    // A move that fails does not fail the job. Its guest is stopped with the rest.
+    const op = moveOp(instance, to, way, may_restart);
+    if (await previewMove(preview.fork(), instance, op, true)) await previewMove(preview, instance, op, true);
+  }
+  for (const { uuid, admin_state } of ctx.state.find('instances', `owner ${node.uuid}`))
+    if (admin_state === 'up') await toPower(uuid, 'stop')(preview);
+}
 
 function tooManyGoDown(nodes: readonly Node[], self: Node): boolean {
   const down = nodes.filter(({ uuid, returns }) => uuid === self.uuid || returns !== undefined);
@@ -219,7 +248,7 @@ async function moveAll(
       const now = ctx.state.get('instances', instance.uuid);
       if (now?.owner.node !== node.uuid) return 'gone';
       const way = howItMoves(clusterOf(ctx.state), now);
-      return way === 'stays-down' || (way === 'restarts' && !may_restart) ? 'stays' : way;
+      return leaves(way, may_restart) ? way : 'stays';
     });
     if (found === 'late') {
       await ctx.log(`timed out; ${counted(moves.length - at, 'instance')} not moved`, 'warning');

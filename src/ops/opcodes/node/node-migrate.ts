@@ -10,10 +10,10 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { nodeHooks } from '../../hooks/declare-hooks.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
+import { previewMove } from '../../preview/child-moves.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, findNode, needNode, node_ref, nodeLock, refOf } from '../common/lookup.ts';
-import { checkDryMoves } from './dry-moves.ts';
 
 const parse = parser({
   ...node_ref,
@@ -57,8 +57,12 @@ export const nodeMigrate: Opcode<NodeMigrateParams> = {
       await ctx.log(`node ${node} has no running instances`);
       return { jobs: [] };
     }
-    const moves = ops.map((op) => ({ instance: String(op['instance_uuid']), to: given.target }));
-    await checkDryMoves(ctx, moves, given.target === null);
+    ctx.intend(async (preview) => {
+      for (const op of ops) {
+        const instance = { name: String(op['instance_name']), uuid: String(op['instance_uuid']) };
+        await previewMove(preview, instance, op, false);
+      }
+    });
     // Submitted jobs are not rolled back.
     ctx.pointOfNoReturn();
     const jobs = await submitChildren(ctx, 'migrations', ops, `migration ${ctx.job} of node ${node}`);

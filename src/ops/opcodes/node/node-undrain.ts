@@ -5,7 +5,7 @@
  */
 
 import { stoppedSyncObstacle } from '../../../config/disks/stopped-sync.ts';
-import type { Instance } from '../../../config/model.ts';
+import type { Instance, OpInput } from '../../../config/model.ts';
 import type { Named } from '../../../placement/maintenance/maintenance-plan.ts';
 import { counted } from '../../../text/quantities.ts';
 import { runChild } from '../../engine/child-jobs.ts';
@@ -14,9 +14,13 @@ import { OpCanceled } from '../../engine/op-result.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
 import { copyBehind } from '../../maintenance/trouble.ts';
 import { flag, optional, parser } from '../../params.ts';
+import { restartRefusal } from '../../planning/evacuation.ts';
 import { gaveWay, goesDown } from '../../planning/going-down.ts';
 import { forgetHome, setDrained } from '../../planning/home.ts';
 import { copyOp, howItMoves, moveOp, needsCopyOp } from '../../planning/move-op.ts';
+import { previewMove } from '../../preview/child-moves.ts';
+import { toPower } from '../../preview/intentions.ts';
+import type { Preview } from '../../preview/preview-types.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, findNode, needNode, node_ref, refOf } from '../common/lookup.ts';
@@ -54,21 +58,10 @@ export const nodeUndrain: Opcode<UndrainParams> = {
     { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
   ],
   async run(ctx: RunContext, given) {
+    ctx.intend((preview) => previewUndrain(preview, given));
     // Completed moves are not rolled back.
     ctx.pointOfNoReturn();
-    const {
-      node,
-      away,
-      stopped = [],
-    } = await ctx.learn('plan', () => {
-      const { name, uuid } = needNode(ctx.state, given.node);
-      const belong = ctx.state.find('instances', `home ${uuid}`);
-      return {
-        node: { name, uuid },
-        stopped: stoppedByDrain(ctx, uuid),
-        away: belong.toSorted(byName).map(({ name: own, uuid: id }) => ({ name: own, uuid: id })),
-      };
-    });
+    const { node, away, stopped = [] } = await ctx.learn('plan', () => makePlan(ctx, given.node));
     await setDrained(ctx, node, false);
     const not_started = await startAgain(ctx, node, stopped);
     const finish = (moved: number): { readonly moved: number } => {
@@ -114,8 +107,7 @@ export const nodeUndrain: Opcode<UndrainParams> = {
         // needs the instance.
         if (await ctx.learn(`behind-${at}`, () => isResyncing(ctx, instance.uuid)))
           await awaitSecondCopy(ctx, `back-${at}`, instance.uuid, isEnough);
-        const op =
-          found === 'copies' ? copyOp(instance, node) : moveOp(instance, node, found, given.allow_restart);
+        const op = returnOp(instance, node, found, given.allow_restart);
         const { job, problem } = await runChild(
           ctx,
           `back-${at}`,
@@ -139,6 +131,36 @@ export const nodeUndrain: Opcode<UndrainParams> = {
     );
   },
 };
+
+function makePlan(ctx: RunContext, ref: string) {
+  const { name, uuid } = needNode(ctx.state, ref);
+  const belong = ctx.state.find('instances', `home ${uuid}`);
+  return {
+    node: { name, uuid },
+    stopped: stoppedByDrain(ctx, uuid),
+    away: belong.toSorted(byName).map(({ name: own, uuid: id }) => ({ name: own, uuid: id })),
+  };
+}
+
+const returnOp = (
+  instance: Named,
+  node: Named,
+  how: 'copies' | ReturnType<typeof howItMoves>,
+  allow_restart: boolean,
+): OpInput => (how === 'copies' ? copyOp(instance, node) : moveOp(instance, node, how, allow_restart));
+
+async function previewUndrain(preview: Preview, given: UndrainParams): Promise<void> {
+  const { node, stopped, away } = makePlan(preview.context, given.node);
+  preview.cluster.setDrained(node.uuid, false);
+  for (const { uuid } of stopped) await toPower(uuid, 'start')(preview);
+  for (const instance of given.move_back ? away : []) {
+    const how = whatIsToDo(preview.context, node, instance.uuid, given.allow_restart);
+    if (how === 'canceled' || how === 'gives-way' || how === 'there') continue;
+    if (how === 'restarts' && !given.allow_restart)
+      preview.refuse(instance.name, restartRefusal([instance.name]));
+    else await previewMove(preview, instance, returnOp(instance, node, how, given.allow_restart), false);
+  }
+}
 
 /**
  * Whether the instance's secondary replica is resyncing. A stopped instance resyncs too, for example after

@@ -10,6 +10,7 @@ import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { projectOfJob } from '../../members/scope.ts';
 import { flag, integer, name, nullable, optional, parser, wrongInput } from '../../params.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import type { SeriesRef } from '../../verbs/backup-verbs.ts';
@@ -166,6 +167,12 @@ export const backupPrune: Opcode<Given> = {
       );
       return ids;
     }
+    ctx.intend(
+      toDelete(
+        series.name,
+        ...ids.map((id) => `delete backup ${id} of ${series.name} from target ${given.target}`),
+      ),
+    );
     ctx.pointOfNoReturn();
     const deleted: string[] = [];
     for (const folder of folders) deleted.push(...(await deleteExpired(ctx, node, folder, ids)));

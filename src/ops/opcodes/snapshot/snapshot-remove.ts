@@ -6,6 +6,7 @@
 import { asAsked } from '../../../config/copies/permitted.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode, OpInput } from '../../types.ts';
 import { instance_ref, instanceLocks, needInstance, refOf } from '../common/lookup.ts';
@@ -51,6 +52,13 @@ export const snapshotRemove: Opcode<SnapshotRef> = {
       'snapshot',
       () => needSnapshot(ctx.state, needInstance(ctx.state, given.instance), given.snapshot).uuid,
     );
+    ctx.intend((preview) => {
+      const { name } = needInstance(ctx.state, given.instance);
+      return toDelete(
+        name,
+        `delete snapshot ${ctx.state.get('snapshots', uuid)?.name} of instance ${name}`,
+      )(preview);
+    });
     await removeSnapshots(ctx, [uuid]);
     return null;
   },

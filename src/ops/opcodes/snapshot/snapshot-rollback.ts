@@ -2,6 +2,7 @@
 
 import type { Snapshot } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { diskLocks, type InstanceFacts, instanceFacts } from '../common/lookup.ts';
@@ -49,6 +50,12 @@ export const snapshotRollback: Opcode<SnapshotRef> = {
         ...unwrittenDisks(ctx.state, all, disks),
       };
     });
+    ctx.intend(
+      toDelete(
+        facts.name,
+        `overwrite the disks of instance ${facts.name} with snapshot ${name}, and discard the changes made since`,
+      ),
+    );
     await warnIfDamaged(ctx, uuid);
     await awaitDown(ctx, facts);
     const { node } = facts.owner;

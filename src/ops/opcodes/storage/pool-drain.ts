@@ -2,6 +2,7 @@
  * Empties a storage pool. It runs child jobs for each instance and each detached disk in turn, so only one
  * instance is locked at a time. A failed move neither stops the others nor rolls them back.
  */
+
 import type { StateView } from '../../../config/api.ts';
 import type { Disk, OpInput } from '../../../config/model.ts';
 import { nodesUsing, poolContents } from '../../../config/storage/pool-contents.ts';
@@ -14,11 +15,11 @@ import {
 } from '../../../config/storage/pools.ts';
 import { invalidParameter } from '../../../errors/error-info.ts';
 import { runChild } from '../../engine/child-jobs.ts';
-import { isDryRun } from '../../engine/dry-run.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
 import { name, nullable, parser, shorten, wrongInput } from '../../params.ts';
+import { previewChild } from '../../preview/child-moves.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf } from '../common/lookup.ts';
@@ -141,8 +142,9 @@ export const poolDrain: Opcode<Given> = {
   locks: ({ pool_name }) => [{ name: `evacuation/pool-${pool_name}`, exclusive: true }],
   async run(ctx: RunContext, given) {
     const { source, moves } = await ctx.learn('moves', () => planDrain(ctx, given));
-    if (isDryRun(ctx))
-      for (const { what, pool } of moves) await ctx.log(`${what} would move to pool ${pool}`);
+    ctx.intend(async (preview) => {
+      for (const move of moves) await previewChild(preview, move.what, opOf(ctx.state, move, given) ?? []);
+    });
     ctx.pointOfNoReturn();
     for (const [at, move] of moves.entries()) {
       const op = await ctx.learn(`move-${at}`, () => opOf(ctx.state, move, given));

@@ -12,6 +12,7 @@ import { findNamed } from '../../../../ops/engine/full-names.ts';
 import { copyBehind, troubleOf } from '../../../../ops/maintenance/trouble.ts';
 import { needGroup, nodesToReboot } from '../../../../ops/opcodes/common/lookup.ts';
 import { needPoolFor } from '../../../../ops/opcodes/disk/requested-pool.ts';
+import { checkEvacuation } from '../../../../ops/opcodes/node/preview-evacuation.ts';
 import {
   evacuation_modes,
   evacuationRefusal,
@@ -40,6 +41,7 @@ import { predictionView } from '../../../cluster/ha/prediction-view.ts';
 import { forecastFailures, whatIfNodeFails } from '../../../cluster/ha/what-if.ts';
 import { measuredLoad } from '../../monitor/measured-load.ts';
 import type { WhatIf } from '../plan-types.ts';
+import { withPreview } from './run-preview.ts';
 import { report, viewNow } from './run-report.ts';
 
 interface Planned<Plan> {
@@ -171,8 +173,8 @@ export const report_methods = {
     },
   }),
   /**
-   * Plans an evacuation. `refused` says why a job with these parameters would not start, and is null if it
-   * would.
+   * Plans an evacuation. `refused` says why a job with these parameters would not start or would fail to
+   * move an instance, and is otherwise null.
    */
   'evacuation.plan': clusterMethod({
     params: z.object({
@@ -181,9 +183,10 @@ export const report_methods = {
       mode: z.enum(evacuation_modes),
       allow_restart: z.boolean(),
       local_disks: z.enum(local_actions).optional(),
+      early_release: z.boolean().optional(),
     }),
     access: readsPlans,
-    async run(member, { node, to, mode, allow_restart, local_disks }, ctx) {
+    async run(member, { node, to, mode, allow_restart, local_disks, early_release = false }, ctx) {
       await readState(member, false, true);
       await ctx.pace();
       const full = (name: string) => findNamed(member.state.list('nodes'), name)?.uuid ?? name;
@@ -196,7 +199,10 @@ export const report_methods = {
         const found = member.state.get('instances', instance.uuid);
         return found && isLocal(found.disk_template) ? found.name : [];
       });
-      return { plan, refused: evacuationRefusal(plan, allow_restart)?.message ?? null, needs_local_disks };
+      const wishes = { to: ask.to, allow_restart, early_release, drain: local_disks !== undefined };
+      const checked = await withPreview(member, ctx, (preview) => checkEvacuation(preview, plan, wishes));
+      const refused = evacuationRefusal(checked.plan, allow_restart)?.message ?? null;
+      return { ...checked, refused, needs_local_disks };
     },
   }),
   /** What automatic repair would do if the node failed now. */

@@ -1,6 +1,6 @@
 /** The query fields that say whether an instance would be restarted elsewhere if its host failed now. */
 import type { ProtectionCause } from '../../../cluster/ha/protection.ts';
-import { protectionText } from '../../../cluster/ha/protection-text.ts';
+import { protectionAdvice, protectionText } from '../../../cluster/ha/protection-text.ts';
 import { type Field, field } from '../field.ts';
 import type { InstanceRow } from '../instance-row.ts';
 
@@ -30,12 +30,11 @@ const withheld: Protection = {
 
 function protectionOf({ context, instance, node }: InstanceRow): Protection {
   const cause = context.protectionOf(instance);
-  const { label, reason, command } = protectionText(cause, instance.name, node?.name ?? 'NODE');
+  const { label } = protectionText(cause, instance.name, node?.name ?? 'NODE');
   if (cause === 'protected') return { cause, label, advice: '' };
   if (context.is_member && !own_causes.includes(cause)) return withheld;
   const lead = context.is_member && cause !== 'stopped' ? 'An administrator can run' : 'Run';
-  const then = cause === 'too-few-hosts' ? `, and with three hosts: skein ha protect ${instance.name}` : '';
-  return { cause, label, advice: `${reason}. ${lead}: ${command}${then}` };
+  return { cause, label, advice: protectionAdvice(cause, instance.name, node?.name ?? 'NODE', lead) };
 }
 
 /** These fields may have to wait for a prediction, so only a query that names them gets them. */

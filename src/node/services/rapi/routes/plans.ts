@@ -1,5 +1,6 @@
 /**
- * Routes that show what a drain, a rebalance or a rolling reboot would do, and that pause a rolling reboot.
+ * Routes that show what a drain, a rebalance, a rolling reboot or `ha protect` would do, and that pause a
+ * rolling reboot.
  */
 import { type LocalAction, local_actions } from '../../../../ops/planning/evacuation.ts';
 import { max_given_moves } from '../../../../ops/planning/given-moves.ts';
@@ -123,6 +124,37 @@ const maintenance: Resource['answer'] = async ({ query, signal }, cluster): Prom
   return { ...withTrouble(maintenanceSteps(plan), trouble), op };
 };
 
+const protect: Resource['answer'] = ({ query, signal }, cluster) => {
+  const timeout = query.text('shutdown_timeout');
+  const params = {
+    instances: query.list('instances') ?? [],
+    all: query.flag('all'),
+    allow_restart: query.flag('allow_restart'),
+    ...(timeout && { shutdown_timeout_s: Number(timeout) }),
+  };
+  return cluster.call('ha.protect-plan', params, signal);
+};
+
+const flag = { type: 'boolean' };
+const protectResult = () =>
+  having({
+    steps: listOf(
+      having({
+        instance: text,
+        kind: text,
+        text,
+        migrates: flag,
+        restarts: flag,
+        deletes: flag,
+        jobs: listOf(listOf({ type: 'object', properties: { OP_ID: text }, required: ['OP_ID'] })),
+      }),
+    ),
+    guests: listOf(
+      having({ name: text, uuid: text, cause: text, result: text, reason: text, restart_helps: flag }),
+    ),
+    space: listOf(having({ node: text_or_null, pool: text, size_mib: { type: 'integer' }, text })),
+  });
+
 const hold = (method: 'PUT' | 'DELETE', about: string): Resource => ({
   ...get(
     '/skein/v1/jobs/{#id}/pause',
@@ -152,6 +184,16 @@ export const plan_resources: readonly Resource[] = [
     query: ['nodes', 'group', 'parallel', 'offline'],
     result,
   }),
+  get(
+    '/skein/v1/plans/protect',
+    'Plans the steps that make instances fail over, without running them',
+    protect,
+    {
+      access: 'read',
+      query: ['instances', 'all', 'allow_restart', 'shutdown_timeout'],
+      result: protectResult,
+    },
+  ),
   hold('PUT', 'Pauses a rolling reboot after its current step'),
   hold('DELETE', 'Resumes a paused rolling reboot'),
 ];

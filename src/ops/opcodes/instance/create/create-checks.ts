@@ -6,6 +6,7 @@ import { withEarlyAddresses } from '../../../hooks/early-addresses.ts';
 import { wrongInput } from '../../../params.ts';
 import { replanStep } from '../../../planning/choices.ts';
 import { noCapacity } from '../../../planning/no-capacity.ts';
+import { toCreateDisks } from '../../../preview/intentions.ts';
 import { OpError } from '../../../types.ts';
 import type { FoundBackup } from '../../backup/instance-import.ts';
 import { needNode } from '../../common/lookup.ts';
@@ -103,6 +104,8 @@ export async function planAndCheck(
     const node = instance.primary_node;
     // As in Ganeti, a dry run returns the UUIDs of the nodes, while a real run returns their names.
     ctx.answerIfDry(disks[0]?.mirror?.nodes ?? [node]);
+    if (source.kind !== 'adoption' && !given.forthcoming)
+      ctx.intend(toCreateDisks(instance.name, disks, disks[0]?.mirror?.nodes ?? [node]));
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.hypervisor_warning && tries === 0) await ctx.log(plan.hypervisor_warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');

@@ -91,6 +91,7 @@ import { unusedDiscard } from '../unused-discard.ts';
 import { unusedNicSettings } from '../unused-nic-settings.ts';
 import { admitModified } from './admit-growth.ts';
 import { later, type PlugWish, whenToPlug } from './device-plug.ts';
+import { toChangeDisks } from './disk-intention.ts';
 import { planResize, resizeGuest } from './live-resize.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
 import { changedHvParams, checkSettings, planTrial } from './settings-check.ts';
@@ -355,6 +356,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       devices = deferred && (await fitDevices(ctx, deferred));
     }
     ctx.foretell({ changed: { beparams: plan.changes.beparams, nics: devices?.nics ?? undefined } });
+    if (devices !== null) ctx.intend(toChangeDisks(devices));
     // A dry run ends at the first step that would touch a disk or NIC, so it never reaches the commit. The
     // commands are therefore checked here.
     if (isDryRun(ctx))

@@ -1,6 +1,6 @@
 /** Decides what `skein ha protect` does next for one guest. Pure. */
-import { templatesWhere, usesDiskGate } from '../../../src/config/disk-templates.ts';
-import type { ProtectionCause } from '../../../src/node/services/api/api-types.ts';
+import type { ProtectionCause } from '../../../cluster/ha/protection.ts';
+import type { ProtectStepKind as Step } from './protect-types.ts';
 
 export interface Guest {
   readonly name: string;
@@ -11,15 +11,6 @@ export interface Guest {
   readonly protection_advice: string;
 }
 
-export const guest_fields: readonly (keyof Guest)[] = [
-  'name',
-  'uuid',
-  'ctime',
-  'can_migrate',
-  'protection_cause',
-  'protection_advice',
-];
-
 export interface Wishes {
   readonly all: boolean;
   readonly allow_restart: boolean;
@@ -27,23 +18,11 @@ export interface Wishes {
   readonly second_host_s: number;
 }
 
-export const mirror_template: string = templatesWhere(usesDiskGate)[0]!;
-
-export const step_texts = {
-  'add-replica': 'add a secondary replica',
-  sync: 'wait until its replicas are in sync',
-  'convert-live': `convert its disks to ${mirror_template} while it runs`,
-  migrate: 'migrate it',
-  restart: 'restart it',
-  convert: `stop it, convert its disks to ${mirror_template} and start it`,
-} as const;
-
-export type Step = keyof typeof step_texts;
-
-export interface Verdict {
+interface Verdict {
   /** A guest that is `skipped` is not meant to fail over, so it does not make the command fail. */
   readonly result: 'protected' | 'skipped' | 'unprotected';
   readonly reason: string;
+  readonly restart_helps?: true;
 }
 
 const deliberate: readonly ProtectionCause[] = ['stopped', 'standby', 'policy', 'unsupported'];
@@ -52,6 +31,7 @@ function withRestart({ name }: Guest, { allow_restart }: Wishes, step: Step): St
   if (allow_restart) return step;
   return {
     result: 'unprotected',
+    restart_helps: true,
     reason: `It cannot migrate, so it needs one restart. Run: skein ha protect --allow-restart ${name}`,
   };
 }

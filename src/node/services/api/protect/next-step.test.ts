@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Guest, nextStep, type Wishes } from './protect-plan.ts';
+import { type Guest, nextStep, type Wishes } from './next-step.ts';
 
 function decide(
   protection_cause: Guest['protection_cause'],
