@@ -131,6 +131,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       ...storage_tables,
       all('src/config/jobs/reason-trail.ts'),
       all('src/config/burnin/names.ts'),
+      all('src/config/images/launch-defaults.ts'),
       all('src/config/images/named-images.ts'),
       all('src/config/validate.ts'),
       all('src/config/copies/'),

@@ -567,6 +567,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/web-ui-forms.test.ts': { covers: ['ui', 'api'], needs: ['chromium'], alone: true },
   'test/hosts/web-ui-manual.test.ts': { covers: ['ui', 'api'], pages: ['README.md', 'docs/**'], needs: ['chromium'] },
   'test/hosts/web-ui-projects.test.ts': { covers: ['ui', 'api'], needs: ['chromium'], alone: true },
+  'test/hosts/web-ui-refusals.test.ts': { covers: ['ui', 'api'], needs: ['chromium'] },
   'test/hosts/web-ui-tasks.test.ts': { covers: ['ui', 'api', 'backups'], needs: ['chromium'] },
   'test/hosts/sites/web-ui-pairing.test.ts': { covers: ['ui', 'sites'], needs: ['chromium'] },
   'test/hosts/backup-files/web-ui.test.ts': { covers: ['browsing'], needs: ['chromium', 'guestfs'] },

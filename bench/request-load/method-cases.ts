@@ -116,6 +116,10 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
 
   'job.watch': send(recentJob, { copies: 8 }),
   'job.why': send(recentJob),
+  'job.dry-run': send(
+    { jobs: times(50, () => ({ ops: [{ OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: running }] })) },
+    { expect: ['ok', '403'] },
+  ),
   'job.cancel': send(recentJob),
   'job.priority': refused('refused', ({ job }) => ({ job, priority: 1 })),
   'job.hold': refused('invalid', ({ job }) => ({ job, why: 'load' })),

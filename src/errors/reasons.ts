@@ -123,6 +123,11 @@ export const reasons = {
     fields: { node: 'string' },
     runbook: 'replace-host',
   }),
+  'node-has-only-copies': row({
+    meaning:
+      'A node cannot be removed, because it has the only copy of some data. The kinds can be given up.',
+    fields: { kinds: 'strings' },
+  }),
   'node-copied': row({
     meaning: 'A host has the data directory of a node that is, or was, on another machine.',
     runbook: 'copied-host',

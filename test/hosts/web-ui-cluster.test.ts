@@ -268,7 +268,7 @@ describe('the cluster pages', { skip: no_browser }, () => {
     await open('storage');
     await page.getByRole('row', { name: /^default-shared-dir Shared Shared directory .* %/ }).waitFor();
     await page.getByRole('row', { name: /^nightly .* Not used yet/ }).waitFor();
-    await sees('Replicas out of sync: 1 of 1');
+    await sees('Replicas that need attention: 1 of 1');
     await open('maintenance/reboot?nodes=n2');
     await sees('The job proceeds only while the cluster is healthy, but node n3 is lost.');
     const paths = [

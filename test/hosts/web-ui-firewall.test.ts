@@ -264,17 +264,16 @@ describe('security groups and private networks', { skip: no_browser }, () => {
     await visitAs('alice');
     await open('security-groups');
     await act('web', 'Remove…');
-    await sees('This group is still used by instance web1');
+    await sees(/still used by instance web1/);
     assert.ok(await button('Remove').isDisabled());
     await run('instance remove -f web1');
     await open('security-groups');
     await act('web', 'Remove…');
-    // The cluster refuses the removal, because another rule has started to use the group since the dialog was
-    // opened.
+    // The open dialog follows the cluster.
     await run('firewall add late --allow', 'in tcp 22 from group:web');
-    await assert.rejects(confirm(page, 'Remove'), /still used by a rule of late/);
+    await sees(/still used by a rule of late/);
+    assert.ok(await button('Remove').isDisabled());
     await run('firewall remove late');
-    await button('Back').click();
     await confirm(page, 'Remove');
     await card('web').waitFor({ state: 'detached' });
     await open('networks');

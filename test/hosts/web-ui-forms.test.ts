@@ -126,12 +126,14 @@ describe('forms and limited users', { skip: no_browser }, () => {
     await field('Node').selectOption('n3');
     await field('Network').selectOption('lan');
     await field('IP address').fill('192.0.2.7');
-    assert.doesNotMatch((await optionsOf('Network')).join(), /unconnected/);
-    assert.match((await optionsOf('Secondary node')).join(), /^n1 [^,]+$/);
+    await field('Secondary node').selectOption('n1');
     await press('Create instance');
     await press('Create');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
     assert.match(await errorAt('Name'), /already exists/);
     await field('Name').fill('db1');
+    for (const refused of [/^unconnected – not possible: .*not connected/, /^n2 – not possible: .*drained/])
+      await page.locator('option', { hasText: refused }).waitFor({ state: 'attached' });
     await create();
     const row = await instance('db1');
     assert.deepEqual(
@@ -193,8 +195,9 @@ describe('forms and limited users', { skip: no_browser }, () => {
     await confirm(page, 'Reinstall');
     await sees(/^Why it runs/);
     await more('Rename');
-    await page.getByRole('dialog').getByRole('button', { name: 'Shut down' }).click();
     await field('New name').fill('www.shop');
+    await press('Shut down web.shop');
+    await page.getByRole('button', { name: 'Shut down web.shop' }).waitFor({ state: 'detached' });
     await checkPage('rename');
     await confirm(page, 'Rename');
     await page.getByRole('heading', { name: 'www.shop' }).waitFor();

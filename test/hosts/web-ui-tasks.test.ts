@@ -63,8 +63,8 @@ test('tasks that need no shell', { skip: no_browser, timeout: 400_000 }, async (
     await act('Migrate', 'Migrate');
     assert.equal(await fieldOf('web', 'pnode'), 'n2');
     await button('Change storage').click();
-    await field('New storage').selectOption('mirror');
-    await sees('Shut web down first');
+    await field('New storage').selectOption('file');
+    await page.locator('dialog .notice', { hasText: /already/ }).waitFor();
     assert.ok(await button('Convert').isDisabled());
     await inspect('convert-obstacle');
     await button('Cancel').click();

@@ -1,13 +1,17 @@
 /** Each action of the cluster pages submits the same opcodes as the command that it shows. */
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { rowsHandler, startFakeAgent } from '../../cli/testing/fake-agent.ts';
+import { because } from '../../src/errors/error-info.ts';
 import type { Plan } from '../../src/node/services/api/plan-types.ts';
 import type { ClusterApi } from '../../src/node/services/rapi/cluster-api.ts';
 import { QueryArgs, type RapiRequest } from '../../src/node/services/rapi/request.ts';
 import { route } from '../../src/node/services/rapi/resources.ts';
 import { opcodes } from '../../src/ops/opcodes/registry.ts';
 import type { Action, Op } from '../../ui/actions/action.ts';
+import { overridesOf, withOverride } from '../../ui/actions/overrides.ts';
+import { assignNodes } from '../../ui/groups/actions.ts';
 import { addImage, removeImage } from '../../ui/images/actions.ts';
 import { balanceRequest, drainRequest, rebootRequest } from '../../ui/maintenance/plan-requests.ts';
 import * as networks from '../../ui/networks/actions.ts';
@@ -58,6 +62,15 @@ const actions: readonly Action[] = [
   addImage('debian', 'https://images.example.org/a.qcow2?x=1&y=2', 'ab'.repeat(32)),
   removeImage('debian'),
   replaceReplica('web', 'n2'),
+  ...overridesOf(
+    nodes.removeNode('n1'),
+    because('node-has-only-copies', { kinds: ['backups', 'images'] }),
+  ).map((each) => withOverride(nodes.removeNode('n1'), each)),
+  ...[
+    nodes.setOffline('n1', true),
+    assignNodes('default', ['n1']),
+    networks.connectNetwork('lan', { group: 'default', mode: 'bridged', link: 'br1', vlan: '' }),
+  ].flatMap((action) => overridesOf(action, because('other')).map((each) => withOverride(action, each))),
 ];
 
 for (const action of actions) test(action.title, () => assertEquivalent(agent, action, parsed));

@@ -1,11 +1,14 @@
 /** Each action of the instance pages submits the same opcodes as the command that it shows. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { rowsHandler, startFakeAgent } from '../../cli/testing/fake-agent.ts';
+import { because } from '../../src/errors/error-info.ts';
 import type { Action } from '../../ui/actions/action.ts';
+import { overridesOf, withOverride } from '../../ui/actions/overrides.ts';
 import { createAction, type NewInstance } from '../../ui/create/create-action.ts';
 import { cloneAction, moveAction, powerAction, removeAction, tagAction } from '../../ui/instances/actions.ts';
 import * as backups from '../../ui/instances/backup-actions.ts';
@@ -15,6 +18,7 @@ import { describeAction, reinstallAction, renameAction } from '../../ui/instance
 import { cloudInitAction, user_data_option } from '../../ui/instances/settings/cloud-init.ts';
 import { machineAction } from '../../ui/instances/settings/machine.ts';
 import * as snapshots from '../../ui/instances/snapshot-actions.ts';
+import { replaceReplica } from '../../ui/storage/actions.ts';
 import { argumentsInShell, assertEquivalent } from './equivalence.ts';
 
 const uuid = '7d1c9a52-3f0e-4b7a-9c55-0a1b2c3d4e5f';
@@ -134,7 +138,18 @@ const actions: readonly Action[] = [
     default_storage: true,
     trust_settings: true,
   }),
+  backups.restoreBackupAction(backup, null, { disk_map: { 0: '1', 1: 'none' } }),
   backups.deleteBackupAction(backup),
+  hardware.convertAction('web1', 'mirror', 'n2'),
+  replaceReplica('web1', 'n2', 'n3'),
+  replaceReplica('web1', 'n2', 'n2'),
+  ...[
+    createAction(form),
+    moveAction('failover', ['web1'], 'n2'),
+    removeAction([web1]),
+    replaceReplica('web1', 'n2'),
+    hardware.addNicAction('web1', 'lan'),
+  ].flatMap((action) => overridesOf(action, because('other')).map((each) => withOverride(action, each))),
 ];
 
 const agent = await startFakeAgent();
@@ -148,6 +163,14 @@ agent.handle('backup.list', () => ({ backups: [backup], targets: [{ name: 'vault
 agent.handle('query2', () => ({ fields: [], data: [[[0, 'web1']]], stale_ms: null }));
 
 for (const action of actions) test(action.title, () => assertEquivalent(agent, action));
+
+test('a migration to a node without a replica', async (t) => {
+  const current = await startFakeAgent();
+  t.after(() => current.close());
+  const cluster = [{ feature_level: 7 }];
+  current.handle('query', rowsHandler({ cluster, instance: [{ ...web1 }], node: [{ name: 'n3' }] }));
+  await assertEquivalent(current, moveAction('migrate', ['web1'], 'n3', true));
+});
 
 test('a shell reads the displayed command back as the same arguments', () => {
   const args = ['', awkward, '~', '#x', 'a\nb', '{a,b}', '!1', '<b>', 'größe'];

@@ -38,7 +38,13 @@ export interface Action {
   readonly requests?: readonly ApiRequest[];
   /** An API call that is sent like `requests`, for a method that has no route of its own. */
   readonly call?: ApiCall;
-  /** Why the action cannot succeed now, and what to do first. The dialog then does not submit it. */
+  /** For each job, the opcodes that the cluster is asked about in advance, if not only the first one. */
+  readonly checks?: readonly (readonly Op[])[];
+  /** True if the job shuts the guest down itself, before the opcodes in `checks`. */
+  readonly stops_guest?: boolean;
+  /** True if the jobs run one after the other. */
+  readonly is_sequence?: true;
+  /** A refusal that the cluster has given in a plan or a status. The dialog then does not submit. */
   readonly obstacle?: string | false | null;
 }
 

@@ -3,6 +3,8 @@
 /** The labels of the controls. The forms take them from here, so that an error always names what is shown. */
 export const control_names = {
   '--allow-restart': 'Restart guests that cannot be migrated',
+  '--as': 'A new, stopped instance',
+  '--disk-map': 'Disk map',
   '--encryption-key-file': 'Encryption key',
   '--new-addresses': 'Use a free address',
   '--no-nics': 'Leave out the network interfaces',

@@ -5,8 +5,11 @@ import { withoutClientWording, withoutDevice } from '../../src/errors/released-m
 import { withControlNames } from './control-names.ts';
 import type { Refusal } from './refusal.ts';
 
-const asSentence = (text: string): string =>
-  text.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)).replace(/(?<![.?])$/, '.');
+/** Leaves a name at the beginning as it is, such as `n1`. */
+export const capitalized = (text: string): string =>
+  text.replace(/^[a-z]+(?= |$)/, (word) => word.charAt(0).toUpperCase() + word.slice(1));
+
+const asSentence = (text: string): string => capitalized(text).replace(/(?<![.?])$/, '.');
 
 export function refusalOf(error: { readonly message: string }): Refusal {
   const text = withControlNames(withoutClientWording(error.message));

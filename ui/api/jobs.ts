@@ -62,15 +62,25 @@ export const jobWarnings = ({ id, ops }: Job): readonly JobWarning[] =>
     ops.flatMap(({ log }) => log),
   );
 
+/** `POST /skein/v1/jobs` does not accept these opcodes, so they go to the method `submit`. */
+const called_opcodes = ['OP_BACKUP_CONFIG', 'OP_INSTANCE_AWAIT_SYNC'];
+
+/** That method wants the dependencies in the job, and not in its opcodes. */
+const calledJob = (ops: readonly Op[]) => ({
+  ops: ops.map(({ depends: _depends, ...op }) => op),
+  depends: ops.flatMap(({ depends }) =>
+    Array.isArray(depends) ? depends.map(([job, states]) => ({ job, states })) : [],
+  ),
+});
+
 /** Retries while there is no leader. The idempotency key makes sure that the job is created only once. */
 async function submitJob(ops: readonly Op[]): Promise<number> {
   const request_id = crypto.randomUUID();
   const deadline = Date.now() + submit_limit_ms;
   for (;;) {
     try {
-      // `POST /skein/v1/jobs` does not accept this opcode, so use the `submit` method.
-      if (ops[0]?.OP_ID === 'OP_BACKUP_CONFIG')
-        return (await call('submit', { request_id, jobs: [{ ops: [...ops] }] })).jobs[0]!;
+      if (called_opcodes.includes(ops[0]?.OP_ID ?? ''))
+        return (await call('submit', { request_id, jobs: [calledJob(ops)] })).jobs[0]!;
       return await send<number>('POST', '/skein/v1/jobs', { ops }, { 'idempotency-key': request_id });
     } catch (error) {
       if (!(error instanceof ApiError) || !error.temporary) throw error;
@@ -84,6 +94,12 @@ async function submitJob(ops: readonly Op[]): Promise<number> {
   }
 }
 
+/** Replaces the numbers in `depends` that count back, because each job has a request of its own. */
+function withJobIds({ depends, ...op }: Op, earlier: readonly number[]): Op {
+  if (!Array.isArray(depends)) return op;
+  return { ...op, depends: depends.map(([job, states]) => [job < 0 ? earlier.at(job) : job, states]) };
+}
+
 /** Submits the jobs in order, and stops at the first one that is refused. */
 export async function submitJobs(
   jobs: readonly (readonly Op[])[],
@@ -91,7 +107,7 @@ export async function submitJobs(
 ): Promise<readonly number[]> {
   const ids: number[] = [];
   for (const ops of jobs) {
-    ids.push(await submitJob(ops));
+    ids.push(await submitJob(ops.map((op) => withJobIds(op, ids))));
     onAccepted?.([...ids]);
   }
   return ids;

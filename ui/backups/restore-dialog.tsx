@@ -1,28 +1,28 @@
 import { useSignal } from '@preact/signals';
+import type { Action } from '../actions/action.ts';
+import { ActionChoice } from '../actions/action-choice.tsx';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { control_names } from '../actions/control-names.ts';
-import { query } from '../api/client.ts';
-import { useResource } from '../api/resource.ts';
+import { name_taken } from '../actions/refusal.ts';
 import { may, operates } from '../api/session.ts';
 import { CheckField, SelectField, TextField } from '../components/fields.tsx';
 import { type RestoreOptions, restoreBackupAction } from '../instances/backup-actions.ts';
-import { type Instance, isStopped, runsElsewhere } from '../instances/instance.ts';
+import { templateOptions, useChoices } from '../instances/choices.ts';
+import { parsePairs } from '../instances/form-values.ts';
 import { PoolField, usePoolNames } from '../storage/pool-field.tsx';
 import { type Backup, byRole } from './data.ts';
 
-function useOptions(project: string | null) {
+/** @param actionWith returns null while the form is incomplete */
+function useOptions(project: string | null, actionWith: (options: RestoreOptions) => Action | null) {
   const [template, no_nics, default_storage, trust] = [
     useSignal(''),
     useSignal(false),
     useSignal(false),
     useSignal(false),
   ];
-  const load = () => query<{ enabled_disk_templates: string[] }>('cluster', ['enabled_disk_templates']);
-  const enabled =
-    useResource('restore templates', async () => (may('cluster', 'read') ? load() : [])).data?.[0]
-      ?.enabled_disk_templates ?? [];
+  const templates = templateOptions(useChoices(project).data);
   const pool = useSignal('');
-  const pools = usePoolNames(project, template.value);
+  const pools = usePoolNames(project);
   const options: RestoreOptions = {
     ...(pool.value && { pool: pool.value }),
     ...(template.value && { disk_template: template.value }),
@@ -30,16 +30,19 @@ function useOptions(project: string | null) {
     ...(default_storage.value && { default_storage: true }),
     ...(trust.value && { trust_settings: true }),
   };
+  const actionFor = (key: 'pool' | 'disk_template') => (value: string) =>
+    value ? actionWith({ ...options, [key]: value }) : null;
   const fields = (
     <details open={Object.keys(options).length > 0 || undefined}>
       <summary>More options</summary>
       <div class="stack">
-        <SelectField
+        <ActionChoice
+          actionFor={actionFor('disk_template')}
           label="Storage"
           value={template}
-          options={[['', 'As in the backup'], ...enabled.filter((each) => each !== 'diskless')]}
+          options={[['', 'As in the backup'], ...templates]}
         />
-        <PoolField value={pool} names={pools} unset="As in the backup" />
+        <PoolField value={pool} names={pools} unset="As in the backup" actionFor={actionFor('pool')} />
         <CheckField
           label={control_names['--no-nics']}
           value={no_nics}
@@ -66,51 +69,53 @@ function useOptions(project: string | null) {
 
 export function RestoreDialog({ backup }: { readonly backup: Backup }) {
   const { instance, removed, other_instance } = backup;
-  const load = () => query<Instance>('instance', ['name', 'status', 'site_role'], ['==', 'name', instance]);
-  const present = useResource(`restore ${instance}`, load, { on: ['instance'] }).data?.find(
-    ({ name }) => name === instance,
-  );
   const may_copy = operates(backup.project);
   const place = useSignal(may_copy ? 'new' : 'same');
   const name = useSignal(removed && !other_instance ? instance : '');
-  const { options, fields } = useOptions(backup.project ?? null);
   const new_name = place.value === 'new' ? name.value.trim().toLowerCase() : null;
   const places = [
-    ...(may_copy ? [['new', 'A new, stopped instance'] as const] : []),
-    ...(present && !runsElsewhere(present) ? [['same', `The disks of ${instance}`] as const] : []),
+    ...(may_copy ? [['new', control_names['--as']] as const] : []),
+    ['same', `The disks of ${instance}`] as const,
   ];
-  const blocked = new_name === null && !(present && isStopped(present));
   const if_taken = useSignal('stop');
-  const is_recreation = new_name === instance && !present;
+  const is_recreation = new_name === instance && removed;
   const addresses: RestoreOptions =
     is_recreation && if_taken.value === 'replace' ? { new_addresses: true } : {};
-  const action = {
-    ...restoreBackupAction(backup, new_name, new_name === null ? {} : { ...options, ...addresses }),
-    obstacle:
-      new_name === null &&
-      present !== undefined &&
-      runsElsewhere(present) &&
-      `Another site runs ${instance}. Restore it there.`,
-  };
-  const taken = new_name === present?.name;
+  function actionWith(options: RestoreOptions): Action {
+    const action = restoreBackupAction(backup, new_name, { ...options, ...addresses });
+    return may('cluster', 'modify') ? action : byRole(action, backup);
+  }
+  const { options, fields } = useOptions(backup.project ?? null, (each) =>
+    new_name ? actionWith(each) : null,
+  );
+  const map_text = useSignal('');
+  const disk_map = parsePairs(map_text.value);
+  const in_place = disk_map && Object.keys(disk_map).length > 0 ? { disk_map } : {};
   return (
     <ActionDialog
-      action={may('cluster', 'modify') ? action : byRole(action, backup)}
-      incomplete={new_name === '' || blocked || taken}
+      action={actionWith(new_name === null ? in_place : options)}
+      incomplete={new_name === null ? disk_map === null : new_name === ''}
     >
-      <SelectField
-        label="Restore to"
-        value={place}
-        options={places}
-        error={blocked && present && `Shut ${instance} down first.`}
-      />
+      <SelectField label="Restore to" value={place} options={places} />
+      {new_name === null && (
+        <details>
+          <summary>More options</summary>
+          <TextField
+            label={control_names['--disk-map']}
+            value={map_text}
+            param="disk_map"
+            placeholder="0=1, 1=none"
+            error={disk_map === null && 'Enter pairs such as 0=1 or 1=none.'}
+            hint="Optional. Each pair has a disk of the backup, and the disk of the instance that it overwrites, or none."
+          />
+        </details>
+      )}
       {new_name !== null && (
         <>
           <TextField
             label="Name of the new instance"
             value={name}
-            param={['new_name', 'instance_name']}
-            error={taken && 'An instance with this name exists.'}
+            param={['new_name', 'instance_name', name_taken]}
             hint={
               removed &&
               !other_instance &&

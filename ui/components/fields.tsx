@@ -124,7 +124,11 @@ export function TextArea(
 
 export type Option = string | readonly [value: string, label: string];
 
-export function SelectField(props: FieldProps<string> & { readonly options: readonly Option[] }) {
+export interface SelectProps extends FieldProps<string> {
+  readonly options: readonly Option[];
+}
+
+export function SelectField(props: SelectProps) {
   const { attributes, wrap } = useField(props);
   const { value, options } = props;
   return wrap(

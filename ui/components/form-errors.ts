@@ -7,6 +7,8 @@ import { fieldError, type ParamMatch, type Refusal } from '../actions/refusal.ts
 export interface FormErrors {
   /** Why the form was last refused. */
   readonly refusal: Signal<Refusal | null>;
+  /** Why the cluster would refuse the form as it is now. */
+  readonly foreseen: Signal<Refusal | null>;
   /** The number of fields that the refusal is about. If there is none, the form shows it. */
   readonly fields: Signal<number>;
   /** The parameters of each field that the form has shown, by the field's ID. */
@@ -15,6 +17,7 @@ export interface FormErrors {
 
 export const createFormErrors = (refusal = signal<Refusal | null>(null)): FormErrors => ({
   refusal,
+  foreseen: signal(null),
   fields: signal(0),
   params: new Map(),
 });
@@ -22,14 +25,30 @@ export const createFormErrors = (refusal = signal<Refusal | null>(null)): FormEr
 export const hasFieldFor = ({ params }: FormErrors, refusal: Refusal): boolean =>
   [...params.values()].flat().some((param) => fieldError(refusal, param) !== null);
 
+/** Passes a foreseen refusal on to the field that it is about. Returns whether there is such a field. */
+export function useForeseen(errors: FormErrors, refusal: Refusal | null): boolean {
+  useLayoutEffect(() => {
+    errors.foreseen.value = refusal;
+  }, [refusal?.text]);
+  return refusal !== null && hasFieldFor(errors, refusal);
+}
+
 export const FormErrorsContext = createContext(createFormErrors());
 
-/** Returns the API's error for a field, until the user changes the value. The field gets the focus. */
+/**
+ * Returns the API's error for a field, until the user changes the value. The field gets the focus, unless the
+ * error is only foreseen.
+ */
 export function useRefusal(id: string, params: readonly ParamMatch[], value: unknown): string | null {
-  const { refusal, fields, params: known } = useContext(FormErrorsContext);
+  const { refusal, foreseen, fields, params: known } = useContext(FormErrorsContext);
   known.set(id, params);
   const refused = refusal.value;
-  const error = (refused && params.map((param) => fieldError(refused, param)).find(Boolean)) || null;
+  const errorOf = (found: Refusal | null): string | null =>
+    (found && params.map((param) => fieldError(found, param)).find(Boolean)) || null;
+  const [error, expected] = [errorOf(refused), errorOf(foreseen.value)];
+  useLayoutEffect(() => {
+    if (expected !== null) document.getElementById(id)?.closest('details')?.setAttribute('open', '');
+  }, [expected]);
   const refused_value = useMemo(() => value, [refused]);
   useLayoutEffect(() => {
     if (error === null) return undefined;
@@ -42,5 +61,5 @@ export function useRefusal(id: string, params: readonly ParamMatch[], value: unk
       fields.value -= 1;
     };
   }, [error]);
-  return value === refused_value ? error : null;
+  return (value === refused_value && error) || expected;
 }

@@ -3,9 +3,8 @@ import { signal } from '@preact/signals';
 import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
 import { windows_hvparams } from '../../src/config/hypervisors/windows-guest.ts';
 import type { InstanceChoices } from '../../src/node/services/api/choice-types.ts';
-import { parseSize } from '../actions/sizes.ts';
+import { parseSize, sizeText } from '../actions/sizes.ts';
 import { operates } from '../api/session.ts';
-import { mib } from '../format.ts';
 import { parseCount, parseWords, sshKeysOf } from '../instances/form-values.ts';
 import { userDataOf } from '../instances/settings/cloud-init.ts';
 import { keysProblem, newCloudInitForm, secretsProblem } from '../instances/settings/cloud-init-fields.tsx';
@@ -32,14 +31,14 @@ export const newForm = (kind: SourceKind, source: string, choices: InstanceChoic
   description: signal(''),
   kind: signal(kind),
   source: signal(source),
-  vcpus: signal('1'),
-  memory: signal('1 GiB'),
-  disk: signal('10 GiB'),
+  vcpus: signal(choices.defaults ? String(choices.defaults.vcpus) : ''),
+  memory: signal(choices.defaults ? sizeText(choices.defaults.memory_mib) : ''),
+  disk: signal(choices.defaults ? sizeText(choices.defaults.disk_mib) : ''),
   template: signal(''),
   pool: signal(''),
   node: signal(''),
   secondary: signal(''),
-  network: signal<string>(choices.networks.some(({ name }) => name === 'default') ? 'default' : ''),
+  network: signal(choices.defaults?.network ?? ''),
   ip: signal(''),
   filter: newFilterForm(),
   cloud_init: newCloudInitForm(),
@@ -60,21 +59,19 @@ export const maySetMachine = ({ choices: { hypervisor }, project }: SectionProps
 export const defaultMachine = ({ form, choices }: SectionProps): Machine =>
   machineOf({ ...choices.boot, ...(form.machine.guest.value === 'windows' && windows_hvparams) });
 
-export function diskProblem({ form, choices }: SectionProps): string | null {
-  const needed =
-    form.kind.value === 'image' && choices.images.find(({ name }) => name === form.source.value)?.disk_size;
-  return needed && needed > (parseSize(form.disk.value) ?? needed)
-    ? `The image needs at least ${mib(needed)}.`
-    : null;
-}
-
 /** Returns null while a value is missing or invalid. */
 export function readForm(props: SectionProps): NewInstance | null {
+  const draft = readDraft(props);
+  return draft?.node && isReplicated(draft.template) && !draft.secondary ? null : draft;
+}
+
+/** Like {@link readForm}, but the secondary node may still be missing. */
+export function readDraft(props: SectionProps): NewInstance | null {
   const { form, project } = props;
   const { cloud_init } = form;
   const [name, kind, source] = [readName(form.name), form.kind.value, form.source.value];
   const [template, node] = [form.template.value, form.node.value];
-  if (!name || !source || !template || nameProblem(name) || diskProblem(props)) return null;
+  if (!name || !source || !template || nameProblem(name)) return null;
   if (kind === 'image' && (keysProblem(cloud_init) || secretsProblem(cloud_init))) return null;
   const vcpus = parseCount(form.vcpus.value);
   const memory_mib = parseSize(form.memory.value);

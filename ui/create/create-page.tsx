@@ -1,14 +1,15 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { catalogName } from '../../src/config/images/named-images.ts';
 import type { InstanceChoices } from '../../src/node/services/api/choice-types.ts';
-import { ActionDialog } from '../actions/action-dialog.tsx';
-import { parseSize } from '../actions/sizes.ts';
+import { ActionDialog, Foreseen } from '../actions/action-dialog.tsx';
+import { useForecast } from '../actions/dry-runs.ts';
+import { parseSize, sizeText } from '../actions/sizes.ts';
 import { manages, may, mayInstance, operates } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { Command } from '../components/command.tsx';
 import { openDialog } from '../components/dialog.tsx';
 import { CheckField, TextField } from '../components/fields.tsx';
-import { createFormErrors, FormErrorsContext } from '../components/form-errors.ts';
+import { createFormErrors, FormErrorsContext, useForeseen } from '../components/form-errors.ts';
 import { Card, Page } from '../components/page.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
 import { mib } from '../format.ts';
@@ -64,6 +65,11 @@ function Source({ form, choices, project }: SectionProps) {
   useLayoutEffect(() => {
     if ((parseSize(form.memory.value) ?? needed_mib) < needed_mib) form.memory.value = mib(needed_mib);
   }, [needed_mib]);
+  const image_mib =
+    (kind === 'image' && choices.images.find(({ name }) => name === form.source.value)?.disk_size) || 0;
+  useLayoutEffect(() => {
+    if ((parseSize(form.disk.value) ?? image_mib) < image_mib) form.disk.value = sizeText(image_mib);
+  }, [image_mib]);
   // Once an image has been downloaded, it is offered under its name in the catalog.
   useLayoutEffect(() => {
     const stored = catalogName(form.source.value);
@@ -172,6 +178,8 @@ function CreateForm({ choices, project, field }: ProjectChoice & { readonly choi
   const errors = useMemo(() => createFormErrors(), []);
   const props = { form, choices, project };
   const instance = readForm(props);
+  const { refusal: foreseen } = useForecast(instance && createAction(instance));
+  const is_at_field = useForeseen(errors, foreseen);
   function submit(event: Event): void {
     event.preventDefault();
     if (!instance) return;
@@ -206,6 +214,7 @@ function CreateForm({ choices, project, field }: ProjectChoice & { readonly choi
         ) : (
           <p class="muted">Enter a name, choose an operating system, and correct any marked fields.</p>
         )}
+        {foreseen && !is_at_field && <Foreseen refusal={foreseen} />}
         {errors.refusal.value && errors.fields.value === 0 && (
           <Notice tone="bad">{errors.refusal.value.text}</Notice>
         )}

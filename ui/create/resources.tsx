@@ -1,87 +1,90 @@
-/**
- * The form fields for the size and the placement of a new instance. The chosen storage limits the nodes, and
- * the node limits the networks.
- */
+/** The form fields for the size and the placement of a new instance. */
 import type { Signal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
 import { hasDisks, isReplicated } from '../../src/config/disk-templates.ts';
+import type { Action } from '../actions/action.ts';
+import { ActionChoice } from '../actions/action-choice.tsx';
 import { overQuota } from '../actions/refusal.ts';
-import { SelectField, SizeField } from '../components/fields.tsx';
-import {
-  type Choice,
-  networkOptions,
-  nodeOption,
-  templateOption,
-  useUsableNodes,
-} from '../instances/choices.ts';
+import { SizeField } from '../components/fields.tsx';
+import { type Choice, networkOptions, templateOptions, useNodeOptions } from '../instances/choices.ts';
 import { CountField } from '../instances/number-fields.tsx';
 import { AddressField } from '../instances/settings/nic-dialog.tsx';
 import { PoolField, usePoolNames } from '../storage/pool-field.tsx';
-import { diskProblem, no_network, type SectionProps } from './create-form.ts';
+import { createAction, type NewInstance } from './create-action.ts';
+import { no_network, readDraft, type SectionProps } from './create-form.ts';
 
 interface ChoiceProps {
   readonly label: string;
   readonly value: Signal<string>;
   readonly options: readonly Choice[];
-  /**
-   * Takes the first option if the chosen one is no longer offered. Otherwise the user has to choose again.
-   */
-  readonly falls_back?: boolean;
+  actionFor?(value: string): Action | null;
 }
 
-export function ChoiceField({ label, value, options, falls_back }: ChoiceProps) {
+/** Begins with the first option. If the chosen one disappears, the user has to choose again. */
+export function ChoiceField({ label, value, options, actionFor = () => null }: ChoiceProps) {
   const offered = options.some(([key]) => key === value.value);
   useLayoutEffect(() => {
-    if (!offered && (falls_back || value.value === '')) value.value = options[0]?.[0] ?? '';
+    if (!offered && value.value === '') value.value = options[0]?.[0] ?? '';
   });
   const problem =
-    options.length > 0
-      ? 'This is not available with the other choices. Choose another.'
-      : 'None is available at the moment.';
+    options.length > 0 ? 'This is no longer available. Choose another.' : 'None is available at the moment.';
   return (
-    <SelectField
+    <ActionChoice
       label={label}
       value={value}
       options={offered ? options : [...options, value.value]}
+      actionFor={actionFor}
       error={!offered && problem}
     />
   );
 }
 
-function Placement({ form, choices, project }: SectionProps) {
-  const templates = choices.disk_templates.filter(
-    ({ name }) => form.kind.value !== 'image' || hasDisks(name),
-  );
-  const template = templates.find(({ name }) => name === form.template.value);
-  const nodes = useUsableNodes().filter(({ group }) => template?.groups.includes(group));
-  const pools = usePoolNames(project, form.template.value);
-  const primary = nodes.find(({ name }) => name === form.node.value);
-  const secondaries = nodes
-    .filter((node) => node !== primary && node.group === primary?.group)
-    .sort((a, b) => (b.mfree ?? 0) - (a.mfree ?? 0));
-  // Offer all networks until a storage is chosen. With an empty list, a project's form would fall back to "no
-  // network".
-  const networks = choices.networks.filter(({ groups }) =>
-    groups.some((group) => !template || template.groups.includes(group)),
-  );
+function Placement(props: SectionProps) {
+  const { form, choices, project } = props;
+  const nodes = useNodeOptions();
+  const pools = usePoolNames(project);
+  const instance = readDraft(props);
+  // The other choices are left to the cluster, so that each option is marked only with its own obstacle.
+  const actionWith = (changes: Partial<NewInstance>): Action | null =>
+    instance && createAction({ ...instance, ...changes });
+  const anywhere = { node: '', secondary: '' };
+  const is_replicated = isReplicated(form.template.value);
+  useLayoutEffect(() => {
+    form.secondary.value = '';
+  }, [form.node.value]);
   return (
     <>
       <div class="field-row">
-        <ChoiceField label="Storage" value={form.template} options={templates.map(templateOption)} />
-        <PoolField value={form.pool} names={pools} unset="Default" />
+        <ChoiceField
+          label="Storage"
+          value={form.template}
+          options={templateOptions(choices)}
+          actionFor={(template) =>
+            instance?.disk_mib ? actionWith({ ...anywhere, template, pool: '' }) : null
+          }
+        />
+        <PoolField
+          value={form.pool}
+          names={pools}
+          unset="Default"
+          actionFor={(pool) => actionWith({ ...anywhere, pool })}
+        />
         {(nodes.length > 0 || form.node.value) && (
           <>
             <ChoiceField
               label="Node"
               value={form.node}
-              options={[['', 'Chosen automatically'], ...nodes.map(nodeOption)]}
+              options={[['', 'Chosen automatically'], ...nodes]}
+              // Replicated disks need a pair of nodes, which the next field asks about.
+              actionFor={(node) => (is_replicated ? null : actionWith({ node }))}
             />
-            {primary && isReplicated(form.template.value) && (
-              <ChoiceField
+            {form.node.value && is_replicated && (
+              <ActionChoice
                 label="Secondary node"
-                falls_back
                 value={form.secondary}
-                options={secondaries.map(nodeOption)}
+                options={[['', 'Choose a node'], ...nodes]}
+                actionFor={(secondary) => (secondary ? actionWith({ secondary }) : null)}
+                takes_first
               />
             )}
           </>
@@ -91,7 +94,8 @@ function Placement({ form, choices, project }: SectionProps) {
         <ChoiceField
           label="Network"
           value={form.network}
-          options={[...networkOptions(networks, primary?.group ?? null, project), [no_network, 'No network']]}
+          options={[...networkOptions(choices, project), [no_network, 'No network']]}
+          actionFor={(network) => (network === no_network ? null : actionWith({ network, ip: '' }))}
         />
         {form.network.value !== no_network && <AddressField value={form.ip} network={form.network.value} />}
       </div>
@@ -107,12 +111,7 @@ export function Resources(props: SectionProps) {
         <CountField label="vCPUs" value={form.vcpus} param={['vcpus', overQuota('vCPUs')]} />
         <SizeField label="Memory" value={form.memory} param={['maxmem', overQuota('memory')]} />
         {(!form.template.value || hasDisks(form.template.value)) && (
-          <SizeField
-            label="Disk"
-            value={form.disk}
-            param={overQuota('disk space')}
-            error={diskProblem(props)}
-          />
+          <SizeField label="Disk" value={form.disk} param={overQuota('disk space')} />
         )}
       </div>
       <Placement {...props} />

@@ -77,19 +77,9 @@ export function editSecurityGroup(
   };
 }
 
-function stillUsed(users: readonly string[]): string {
-  const more = users.length > 5 ? ` and ${users.length - 5} more` : '';
-  return `This group is still used by ${users.slice(0, 5).join(', ')}${more}. Take it out of use first.`;
-}
-
-/**
- * @param users The objects that use the group, such as `instance web1`. The cluster also checks those that
- * this user cannot see.
- */
-export const removeSecurityGroup = (firewall_name: string, users: readonly string[] = []): Action => ({
+export const removeSecurityGroup = (firewall_name: string): Action => ({
   title: `Remove ${firewall_name}`,
   verb: 'Remove',
-  obstacle: users.length > 0 && stillUsed(users),
   loses: [`The security group ${firewall_name}, with its rules`],
   commands: [['firewall', 'remove', firewall_name]],
   jobs: [[{ OP_ID: 'OP_FIREWALL_REMOVE', firewall_name }]],

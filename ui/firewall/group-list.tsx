@@ -44,14 +44,9 @@ function GroupCard({ group, totalOf }: CardProps) {
         {totalOf && inst_list.length > 0 && <span class="muted nowrap">({totalOf(name, action, rule)})</span>}
       </div>
     ));
-  const users = [
-    ...inst_list.map((instance) => `instance ${instance}`),
-    ...group.network_list.map((network) => `network ${network}`),
-    ...group.referenced_by.map((other) => `a rule of ${other}`),
-  ];
   const items = [
     { label: 'Edit…', onClick: () => openDialog(<GroupDialog group={group} />) },
-    { label: 'Remove…', danger: true, onClick: () => confirmAction(removeSecurityGroup(name, users)) },
+    { label: 'Remove…', danger: true, onClick: () => confirmAction(removeSecurityGroup(name)) },
   ];
   return (
     <Card title={name} actions={manages(group.project) && <Menu label="Actions" items={items} />}>

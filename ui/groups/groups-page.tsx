@@ -37,12 +37,11 @@ function GroupCard(props: GroupProps) {
       label: 'Rename…',
       onClick: () => openDialog(<RenameGroupDialog {...props} />),
     },
-    may('group', 'remove', name) &&
-      node_list.length === 0 && {
-        label: 'Remove…',
-        danger: true,
-        onClick: () => confirmAction(removeGroup(name)),
-      },
+    may('group', 'remove', name) && {
+      label: 'Remove…',
+      danger: true,
+      onClick: () => confirmAction(removeGroup(name)),
+    },
   ];
   return (
     <Card title={name} actions={<Menu label="Actions" items={items} />}>

@@ -63,15 +63,27 @@ const moves = {
 
 export type MoveKind = keyof typeof moves;
 
-/** @param target_node is empty if the cluster should choose */
-export function moveAction(kind: MoveKind, names: Names, target_node: string): Action {
+/**
+ * @param target_node is empty if the cluster should choose
+ * @param allow_new_replica is sent only if it is true, because a leader of release 0.3.0 rejects it
+ */
+export function moveAction(
+  kind: MoveKind,
+  names: Names,
+  target_node: string,
+  allow_new_replica = false,
+): Action {
   const { verb, OP_ID, text } = moves[kind];
   return {
     title: `${verb} ${subject(names)}`,
     verb,
     text,
     commands: names.map((name) => ['instance', kind, ...(target_node ? ['-n', target_node] : []), name]),
-    jobs: jobEach(names, { OP_ID, ...(target_node && { target_node }) }),
+    jobs: jobEach(names, {
+      OP_ID,
+      ...(target_node && { target_node }),
+      ...(allow_new_replica && { allow_new_replica }),
+    }),
   };
 }
 

@@ -1,5 +1,5 @@
 /** Builds the actions that create, verify, restore and delete backups. */
-import { type Action, positional } from '../actions/action.ts';
+import { type Action, keyValues, positional } from '../actions/action.ts';
 import { optionsOf } from '../backups/command-options.ts';
 import { dateTime } from '../format.ts';
 
@@ -55,8 +55,10 @@ export const verifyBackupAction = ({
   ],
 });
 
-/** The options for restoring a backup as a new instance. The CLI's options have the same names. */
+/** The options for restoring a backup. The CLI's options have the same names. */
 export interface RestoreOptions {
+  /** Only for a restore in place. */
+  readonly disk_map?: Readonly<Record<string, string>>;
   readonly disk_template?: string;
   readonly pool?: string;
   readonly no_nics?: true;
@@ -69,7 +71,7 @@ export interface RestoreOptions {
 export const restoreBackupAction = (
   { instance, target, id, time, other_instance, former_name }: BackupRef,
   new_name: string | null,
-  options: RestoreOptions = {},
+  { disk_map, ...options }: RestoreOptions = {},
 ): Action => ({
   title: `Restore the backup of ${dateTime(time)}`,
   verb: 'Restore',
@@ -90,6 +92,7 @@ export const restoreBackupAction = (
       target,
       ...(new_name === null ? [] : ['--as', new_name]),
       ...(other_instance ? ['--other-instance'] : []),
+      ...(disk_map ? ['--disk-map', keyValues(disk_map)] : []),
       ...optionsOf(options),
       ...positional(instance, id),
     ],
@@ -103,6 +106,7 @@ export const restoreBackupAction = (
         id,
         ...ownerParams({ other_instance, former_name }),
         ...(new_name !== null && { new_name }),
+        ...(disk_map && { disk_map }),
         ...options,
       },
     ],

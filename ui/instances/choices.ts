@@ -12,39 +12,19 @@ import { mib } from '../format.ts';
 
 interface NodeRow {
   readonly name: string;
-  readonly group: string;
-  readonly health: string;
-  readonly drained: boolean;
-  readonly offline: boolean;
-  readonly vm_capable: boolean;
   readonly mfree: number | null;
 }
 
 export type Choice = readonly [name: string, label: string];
 
-const node_fields = ['name', 'group', 'health', 'drained', 'offline', 'vm_capable', 'mfree'] as const;
-
-function useNodes(): readonly NodeRow[] | undefined {
-  const load = async () => (may('node', 'read') ? query<NodeRow>('node', node_fields) : []);
-  return useResource('node choices', load, { on: ['node'] }).data;
+/** Returns all nodes. Whether one of them suits an action is for the cluster to say. */
+export function useNodeOptions(): readonly Choice[] {
+  const load = async () => (may('node', 'read') ? query<NodeRow>('node', ['name', 'mfree']) : []);
+  return (useResource('node choices', load, { on: ['node'] }).data ?? []).map(({ name, mfree }) => [
+    name,
+    mfree === null ? name : `${name} (${mib(mfree)} of memory free)`,
+  ]);
 }
-
-/** Whether the list of nodes is complete, so that an empty list really means that there is no node. */
-export const useKnowsAllNodes = (): boolean => useNodes() !== undefined && may('node', 'read', '*');
-
-/** The nodes that can take an instance. */
-export function useUsableNodes(): readonly NodeRow[] {
-  return (useNodes() ?? []).filter(
-    (node) => node.health === 'member' && node.vm_capable && !node.drained && !node.offline,
-  );
-}
-
-export const nodeOption = ({ name, mfree }: NodeRow): Choice => [
-  name,
-  `${name} (${mib(mfree)} of memory free)`,
-];
-
-export const useNodeOptions = (): readonly Choice[] => useUsableNodes().map(nodeOption);
 
 /** @param with_os also asks all nodes for their OS definitions, which takes longer */
 export function useChoices(project: string | null, with_os = false): Resource<InstanceChoices> {
@@ -54,20 +34,17 @@ export function useChoices(project: string | null, with_os = false): Resource<In
   });
 }
 
-/**
- * Returns the networks to offer. The default link is left out for an instance of a project, which cannot use
- * it.
- * @param group The node group of the instance, or null if it is not known.
- */
+const unavailable = (names: readonly string[] = []): readonly Choice[] =>
+  names.map((name) => [name, `${name} (not available now)`]);
+
+/** The default link is not a choice for an instance of a project, which has only its networks. */
 export const networkOptions = (
-  networks: InstanceChoices['networks'],
-  group: string | null,
+  choices: InstanceChoices | undefined,
   project: string | null,
 ): readonly Choice[] => [
   ...(project ? [] : [['', 'Default link of the cluster'] as const]),
-  ...networks
-    .filter(({ groups }) => group === null || groups.includes(group))
-    .map(({ name, subnet }): Choice => [name, `${name} (${subnet})`]),
+  ...(choices?.networks ?? []).map(({ name, subnet }): Choice => [name, `${name} (${subnet})`]),
+  ...unavailable(choices?.unavailable?.networks),
 ];
 
 const localities = {
@@ -77,7 +54,9 @@ const localities = {
   shared: 'on shared storage',
 };
 
-export const templateOption = ({ name }: { readonly name: string }): Choice => [
-  name,
-  `${name} (${localities[templateOf(name).locality]})`,
+export const templateOptions = (choices: InstanceChoices | undefined): readonly Choice[] => [
+  ...(choices?.disk_templates ?? []).map(
+    ({ name }): Choice => [name, `${name} (${localities[templateOf(name).locality]})`],
+  ),
+  ...unavailable(choices?.unavailable?.disk_templates),
 ];

@@ -1,11 +1,13 @@
 /** The forms of the actions that move, tag and clone instances. */
+
 import { useSignal } from '@preact/signals';
-import { isLocal } from '../../src/config/disk-templates.ts';
+import { isLocal, isReplicated } from '../../src/config/disk-templates.ts';
+import { ActionChoice } from '../actions/action-choice.tsx';
 import { ActionDialog } from '../actions/action-dialog.tsx';
-import { CheckField, SelectField, TextField } from '../components/fields.tsx';
+import { CheckField, TextField } from '../components/fields.tsx';
 import { href, navigate } from '../shell/router.ts';
 import { cloneAction, type MoveKind, moveAction, tagAction } from './actions.ts';
-import { useKnowsAllNodes, useNodeOptions } from './choices.ts';
+import { useNodeOptions } from './choices.ts';
 import { parseWords } from './form-values.ts';
 import type { InstanceRow } from './instance.ts';
 import { NameField, nameProblem, readName } from './settings/name-field.tsx';
@@ -13,32 +15,37 @@ import { NameField, nameProblem, readName } from './settings/name-field.tsx';
 interface MoveProps {
   readonly kind: MoveKind;
   readonly instances: readonly InstanceRow[];
-  /** The secondary nodes of a replicated instance. It can move nowhere else. */
+  /** The secondary nodes of a replicated instance. */
   readonly snodes?: readonly string[];
 }
 
 export function MoveDialog({ kind, instances, snodes = [] }: MoveProps) {
   const target = useSignal('');
-  const nodes = useNodeOptions()
-    .filter(([name]) => instances.every(({ pnode }) => pnode !== name))
-    .filter(([name]) => snodes.length === 0 || snodes.includes(name));
   const names = instances.map(({ name }) => name);
-  const has_nowhere = useKnowsAllNodes() && nodes.length === 0 && instances.length === 1;
-  const copies = kind === 'migrate' && instances.some(({ disk_template }) => isLocal(disk_template));
-  const automatic = kind === 'move' ? 'Choose a node' : 'Chosen automatically';
+  const lacksReplica = (node: string): boolean =>
+    kind === 'migrate' &&
+    !['', ...snodes].includes(node) &&
+    instances.some(({ disk_template, pnode }) => isReplicated(disk_template) && pnode !== node);
+  const actionFor = (node: string) => moveAction(kind, names, node, lacksReplica(node));
+  const nodes = useNodeOptions().map(
+    ([node, label]) =>
+      [node, names.length === 1 && lacksReplica(node) ? `${label}, needs a new replica` : label] as const,
+  );
+  function hint(): string | false {
+    if (lacksReplica(target.value))
+      return `${names.length === 1 ? `${target.value} has no replica, so` : `If ${target.value} has no replica,`} one is filled there first. The guest keeps running, and keeps its present replica meanwhile. The time depends on the size of its disks.`;
+    const copies = kind === 'migrate' && instances.some(({ disk_template }) => isLocal(disk_template));
+    return copies && 'Local disks are copied too, so the time depends on their size.';
+  }
+  const needsNode = (node: string): boolean => kind === 'move' && node === '';
   return (
-    <ActionDialog
-      action={{
-        ...moveAction(kind, names, target.value),
-        obstacle: has_nowhere && 'No other node can take it at the moment. See the page Nodes.',
-      }}
-      incomplete={kind === 'move' && !target.value}
-    >
-      <SelectField
+    <ActionDialog action={actionFor(target.value)} incomplete={needsNode(target.value)}>
+      <ActionChoice
         label="Target node"
         value={target}
-        options={[['', automatic], ...nodes]}
-        hint={copies && 'Local disks are copied too, so the time depends on their size.'}
+        options={[['', needsNode('') ? 'Choose a node' : 'Chosen automatically'], ...nodes]}
+        actionFor={(node) => (names.length > 1 || needsNode(node) ? null : actionFor(node))}
+        hint={hint()}
       />
     </ActionDialog>
   );

@@ -21,3 +21,9 @@ export function sshKeysProblem(text: string): string | null {
     ? null
     : 'Each line must be a public key in the format of OpenSSH, such as ssh-ed25519 AAAA…';
 }
+
+/** Parses text such as `0=1, 1=none`. Returns null if a word is not a pair. */
+export function parsePairs(text: string): Readonly<Record<string, string>> | null {
+  const pairs = parseWords(text.replace(/\s*=\s*/g, '=')).map((word) => word.split('='));
+  return pairs.every((pair) => pair.length === 2 && pair.every(Boolean)) ? Object.fromEntries(pairs) : null;
+}

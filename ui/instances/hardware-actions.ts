@@ -119,7 +119,7 @@ export const ejectAction = (instance_name: string): Action => ({
 export const convertAction = (name: string, disk_template: string, remote_node: string): Action => ({
   title: `Change the storage of ${name}`,
   verb: 'Convert',
-  text: 'All disks are copied to the new storage, and then the old ones are removed. Unless either storage is replicated, the guest can keep running.',
+  text: 'All disks are copied to the new storage, and then the old ones are removed.',
   ...modify(name, ['-t', disk_template, ...(remote_node ? ['-n', remote_node] : [])], {
     disk_template,
     ...(remote_node && { remote_node }),

@@ -34,21 +34,19 @@ export function ResizeDialog({ instance }: Props) {
     maxmem: parseSize(maximum.value),
     minmem: parseSize(isBlankSize(minimum.value) ? maximum.value : minimum.value),
   };
-  const too_high = (wanted.minmem ?? 0) > (wanted.maxmem ?? Infinity);
   const changes = Object.entries(wanted).filter(
     ([key, value]) => value !== instance[`be/${key}` as 'be/vcpus'],
   );
   return (
     <ActionDialog
       action={resizeAction(instance.name, Object.fromEntries(changes) as Record<string, number>)}
-      incomplete={too_high || changes.length === 0 || Object.values(wanted).includes(null)}
+      incomplete={changes.length === 0 || Object.values(wanted).includes(null)}
     >
       <CountField label="vCPUs" value={vcpus} param={['vcpus', overPolicy('cpu-count')]} />
       <SizeField label="Memory" value={maximum} param={overPolicy('memory-size')} />
       <SizeField
         label="Minimum memory"
         value={minimum}
-        error={too_high && 'The minimum cannot be more than the memory.'}
         hint="Optional. Ballooning may shrink the guest to this size."
       />
     </ActionDialog>
@@ -59,24 +57,32 @@ export function AddDiskDialog({ instance }: Props) {
   const text = useSignal('10 GiB');
   const size = parseSize(text.value);
   const pool = useSignal('');
-  const pools = usePoolNames(instance.project, instance.disk_template);
+  const pools = usePoolNames(instance.project);
   return (
     <ActionDialog action={addDiskAction(instance.name, size ?? 0, pool.value)} incomplete={size === null}>
       <SizeField label="Size" param={overPolicy('disk-size')} value={text} />
-      <PoolField value={pool} names={pools} unset="Like the first disk" />
+      <PoolField
+        value={pool}
+        names={pools}
+        unset="Like the first disk"
+        actionFor={(each) => (size ? addDiskAction(instance.name, size, each) : null)}
+      />
     </ActionDialog>
   );
 }
 
 export function MoveDiskDialog({ instance, index }: Props & { readonly index: number }) {
   const pool = useSignal('');
-  const others = usePoolNames(instance.project, instance.disk_template).filter(
-    (name) => name !== instance['disk.pools']?.[index],
-  );
+  const pools = usePoolNames(instance.project);
   const disk = { index, uuid: instance['disk.uuids'][index]! };
   return (
     <ActionDialog action={moveDiskAction(instance.name, disk, pool.value)} incomplete={pool.value === ''}>
-      <PoolField value={pool} names={others} unset="Choose a pool" />
+      <PoolField
+        value={pool}
+        names={pools}
+        unset="Choose a pool"
+        actionFor={(each) => (each ? moveDiskAction(instance.name, disk, each) : null)}
+      />
     </ActionDialog>
   );
 }
@@ -86,12 +92,15 @@ export function GrowDiskDialog({ instance, index }: Props & { readonly index: nu
   const text = useSignal(sizeText(current));
   const size = parseSize(text.value) ?? 0;
   return (
-    <ActionDialog action={growDiskAction(instance.name, index, size)} incomplete={size <= current}>
+    <ActionDialog
+      action={growDiskAction(instance.name, index, size)}
+      incomplete={size === 0 || size === current}
+    >
       <SizeField
         label="New size"
         param={overPolicy('disk-size')}
         value={text}
-        hint={`It must be more than ${mib(current)}.`}
+        hint={`It now has ${mib(current)}.`}
       />
     </ActionDialog>
   );

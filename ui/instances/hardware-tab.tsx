@@ -1,5 +1,4 @@
 import type { ComponentChildren } from 'preact';
-import { hasDisks } from '../../src/config/disk-templates.ts';
 import { os_iso_params, usesCloudInit } from '../../src/config/instances/os-parameters.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may, mayInstance, operates } from '../api/session.ts';
@@ -21,7 +20,6 @@ import {
   ResizeDialog,
 } from './hardware-dialogs.tsx';
 import type { Instance } from './instance.ts';
-import { runsElsewhere } from './instance.ts';
 import { CloudInitCard } from './settings/cloud-init-card.tsx';
 import { bootOrderText, firmwares, guest_types, machineOf } from './settings/machine.ts';
 import { MachineDialog } from './settings/machine-fields.tsx';
@@ -102,8 +100,7 @@ function Machine({ instance, editable }: Props) {
 }
 
 function MoveButton({ instance, index }: { readonly instance: Instance; readonly index: number }) {
-  const pools = usePoolNames(instance.project, instance.disk_template);
-  if (pools.every((name) => name === instance['disk.pools']?.[index])) return null;
+  if (usePoolNames(instance.project).length === 0) return null;
   return opener('Move', <MoveDiskDialog instance={instance} index={index} />, `Move disk ${index}`);
 }
 
@@ -126,14 +123,10 @@ function Disks({ instance, editable }: Props) {
       </Button>
     </div>
   );
-  // The disks of a standby cannot be changed, because they follow those of its primary.
-  const resizable = editable && !runsElsewhere(instance);
   const actions = editable && (
     <>
       {disks.length > 0 && opener('Change storage', <ConvertDialog instance={instance} />)}
-      {resizable &&
-        hasDisks(instance.disk_template) &&
-        opener('Add disk', <AddDiskDialog instance={instance} />)}
+      {opener('Add disk', <AddDiskDialog instance={instance} />)}
     </>
   );
   return (
@@ -157,7 +150,7 @@ function Disks({ instance, editable }: Props) {
             wide: true,
             cell: ({ index }) => (instance['disk.modes'][index] === 'ro' ? 'Read-only' : 'Read and write'),
           },
-          { title: '', cell: (disk) => resizable && buttons(disk) },
+          { title: '', cell: (disk) => editable && buttons(disk) },
         ]}
       />
     </Card>

@@ -1,4 +1,5 @@
 /** The buttons at the top of an instance's page. Only those that the user has the right for are shown. */
+
 import { isLocal } from '../../src/config/disk-templates.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may, mayCreateBeside, mayInstance } from '../api/session.ts';
@@ -8,28 +9,31 @@ import { Menu } from '../components/menu.tsx';
 import { useProjectNames } from '../projects/data.ts';
 import { AssignDialog } from '../projects/dialogs.tsx';
 import { href, navigate } from '../shell/router.ts';
+import { ReplicaDialog } from '../storage/replica-dialog.tsx';
 import { type MoveKind, powerAction, removeAction } from './actions.ts';
 import { CloneDialog, MoveDialog, TagDialog } from './dialogs.tsx';
 import { type Instance, isRunning, isStopped, offersStart, runsElsewhere } from './instance.ts';
-import { DescriptionDialog, ReinstallDialog, startRename } from './settings/dialogs.tsx';
+import { ProtectDialog } from './protect-dialog.tsx';
+import { DescriptionDialog, ReinstallDialog, RenameDialog } from './settings/dialogs.tsx';
 
 export function InstanceButtons({ instance }: { readonly instance: Instance }) {
   const { name, snodes } = instance;
   const running = isRunning(instance);
   const node_down = instance.oper_state === null;
-  const local = isLocal(instance.disk_template);
+  const suggests_failover = node_down && !isLocal(instance.disk_template);
   const may_power = mayInstance('power', instance) && !runsElsewhere(instance);
-  const may_move = mayInstance('move', instance) && !local;
+  const may_move = mayInstance('move', instance);
   const may_modify = mayInstance('modify', instance);
   const may_rename = may_modify && mayInstance('remove', instance) && mayCreateBeside(instance);
   const may_assign = useProjectNames().length > 0 && may('cluster', 'modify');
   const power = (kind: Parameters<typeof powerAction>[0]) => () => confirmAction(powerAction(kind, [name]));
   const move = (kind: MoveKind) => () =>
     openDialog(<MoveDialog kind={kind} instances={[instance]} snodes={snodes} />);
+  const protect = () => openDialog(<ProtectDialog name={name} />);
   const remove = () => confirmAction(removeAction([instance]), () => navigate(href('instances')));
   return (
     <>
-      {may_move && node_down && (
+      {may_move && suggests_failover && (
         <Button kind="primary" icon="plan" onClick={move('failover')}>
           Fail over
         </Button>
@@ -44,19 +48,24 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
           Shut down
         </Button>
       )}
-      {mayInstance('move', instance) && running && instance.can_migrate && (
+      {may_move && running && (
         <Button icon="plan" onClick={move('migrate')}>
           Migrate
         </Button>
       )}
+      {may_move && running && instance.protected === false && <Button onClick={protect}>Protect</Button>}
       <Menu
         label="More"
         items={[
           may_power && running && { label: 'Reboot', onClick: power('reboot') },
-          may_move && !node_down && { label: 'Fail over', onClick: move('failover') },
-          local &&
-            !node_down &&
-            may('cluster', 'modify') && { label: 'Move to another node', onClick: move('move') },
+          may_move && !(running && instance.protected === false) && { label: 'Protect', onClick: protect },
+          may_move && !suggests_failover && { label: 'Fail over', onClick: move('failover') },
+          may('cluster', 'modify') && { label: 'Move to another node', onClick: move('move') },
+          may_move &&
+            Boolean(instance.mirror) && {
+              label: 'Move the secondary replica',
+              onClick: () => openDialog(<ReplicaDialog instance={instance} />),
+            },
           may_assign && {
             label: 'Change project',
             onClick: () => openDialog(<AssignDialog instance={instance} />),
@@ -69,9 +78,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
             label: 'Edit description',
             onClick: () => openDialog(<DescriptionDialog instance={instance} />),
           },
-          may_rename &&
-            !runsElsewhere(instance) &&
-            (may_power || isStopped(instance)) && { label: 'Rename', onClick: () => startRename(instance) },
+          may_rename && { label: 'Rename', onClick: () => openDialog(<RenameDialog instance={instance} />) },
           may_modify &&
             mayInstance('export', instance) &&
             mayCreateBeside(instance) && {
@@ -80,8 +87,7 @@ export function InstanceButtons({ instance }: { readonly instance: Instance }) {
             },
           may_power && running && { label: 'Power off', danger: true, onClick: power('off') },
           may_modify &&
-            may_power &&
-            instance['disk.sizes'].length > 0 && {
+            may_power && {
               label: 'Reinstall',
               danger: true,
               onClick: () => openDialog(<ReinstallDialog instance={instance} />),

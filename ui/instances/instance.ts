@@ -50,6 +50,8 @@ export const listed_fields = [
 type PerDevice = readonly (string | null)[];
 
 export interface Instance extends InstanceRow {
+  /** Null while it is not known. */
+  readonly protected: boolean | null;
   readonly protection_advice: string | null;
   readonly ctime: number;
   readonly description: string;
@@ -91,6 +93,7 @@ export interface Instance extends InstanceRow {
 export const instance_fields = [
   ...row_fields,
   ...([
+    'protected',
     'protection_advice',
     'ctime',
     'description',

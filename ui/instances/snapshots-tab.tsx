@@ -15,7 +15,7 @@ import { Empty, Loaded } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { mib } from '../format.ts';
 import { CloneDialog } from './dialogs.tsx';
-import { type Instance, isStopped, runsElsewhere } from './instance.ts';
+import type { Instance } from './instance.ts';
 import { createSnapshotAction, removeSnapshotAction, rollbackAction } from './snapshot-actions.ts';
 
 interface Snapshot {
@@ -58,27 +58,18 @@ function CreateDialog({ instance }: { readonly instance: string }) {
 
 function Buttons({
   instance,
-  snapshot: { name, ctime, status },
+  snapshot: { name, ctime },
 }: {
   readonly instance: Instance;
   readonly snapshot: Snapshot;
 }) {
-  const ready = status === 'ready';
   return (
     <div class="row-actions">
-      <Button
-        small
-        disabled={!ready || !isStopped(instance) || runsElsewhere(instance)}
-        onClick={() => confirmAction(rollbackAction(instance.name, name, ctime))}
-      >
+      <Button small onClick={() => confirmAction(rollbackAction(instance.name, name, ctime))}>
         Roll back
       </Button>
       {mayCreateBeside(instance) && mayInstance('export', instance) && (
-        <Button
-          small
-          disabled={!ready}
-          onClick={() => openDialog(<CloneDialog name={instance.name} snapshot={name} />)}
-        >
+        <Button small onClick={() => openDialog(<CloneDialog name={instance.name} snapshot={name} />)}>
           Clone
         </Button>
       )}
@@ -122,15 +113,10 @@ export function SnapshotsTab({ instance }: { readonly instance: Instance }) {
     { title: 'Size', wide: true, numeric: true, cell: ({ size }) => mib(size) },
     { title: '', cell: (snapshot) => editable && <Buttons instance={instance} snapshot={snapshot} /> },
   ];
-  const actions = editable && instance.site_role !== 'standby' && instance['disk.sizes'].length > 0 && (
-    <>
-      {!isStopped(instance) && Boolean(snapshots.data?.length) && (
-        <span class="hint">To roll back, shut the instance down.</span>
-      )}
-      <Button small icon="plus" onClick={() => openDialog(<CreateDialog instance={name} />)}>
-        Take snapshot
-      </Button>
-    </>
+  const actions = editable && (
+    <Button small icon="plus" onClick={() => openDialog(<CreateDialog instance={name} />)}>
+      Take snapshot
+    </Button>
   );
   const empty = (
     <Empty title="There are no snapshots">

@@ -12,8 +12,9 @@ import { Card, Facts, Grid } from '../components/page.tsx';
 import { RunbookLink } from '../components/runbook-link.tsx';
 import { Loaded } from '../components/states.tsx';
 import { ago, bytes, dateTime, duration, mib, percent, plural, rate } from '../format.ts';
+import { SubjectProblems } from '../overview/subject-problems.tsx';
+import { ReplicaState } from '../storage/replica-state.tsx';
 import { diskTotalMib, type Instance } from './instance.ts';
-import { SiteNotices } from './site-notices.tsx';
 import { whyParagraphs } from './why-text.ts';
 
 interface Why {
@@ -65,11 +66,7 @@ function Details({ instance }: { readonly instance: Instance }) {
   const replica = (
     <span class="row">
       {nodeLink(snodes[0])}
-      {mirror === 'in sync' ? (
-        <Badge tone="ok">In sync</Badge>
-      ) : (
-        <Badge tone="warn">{snodes[0] ? 'Out of sync' : 'Missing'}</Badge>
-      )}
+      {mirror && <ReplicaState mirror={mirror} />}
     </span>
   );
   const address_list = addresses.map((address) => (
@@ -90,7 +87,7 @@ function Details({ instance }: { readonly instance: Instance }) {
           ],
           ['Project', instance.project || null],
           ['Node', nodeLink(instance.pnode)],
-          ['Failover', instance.protection_advice === '' ? 'Protected' : instance.protection_advice],
+          ['Failover', instance.protected ? 'Protected' : instance.protection_advice || 'Unknown'],
           ['Secondary replica', Boolean(mirror) && replica],
           [
             'Second site',
@@ -148,7 +145,7 @@ function Placement({ instance: { uuid, pnode, status } }: { readonly instance: I
 export function SummaryTab({ instance }: { readonly instance: Instance }) {
   return (
     <>
-      {instance.site_role && <SiteNotices name={instance.name} />}
+      <SubjectProblems type="instance" name={instance.name} />
       <Grid>
         <Details instance={instance} />
         {may('instance', 'read', instance.name) && <Placement instance={instance} />}

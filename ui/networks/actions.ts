@@ -74,7 +74,7 @@ export function disconnectNetwork(name: string, group: string): Action {
   return {
     title: `Disconnect ${name} from ${group}`,
     verb: 'Disconnect',
-    text: 'This is refused if an instance in the node group still uses the network.',
+    text: 'Instances in the node group can then no longer use the network.',
     commands: [['network', 'disconnect', name, group]],
     jobs: [[{ OP_ID: 'OP_NETWORK_DISCONNECT', network_name: name, group_name: group }]],
   };
@@ -94,6 +94,8 @@ export function removeNetwork(name: string, groups: readonly string[]): Action {
     jobs: [
       [...disconnects.flatMap(({ jobs }) => jobs.flat()), { OP_ID: 'OP_NETWORK_REMOVE', network_name: name }],
     ],
+    // All groups are checked first, or the job could disconnect some of them and then fail.
+    ...(groups.length > 0 && { checks: [disconnects.flatMap(({ jobs }) => jobs.flat())] }),
   };
 }
 

@@ -1,4 +1,5 @@
 import { useSignal } from '@preact/signals';
+import { default_nicparams } from '../../src/config/defaults.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { name_taken } from '../actions/refusal.ts';
 import { may } from '../api/session.ts';
@@ -89,8 +90,8 @@ const modes = [
 /** Returns the fields of a connection, and their values. */
 function useConnection(groups: readonly string[]) {
   const group = useSignal(groups[0] ?? '');
-  const mode = useSignal('bridged');
-  const link = useSignal('br0');
+  const mode = useSignal(String(default_nicparams['mode']));
+  const link = useSignal(String(default_nicparams['link']));
   const vlan = useSignal('');
   const routed = mode.value === 'routed';
   const connection = {

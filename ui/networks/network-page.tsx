@@ -40,7 +40,7 @@ function serviceFacts(network: Network): readonly Fact[] {
 }
 
 function NetworkMenu({ network, groups }: { readonly network: Network; readonly groups: readonly string[] }) {
-  const { name, group_list, inst_list, overlay } = network;
+  const { name, group_list, overlay } = network;
   // The cluster itself connects and disconnects a private network.
   const connected = overlay ? [] : group_list.map(([group]) => group);
   const others = overlay ? [] : groups.filter((group) => !connected.includes(group));
@@ -65,10 +65,8 @@ function NetworkMenu({ network, groups }: { readonly network: Network; readonly 
           onClick: () => confirmAction(disconnectNetwork(name, group)),
         },
     ),
-    // Offer removal only without instances. Otherwise the job would disconnect some groups and then fail.
     may('network', 'remove', name) &&
-      (is_admin || connected.length === 0) &&
-      inst_list.length === 0 && {
+      (is_admin || connected.length === 0) && {
         label: 'Remove…',
         danger: true,
         onClick: () => confirmAction(removeNetwork(name, connected), () => navigate(href('networks'))),

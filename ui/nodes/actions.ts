@@ -54,7 +54,7 @@ export function removeNode(name: string): Action {
   return {
     title: `Remove ${name}`,
     verb: 'Remove',
-    text: 'Only a node without instances and replicas can be removed. If it has the only copy of other data, such as backups, the job names that data and changes nothing.',
+    text: 'To rejoin, the host needs a new join token.',
     loses: [`The membership of ${name} in the cluster, with its tags and parameters`],
     confirm: name,
     commands: [['node', 'remove', name]],

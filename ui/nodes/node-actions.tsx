@@ -55,16 +55,7 @@ export function NodeActions({
     may('cluster', 'modify') && {
       label: 'Remove…',
       danger: true,
-      onClick: () =>
-        confirmAction(
-          {
-            ...removeNode(name),
-            obstacle:
-              pinst_list.length + sinst_cnt > 0 &&
-              'The node still has instances or replicas. Drain it, and move its secondary replicas first.',
-          },
-          () => navigate(href('nodes')),
-        ),
+      onClick: () => confirmAction(removeNode(name), () => navigate(href('nodes'))),
     },
   ];
   return (

@@ -9,6 +9,7 @@ import { SpaceMeter } from '../components/space-meter.tsx';
 import { Empty, Loaded, Notice } from '../components/states.tsx';
 import { Tabs } from '../components/tabs.tsx';
 import { bytes, dateTime, percent, rate, sentence } from '../format.ts';
+import { SubjectProblems } from '../overview/subject-problems.tsx';
 import { href, type PageProps } from '../shell/router.ts';
 import { NodeActions } from './node-actions.tsx';
 import { NodeInstances } from './node-instances.tsx';
@@ -52,6 +53,7 @@ const graphs: readonly HistoryGraph[] = [
 function Summary({ node }: { readonly node: Node }) {
   return (
     <>
+      <SubjectProblems type="node" name={node.name} />
       <Grid>
         <Card title="Details">
           <Facts

@@ -1,3 +1,4 @@
+import './overview.css';
 import { useSignal } from '@preact/signals';
 import type { GroupedProblem, Health } from '../../src/node/services/health/health-types.ts';
 import { Badge } from '../components/badge.tsx';
@@ -72,6 +73,14 @@ function ProblemItem({ problem }: { readonly problem: GroupedProblem }) {
   );
 }
 
+export const ProblemList = ({ problems }: { readonly problems: readonly GroupedProblem[] }) => (
+  <ul class="problems">
+    {problems.map((problem) => (
+      <ProblemItem key={problem.id} problem={problem} />
+    ))}
+  </ul>
+);
+
 export function Problems({ health: { failures, failures_omitted } }: { readonly health: Health }) {
   const all = useSignal(false);
   if (failures.length === 0) return null;
@@ -82,11 +91,7 @@ export function Problems({ health: { failures, failures_omitted } }: { readonly 
   );
   return (
     <Card title="Needs attention" actions={toggle} flush>
-      <ul class="problems">
-        {failures.slice(0, all.value ? undefined : first_shown).map((problem) => (
-          <ProblemItem key={problem.id} problem={problem} />
-        ))}
-      </ul>
+      <ProblemList problems={failures.slice(0, all.value ? undefined : first_shown)} />
     </Card>
   );
 }

@@ -14,18 +14,10 @@ function verdictOf({
   stale_s,
 }: Health): readonly [value: string, hint?: ComponentChildren] {
   if (nodes.total === 1) return ['No', 'There is only one host'];
-  // The health data is stale, so the last result may no longer hold.
-  if (stale_s !== null) return ['Unknown'];
+  if (stale_s !== null || redundancy.survives === null) return ['Unknown'];
+  if (redundancy.survives) return ['Yes', 'Every running guest would restart'];
   if (problems.some(({ kind }) => kind === 'failover-held')) return ['No', 'Automatic failover is on hold'];
-  // Report out-of-sync replicas first, because they are a new problem, while guests on local disks are a
-  // deliberate choice.
-  const out_of_sync = problems.flatMap(({ kind, subject }) =>
-    kind === 'replica-out-of-sync' ? subject.name : [],
-  );
-  const { count = 0, first = [] } =
-    out_of_sync.length > 0
-      ? { count: out_of_sync.length, first: out_of_sync }
-      : (redundancy.unprotected ?? {});
+  const { count = 0, first = [] } = redundancy.unprotected ?? {};
   if (count > 0)
     return [
       'No',
@@ -34,15 +26,14 @@ function verdictOf({
         down
       </>,
     ];
-  // The causes above also make `survives` false, but they come first because their hints are more specific.
-  if (redundancy.survives === false)
-    return [
-      'No',
+  return [
+    'No',
+    redundancy.failing.length > 0 && (
       <>
         Not a failure of <Links to="nodes" names={redundancy.failing} />
-      </>,
-    ];
-  return redundancy.survives ? ['Yes', 'Every running guest would restart'] : ['Unknown'];
+      </>
+    ),
+  ];
 }
 
 export function Survival({ health }: { readonly health: Health }) {

@@ -2,6 +2,7 @@
 
 import type { ErrorInfo } from '../../src/errors/error-info.ts';
 import type { Action } from '../actions/action.ts';
+import { withOverride } from '../actions/overrides.ts';
 
 const opcodes = /^OP_(INSTANCE_(CREATE|CLONE|SET_PARAMS|GROW_DISK|MIGRATE|FAILOVER|MOVE)|BACKUP_RESTORE)$/;
 
@@ -12,8 +13,5 @@ export const isPolicyRefusal = (info: ErrorInfo): boolean =>
 export const canIgnorePolicy = ({ jobs }: Action): boolean =>
   jobs.length > 0 && jobs.flat().every(({ OP_ID }) => opcodes.test(OP_ID));
 
-export const ignoringPolicy = (action: Action): Action => ({
-  ...action,
-  commands: action.commands.map((words) => words.toSpliced(2, 0, '--ignore-ipolicy')),
-  jobs: action.jobs.map((ops) => ops.map((op) => ({ ...op, ignore_ipolicy: true }))),
-});
+export const ignoringPolicy = (action: Action): Action =>
+  withOverride(action, { words: ['--ignore-ipolicy'], params: { ignore_ipolicy: true } });

@@ -48,19 +48,12 @@ const tabs = [
 function Buttons({ project }: { readonly project: Project }) {
   const { name } = project;
   const is_admin = may('cluster', 'modify');
-  const obstacle =
-    project.usage.instances > 0 &&
-    'The project still has instances. Remove them, or move them to another project first.';
   return (
     <>
       <LinkButton href={`${href('instances')}?q=project:${name}`}>Show instances</LinkButton>
       {is_admin && <Button onClick={() => openDialog(<ProjectDialog project={project} />)}>Edit</Button>}
       {is_admin && (
-        <Button
-          onClick={() =>
-            confirmAction({ ...removeProject(name), obstacle }, () => navigate(href('projects')))
-          }
-        >
+        <Button onClick={() => confirmAction(removeProject(name), () => navigate(href('projects')))}>
           Remove
         </Button>
       )}

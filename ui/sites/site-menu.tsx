@@ -88,12 +88,8 @@ function edit(name: string): void {
   );
 }
 
-export function SiteMenu({ site: { name, link, replicas } }: { readonly site: SiteStatus }) {
+export function SiteMenu({ site: { name, link } }: { readonly site: SiteStatus }) {
   const paused = link === 'paused';
-  const kept = replicas.find(({ role }) => role !== 'primary');
-  const obstacle =
-    kept !== undefined &&
-    `This cluster still has the ${kept.role} instance ${kept.name}. Promote or remove it first.`;
   return (
     <Menu
       label="Actions"
@@ -111,7 +107,7 @@ export function SiteMenu({ site: { name, link, replicas } }: { readonly site: Si
           label: 'Enter a new token…',
           onClick: () => openDialog(<JoinSiteDialog again={name} />),
         },
-        { label: 'Remove…', danger: true, onClick: () => confirmAction({ ...removeSite(name), obstacle }) },
+        { label: 'Remove…', danger: true, onClick: () => confirmAction(removeSite(name)) },
       ]}
     />
   );

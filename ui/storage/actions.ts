@@ -2,14 +2,18 @@ import type { PoolKind } from '../../src/config/storage/pool-kinds.ts';
 import { type Action, positional } from '../actions/action.ts';
 import { optionsOf } from '../backups/command-options.ts';
 
-export function replaceReplica(name: string, secondary: string | undefined): Action {
+/** @param node the new secondary node, or empty if the cluster should choose */
+export function replaceReplica(name: string, secondary: string | undefined, node = ''): Action {
+  const is_in_place = node === secondary;
+  const [options, params] = is_in_place
+    ? [['--on-secondary'], { mode: 'replace_on_secondary' }]
+    : [node ? ['-n', node] : [], { mode: 'replace_new_secondary', ...(node && { remote_node: node }) }];
   return {
-    title: `Rebuild the replica of ${name}`,
-    verb: 'Rebuild',
-    text: 'The disks are copied from the primary node to a new secondary node. The instance cannot fail over until the copy is in sync.',
-    ...(secondary !== undefined && { loses: [`The out-of-date replica on ${secondary}`] }),
-    commands: [['instance', 'replace-disks', name]],
-    jobs: [[{ OP_ID: 'OP_INSTANCE_REPLACE_DISKS', instance_name: name, mode: 'replace_new_secondary' }]],
+    title: `Move the secondary replica of ${name}`,
+    verb: is_in_place || secondary === undefined ? 'Rebuild' : 'Move',
+    text: `The disks are copied from the primary node to a new replica${secondary ? `, which replaces the one on ${secondary}` : ''}. The instance cannot fail over until the copy is in sync.`,
+    commands: [['instance', 'replace-disks', ...options, name]],
+    jobs: [[{ OP_ID: 'OP_INSTANCE_REPLACE_DISKS', instance_name: name, ...params }]],
   };
 }
 
@@ -35,7 +39,7 @@ export function addPool({ name, kind, location, nodes }: NewPool): Action {
 export const removePool = (pool_name: string): Action => ({
   title: `Remove pool ${pool_name}`,
   verb: 'Remove',
-  text: 'The pool is removed from all its nodes and projects. This deletes no data, and is refused while the pool holds anything.',
+  text: 'The pool is removed from all its nodes and projects. This deletes no data.',
   commands: [['storage', 'pool', 'remove', pool_name]],
   jobs: [[{ OP_ID: 'OP_POOL_REMOVE', pool_name }]],
 });

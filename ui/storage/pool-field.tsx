@@ -1,27 +1,27 @@
 /** The field that chooses a storage pool. It appears only in a cluster that has named pools. */
 import type { Signal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
-import { SelectField } from '../components/fields.tsx';
+import type { Action } from '../actions/action.ts';
+import { ActionChoice } from '../actions/action-choice.tsx';
 import { useChoices } from '../instances/choices.ts';
 
-/** Returns the pools that the project may use for the disk template, or for any if that is empty. */
-export const usePoolNames = (project: string | null, template: string): readonly string[] =>
-  (useChoices(project).data?.pools ?? [])
-    .filter(({ disk_templates }) => template === '' || disk_templates.includes(template))
-    .map(({ name }) => name);
+/** Returns the pools that the project may use. */
+export const usePoolNames = (project: string | null): readonly string[] =>
+  (useChoices(project).data?.pools ?? []).map(({ name }) => name);
 
 interface Props {
   readonly value: Signal<string>;
   readonly names: readonly string[];
   /** The label of the choice that names no pool. */
   readonly unset: string;
+  actionFor(pool: string): Action | null;
 }
 
-export function PoolField({ value, names, unset }: Props) {
+export function PoolField({ value, names, unset, actionFor }: Props) {
   useLayoutEffect(() => {
     if (!names.includes(value.value)) value.value = '';
   });
   return names.length > 0 ? (
-    <SelectField label="Pool" value={value} options={[['', unset], ...names]} />
+    <ActionChoice actionFor={actionFor} label="Pool" value={value} options={[['', unset], ...names]} />
   ) : null;
 }

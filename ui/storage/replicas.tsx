@@ -1,17 +1,18 @@
-/** The mirrored instances whose secondary replica is missing or out of sync. */
-import { mirrorText } from '../../src/errors/released-messages.ts';
-import { confirmAction } from '../actions/action-dialog.tsx';
+/** The mirrored instances whose secondary replica is not known to be in sync. */
+
 import { query } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
 import { may } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
 import { InstanceLink, NodeLink } from '../components/links.tsx';
 import { Card } from '../components/page.tsx';
 import { RunbookLink } from '../components/runbook-link.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { plural } from '../format.ts';
-import { replaceReplica } from './actions.ts';
+import { ReplicaDialog } from './replica-dialog.tsx';
+import { isInSync, replicaText } from './replica-state.tsx';
 
 interface Row {
   readonly name: string;
@@ -19,9 +20,6 @@ interface Row {
   readonly snodes: readonly string[];
   readonly mirror: string | null;
 }
-
-const stateText = (mirror: string): string =>
-  mirrorText(mirror).replace(/^(no|out) /, (word) => word.charAt(0).toUpperCase() + word.slice(1));
 
 const columns: readonly Column<Row>[] = [
   { title: 'Instance', cell: ({ name }) => <InstanceLink name={name} />, sort: ({ name }) => name },
@@ -31,7 +29,7 @@ const columns: readonly Column<Row>[] = [
     sort: ({ pnode }) => pnode,
     wide: true,
   },
-  { title: 'State', cell: ({ mirror }) => stateText(mirror!) },
+  { title: 'State', cell: ({ mirror }) => replicaText(mirror!) },
   {
     title: '',
     numeric: true,
@@ -40,7 +38,7 @@ const columns: readonly Column<Row>[] = [
         <Button
           small
           label={`Rebuild the replica of ${name}`}
-          onClick={() => confirmAction(replaceReplica(name, snodes[0]))}
+          onClick={() => openDialog(<ReplicaDialog instance={{ name, snodes }} />)}
         >
           Rebuild
         </Button>
@@ -53,7 +51,7 @@ export function Replicas() {
   return (
     <Loaded resource={useResource('replicas', load, { on: ['instance', 'node'], every_ms: 5_000 })}>
       {(mirrored) => {
-        const behind = mirrored.filter(({ mirror }) => mirror !== 'in sync');
+        const behind = mirrored.filter(({ mirror }) => !isInSync(mirror));
         if (behind.length === 0)
           return (
             mirrored.length > 0 && (
@@ -63,13 +61,14 @@ export function Replicas() {
             )
           );
         return (
-          <Card title={`Replicas out of sync: ${behind.length} of ${mirrored.length}`} flush>
+          <Card title={`Replicas that need attention: ${behind.length} of ${mirrored.length}`} flush>
             <Notice tone="warn">
-              These instances cannot fail over. A replica catches up by itself while both nodes are up.
+              Do not count on these instances to fail over. A replica catches up by itself while both nodes
+              are up.
               <RunbookLink kind="replica-out-of-sync" text="" />
             </Notice>
             <Table
-              label="Replicas out of sync"
+              label="Replicas that need attention"
               rows={behind}
               columns={columns}
               rowKey={({ name }) => name}

@@ -10,7 +10,7 @@
 import type { Command } from '../../config/commands.ts';
 import type { CopyQuestion } from '../../config/copies/questions.ts';
 import type { Answer } from '../../config/copies/rule.ts';
-import type { Job } from '../../config/model.ts';
+import type { Job, OpInput } from '../../config/model.ts';
 import type { RemoteDirectory } from '../../drivers/backup-store/types.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
@@ -22,6 +22,7 @@ import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { MeshPeer } from '../../mesh/mesh-types.ts';
+import type { DryRunAnswer } from '../../ops/engine/dry-run-answer.ts';
 import type { JobWait, LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { CertificateReport, NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
 import type { VerbName } from '../../ops/verbs/node-verbs.ts';
@@ -77,6 +78,11 @@ export interface PeerMethods {
   'lead.submit': {
     params: Pick<Extract<Command, { type: 'job-submit' }>, 'request_id' | 'jobs'>;
     result: readonly number[];
+  };
+  /** Makes a dry run of each opcode, without a job. Releases up to 0.3.0 lack this method. */
+  'lead.dry-run': {
+    params: { requests: readonly { op: OpInput; project?: string | undefined }[] };
+    result: readonly DryRunAnswer[];
   };
   'lead.renew': { params: { renewal: SentRenewal }; result: LeaseGrant };
   /**

@@ -16,6 +16,7 @@ import type { ReplicaApi } from '../../consensus/api.ts';
 import { infoOf } from '../../errors/error-info.ts';
 import { startArchiver } from '../../ops/engine/archiver.ts';
 import { createJobEngine } from '../../ops/engine/engine.ts';
+import { createJoblessRunner, type JoblessRunner } from '../../ops/engine/jobless-run.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { createBackupScheduler } from '../../ops/planning/backup-scheduler.ts';
 import { createBalancer } from '../../ops/planning/balancer.ts';
@@ -45,6 +46,7 @@ import type { Service, Services } from './supervision/services.ts';
 export interface LeaderDuties {
   readonly term: number;
   readonly engine: JobEngine;
+  readonly dryRun: JoblessRunner;
   readonly granter: LeaseGranter;
   readonly ports: OpsPorts;
   readonly sites: SiteLoop;
@@ -281,6 +283,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   return {
     term,
     engine,
+    dryRun: createJoblessRunner(ports, opcodes),
     granter,
     ports,
     sites,

@@ -24,7 +24,7 @@ const expectations = {
    */
   own: `
     GET /2/groups/{name} /2/groups/{name}/tags /2/networks/{name} /2/networks/{name}/tags
-    POST /2/instances /2/instances-multi-alloc ~/jobs ~/firewalls ~/tokens ~/uploads
+    POST /2/instances /2/instances-multi-alloc ~/jobs ~/dry-runs ~/firewalls ~/tokens ~/uploads
     GET,DELETE /2/instances/{name} /2/jobs/{#id} ~/tokens/{name}
     POST /2/instances/{name}/reboot /2/instances/{name}/reinstall /2/instances/{name}/disk/{#disk}/grow
     POST /2/instances/{name}/move-disks
@@ -106,6 +106,7 @@ function bodiesFor({ name, instance }: Owner): Readonly<Record<string, unknown>>
     'PUT /2/nodes/{name}/role': 'drained',
     'PUT /2/query/{name}': { fields: ['name'] },
     'GET /2/jobs/{#id}/wait': { fields: ['ops'] },
+    'POST ~/dry-runs': { ops: [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: instance }] },
     'POST ~/jobs': { ops: [{ OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: instance }] },
     'POST ~/calls/{method}': { instance, attach: false },
     'POST ~/firewalls': { name: 'new', project: name },
@@ -184,6 +185,7 @@ export const method_routes: Readonly<Record<string, string>> = {
   'upload.append': 'PUT ~/uploads/{id}',
   'upload.remove': 'DELETE ~/uploads/{id}',
   submit: 'POST ~/jobs',
+  'job.dry-run': 'POST ~/dry-runs',
   'job.cancel': 'DELETE /2/jobs/{#id}',
   'job.why': 'GET ~/jobs/{#id}/why',
   'api-token.add': 'POST ~/tokens',

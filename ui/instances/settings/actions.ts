@@ -66,5 +66,7 @@ export function reinstallAction(instance_name: string, { image, os, stop, start 
     confirm: instance_name,
     commands: steps.flatMap(({ commands }) => commands),
     jobs: [steps.flatMap(({ jobs }) => jobs.flat())],
+    checks: install.jobs,
+    stops_guest: stop,
   };
 }

@@ -1,11 +1,11 @@
 /** The forms that rename, describe and reinstall an instance. */
+
 import { useSignal } from '@preact/signals';
 import { os_image_param } from '../../../src/config/instances/os-parameters.ts';
-import { ActionDialog, confirmAction } from '../../actions/action-dialog.tsx';
-import { openDialog } from '../../components/dialog.tsx';
-import { CheckField, SelectField, TextArea } from '../../components/fields.tsx';
+import { ActionChoice } from '../../actions/action-choice.tsx';
+import { ActionDialog } from '../../actions/action-dialog.tsx';
+import { CheckField, TextArea } from '../../components/fields.tsx';
 import { href, navigate } from '../../shell/router.ts';
-import { powerAction } from '../actions.ts';
 import { useChoices } from '../choices.ts';
 import { type Instance, isStopped } from '../instance.ts';
 import { describeAction, reinstallAction, renameAction } from './actions.ts';
@@ -14,7 +14,7 @@ import { NameField, nameProblem, readName } from './name-field.tsx';
 
 type Props = { readonly instance: Instance };
 
-function RenameDialog({ instance: { name } }: Props) {
+export function RenameDialog({ instance: { name } }: Props) {
   const text = useSignal(name);
   const new_name = readName(text);
   return (
@@ -26,14 +26,6 @@ function RenameDialog({ instance: { name } }: Props) {
       <NameField label="New name" value={text} />
     </ActionDialog>
   );
-}
-
-export function startRename(instance: Instance): void {
-  const rename = () => openDialog(<RenameDialog instance={instance} />);
-  const shutdown = powerAction('shutdown', [instance.name]);
-  if (isStopped(instance)) rename();
-  else
-    confirmAction({ ...shutdown, text: `Only a stopped instance can be renamed. ${shutdown.text}` }, rename);
 }
 
 export function DescriptionDialog({ instance: { name, description } }: Props) {
@@ -50,27 +42,26 @@ export function DescriptionDialog({ instance: { name, description } }: Props) {
 }
 
 export function ReinstallDialog({ instance }: Props) {
-  const { name, os, osparams, 'disk.sizes': sizes } = instance;
+  const { name, os, osparams } = instance;
   const [source, start] = [useSignal(''), useSignal(true)];
   const choices = useChoices(instance.project, Boolean(os)).data;
-  const images = choices?.images.filter(
-    ({ format, disk_size }) => format !== 'iso' && (disk_size ?? 0) <= sizes[0]!,
-  );
+  const images = choices?.images.filter(({ format }) => format !== 'iso');
   const current = os || osparams[os_image_param];
   const others =
     (os ? choices?.os : images?.map((image) => image.name))?.filter((each) => each !== current) ?? [];
-  const action = reinstallAction(name, {
-    [os ? 'os' : 'image']: source.value,
-    stop: !isStopped(instance),
-    start: start.value,
-  });
+  const actionFor = (chosen: string) =>
+    reinstallAction(name, {
+      [os ? 'os' : 'image']: chosen,
+      stop: !isStopped(instance),
+      start: start.value,
+    });
   return (
-    <ActionDialog action={action} incomplete={!current && !source.value}>
-      <SelectField
+    <ActionDialog action={actionFor(source.value)} incomplete={!current && !source.value}>
+      <ActionChoice
         label={os ? 'OS definition' : 'Cloud image'}
         value={source}
         options={[['', current ? `${current} (as before)` : 'Choose an image'], ...others]}
-        hint={!os && 'Only images that fit on the first disk are listed.'}
+        actionFor={(chosen) => (current || chosen ? actionFor(chosen) : null)}
       />
       <CheckField label="Start the instance afterwards" value={start} />
     </ActionDialog>

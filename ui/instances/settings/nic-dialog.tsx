@@ -1,9 +1,11 @@
 /** The form that adds or edits a network interface. */
+
 import { type Signal, useSignal } from '@preact/signals';
 import { useLayoutEffect, useMemo } from 'preact/hooks';
+import { ActionChoice } from '../../actions/action-choice.tsx';
 import { ActionDialog } from '../../actions/action-dialog.tsx';
 import { may, operates } from '../../api/session.ts';
-import { SelectField, TextField } from '../../components/fields.tsx';
+import { TextField } from '../../components/fields.tsx';
 import { networkOptions, useChoices } from '../choices.ts';
 import { parseWords } from '../form-values.ts';
 import { addNicAction, editNicAction } from '../hardware-actions.ts';
@@ -66,22 +68,29 @@ export function NicDialog({ instance, index }: { readonly instance: Instance; re
     ...readFilter(filter),
   };
   const changes = nicChanges(before, after);
-  const action =
+  const actionOf = (wanted: NicSettings) =>
     index === undefined
-      ? addNicAction(instance.name, after.network, after)
-      : editNicAction(instance.name, { index, uuid: instance['nic.uuids'][index]! }, changes);
+      ? addNicAction(instance.name, wanted.network, wanted)
+      : editNicAction(
+          instance.name,
+          { index, uuid: instance['nic.uuids'][index]! },
+          nicChanges(before, wanted),
+        );
   const { project } = instance;
-  const options = networkOptions(useChoices(project).data?.networks ?? [], instance['pnode.group'], project);
+  const options = networkOptions(useChoices(project).data, project);
   const lacks_network = Boolean(project) && !after.network;
   const is_admin = may('cluster', 'modify');
   return (
     <ActionDialog
-      action={action}
+      action={actionOf(after)}
       incomplete={lacks_network || (index !== undefined && Object.keys(changes).length === 0)}
     >
-      <SelectField
+      <ActionChoice
         label="Network"
         value={network}
+        actionFor={(each) =>
+          each === before.network ? null : actionOf({ ...before, network: each, ip: '' })
+        }
         param={['network', { reason: 'right-missing', fields: { right: 'network:use' } }]}
         options={
           options.some(([name]) => name === before.network)

@@ -1,17 +1,14 @@
 /** Builds the opcode of `skein launch`: that of `instance add`, with defaults that suit a cloud image. */
 
+import { default_disk_mib, defaultNetwork } from '../../../../src/config/images/launch-defaults.ts';
 import { default_memory_mib } from '../../../../src/config/images/named-images.ts';
 import type { OpInput, Params } from '../../../../src/config/model.ts';
 import type { Choices, ImageChoice } from '../../../options/image-choice.ts';
 import { type InstanceAddOptions, instanceCreateOp } from '../instance-add.ts';
 
-const default_disk_mib = 10 * 1024;
-
-/** A project's instances need a network, so its only one is used whatever its name is. */
-function defaultNetwork({ networks, project }: Choices, group: string | undefined): string | undefined {
+function networkIn({ networks, project }: Choices, group: string | undefined): string | undefined {
   const names = networks.filter(({ groups }) => !group || groups.includes(group)).map(({ name }) => name);
-  if (names.includes('default')) return 'default';
-  return project !== undefined && names.length === 1 ? names[0] : undefined;
+  return defaultNetwork(names, project !== undefined);
 }
 
 export function launchOp(
@@ -20,7 +17,7 @@ export function launchOp(
   image: ImageChoice,
   choices: Choices,
 ): OpInput {
-  const network = options.nics && defaultNetwork(choices, options.nodeGroup);
+  const network = options.nics && networkIn(choices, options.nodeGroup);
   const disk_mib = Math.max(default_disk_mib, image.stored?.disk_size ?? 0);
   const defaults = {
     ...(options.disk === undefined && { osSize: `${disk_mib}m` }),

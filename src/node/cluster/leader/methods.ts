@@ -81,6 +81,12 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
   });
   const submit = createSubmitter(deps, (command) => led().propose(command));
   mesh.handle('lead.submit', (from, params, { signal }) => afterTakeover(() => submit(params, from, signal)));
+  mesh.handle('lead.dry-run', async (_from, { requests }) => {
+    led();
+    const jobs = requests.map(({ op }) => ({ ops: [op], priority: 0, depends: [], reason: [] }));
+    const sealed = await deps.secrets.sealJobs(jobs);
+    return led().dryRun(requests.map(({ project }, at) => ({ op: sealed[at]!.ops[0]!, project })));
+  });
   mesh.handle('lead.renew', async (from, { renewal }) => {
     const grant = await afterTakeover(() => led().granter.renew(renewal));
     const member = state.get('nodes', renewal.node)?.member ?? from;

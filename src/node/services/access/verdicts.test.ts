@@ -114,7 +114,7 @@ const methods: Verdicts = {
   'admin reader cluster info planner nodes groups networks jobs shop bank editor power cloner renamer':
     'query.fields',
   'admin* reader* cluster* info* planner* nodes* groups* networks* jobs* shop* bank* editor* power* cloner* renamer*':
-    'submit',
+    'submit job.dry-run',
   'admin reader planner shop*': 'usage.history+instance',
   'admin* cluster*': 'submit+urgent',
   'admin* reader* jobs*': 'submit+dependent',

@@ -29,6 +29,14 @@ export const instance_choices = z.object({
     .optional()
     .describe('The storage pools, if the cluster has named ones'),
   networks: z.array(z.object({ name, subnet: z.string().nullable(), groups })),
+  unavailable: z
+    .object({ disk_templates: z.array(name), networks: z.array(name) })
+    .optional()
+    .describe('What exists, but cannot be used in any node group now. A dry run gives the reason'),
+  defaults: z
+    .object({ vcpus: z.number(), memory_mib: z.number(), disk_mib: z.number(), network: name.nullable() })
+    .optional()
+    .describe('What a form should propose for a new instance, like `skein launch`'),
 });
 
 export type InstanceChoices = z.infer<typeof instance_choices>;

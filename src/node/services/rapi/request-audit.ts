@@ -23,7 +23,7 @@ export interface AuditDeps extends Pick<AuthorizeDeps, 'sessions' | 'users'> {
   readonly hasUsedAllowance?: (actor: Actor) => boolean;
 }
 
-type Route = Pick<Resource, 'method' | 'path' | 'login' | 'before_login' | 'opens_console'>;
+type Route = Pick<Resource, 'method' | 'path' | 'login' | 'before_login' | 'opens_console' | 'only_reads'>;
 
 const denials = ['unauthorized', 'forbidden', 'rate-limited'];
 
@@ -113,7 +113,8 @@ export class RequestAudit {
   async failed(error: unknown): Promise<void> {
     const { method, headers } = this.#message;
     const result = resultOf(error);
-    const only_reads = method === 'GET' && !this.route?.login && !this.route?.opens_console;
+    const only_reads =
+      this.route?.only_reads || (method === 'GET' && !this.route?.login && !this.route?.opens_console);
     // A read without credentials is not recorded, because browsers and Ganeti's clients first try without
     // them.
     const is_probe = headers.authorization === undefined && sessionSecretOf(this.#message) === null;

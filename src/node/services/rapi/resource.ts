@@ -28,6 +28,8 @@ export interface Resource extends RouteAccess {
   readonly schema?: () => object;
   /** The request body is not JSON, and `request.body` yields the bytes as they arrive. */
   readonly binary?: true;
+  /** The route changes nothing although it is no GET, so the audit trail treats it like one. */
+  readonly only_reads?: true;
   /** The audit trail records the request as the opening of this kind of console. */
   readonly opens_console?: 'serial' | 'vnc' | 'spice';
   /** The JSON Schema of the answer. If it is undefined, the answer is a job ID. */

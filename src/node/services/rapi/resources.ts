@@ -9,6 +9,7 @@ import { backup_resources } from './routes/backups.ts';
 import { cluster_resources } from './routes/cluster.ts';
 import { console_resources } from './routes/console-routes.ts';
 import { upload_resources } from './routes/data/uploads.ts';
+import { dry_runs } from './routes/dry-runs.ts';
 import { explanation_resources } from './routes/explanations.ts';
 import { failure_resources } from './routes/failures.ts';
 import { filter_resources } from './routes/filters.ts';
@@ -49,6 +50,7 @@ export const resources: readonly Resource[] = [
   ...site_resources,
   ...upload_resources,
   submit_job,
+  dry_runs,
   call_resource,
   ...explanation_resources,
   ...plan_resources,

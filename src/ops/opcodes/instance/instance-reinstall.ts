@@ -76,7 +76,6 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
       ...facts
     } = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
-      refuseUnlessDown(found);
       if (found.admin_state === 'offline')
         throw new OpError(
           'OpPrereqError',
@@ -101,6 +100,8 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
         refuseBlacklisted(clusterOf(ctx.state), wanted);
         checkHvConflicts(clusterOf(ctx.state), { ...instance, os: wanted });
       }
+      // This comes last, so that nobody stops the guest for a request that is refused anyway.
+      refuseUnlessDown(found);
       const incomplete = instance.overwritten_by !== undefined;
       const is_new_image = wanted === '' && osImageIn(given.osparams) !== '';
       const cloud_init = [

@@ -12,6 +12,7 @@ import {
 import { asAsked, type JobCommand } from '../../../config/copies/permitted.ts';
 import { judgeRecord, type Permit, permitWithoutProof } from '../../../config/copies/rule.ts';
 import type { Node } from '../../../config/model.ts';
+import { because } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { isUsable } from '../backup/target-lookup.ts';
@@ -50,13 +51,19 @@ function lineOf({ loss, message }: Obstacle): string {
 function refuseFor(node: Node, give_up: readonly HoldingKind[], obstacles: readonly Obstacle[]): void {
   if (obstacles.length === 0) return;
   const kinds = obstacles.flatMap(({ kind }) => kind ?? []);
-  const command = `skein node remove --give-up ${[...new Set([...give_up, ...kinds])].join(',')} ${node.name}`;
+  const needed = kinds.length > 0 ? [...new Set([...give_up, ...kinds])] : [];
+  const command = `skein node remove --give-up ${needed.join(',')} ${node.name}`;
   const lines = [
     `node ${node.name} has data that would be lost with it:`,
     ...firstOf(obstacles.map(lineOf)).map((line) => `- ${line}`),
     ...(kinds.length > 0 ? [`To remove the node and lose that data: ${command}`] : []),
   ];
-  throw new OpError('OpPrereqError', lines.join('\n'), 'wrong_state');
+  throw new OpError(
+    'OpPrereqError',
+    lines.join('\n'),
+    'wrong_state',
+    because('node-has-only-copies', { kinds: needed }),
+  );
 }
 
 function planHandovers({ state }: RunContext, node: Node): readonly Handover[] {

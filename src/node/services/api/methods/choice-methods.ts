@@ -8,7 +8,8 @@ import { isAmong, namesAllowed } from '../../../../config/access/api-token.ts';
 import type { StateView } from '../../../../config/api.ts';
 import { fillIPolicy } from '../../../../config/cluster/ipolicy.ts';
 import { isReplicated, templateOf, usesProviders } from '../../../../config/disk-templates.ts';
-import { namedImages } from '../../../../config/images/named-images.ts';
+import { default_disk_mib, defaultNetwork } from '../../../../config/images/launch-defaults.ts';
+import { default_memory_mib, namedImages } from '../../../../config/images/named-images.ts';
 import { levelHas } from '../../../../config/levels.ts';
 import type { Cluster, Project } from '../../../../config/model.ts';
 import { fillBeParams } from '../../../../config/params.ts';
@@ -48,8 +49,7 @@ function templateChoices(state: StateView): InstanceChoices['disk_templates'] {
       .map(({ name }) => name);
   return cluster.enabled_disk_templates
     .filter((name) => templateOf(name).adoption !== 'only')
-    .map((name) => ({ name, groups: groupsFor(name) }))
-    .filter(({ groups }) => groups.length > 0);
+    .map((name) => ({ name, groups: groupsFor(name) }));
 }
 
 function networkChoices(state: StateView, allowed: readonly string[]): InstanceChoices['networks'] {
@@ -60,7 +60,7 @@ function networkChoices(state: StateView, allowed: readonly string[]): InstanceC
       subnet: network ?? network6,
       groups: state.list('groups').flatMap((group) => (group.networks?.[uuid] ? group.name : [])),
     }))
-    .filter(({ name, groups }) => groups.length > 0 && isAmong(name, allowed))
+    .filter(({ name }) => isAmong(name, allowed))
     .sort((a, b) => a.name.localeCompare(b.name));
 }
 
@@ -89,15 +89,39 @@ function withinProject(state: StateView, project: Project, choices: InstanceChoi
   const groups = project.groups?.map((uuid) => state.get('groups', uuid)?.name);
   const networks = project.networks.map((uuid) => state.get('networks', uuid)?.name);
   const inGroups = <T extends { groups: string[] }>(all: readonly T[]): T[] =>
-    all
-      .map((each) => ({ ...each, groups: each.groups.filter((name) => groups?.includes(name) ?? true) }))
-      .filter((each) => each.groups.length > 0);
+    all.map((each) => ({ ...each, groups: each.groups.filter((name) => groups?.includes(name) ?? true) }));
   return {
     ...choices,
     project: project.name,
     ...poolChoices(clusterOf(state), usablePools(clusterOf(state), project)),
     disk_templates: inGroups(choices.disk_templates),
     networks: inGroups(choices.networks.filter(({ name }) => networks.includes(name))),
+  };
+}
+
+/** Sets aside the choices that no node group has, and adds the defaults. */
+function completed(cluster: Cluster, choices: InstanceChoices): InstanceChoices {
+  type Grouped = { readonly name: string; readonly groups: readonly string[] };
+  const isUsable = ({ groups }: Grouped): boolean => groups.length > 0;
+  const othersOf = (all: readonly Grouped[]) => all.flatMap((each) => (isUsable(each) ? [] : each.name));
+  const networks = choices.networks.filter(isUsable);
+  const { vcpus, maxmem } = fillBeParams(cluster, { beparams: {} });
+  const network =
+    defaultNetwork(
+      networks.map(({ name }) => name),
+      choices.project !== undefined,
+    ) ?? null;
+  return {
+    ...choices,
+    disk_templates: choices.disk_templates.filter(isUsable),
+    networks,
+    unavailable: { disk_templates: othersOf(choices.disk_templates), networks: othersOf(choices.networks) },
+    defaults: {
+      vcpus,
+      memory_mib: Math.max(maxmem, default_memory_mib),
+      disk_mib: default_disk_mib,
+      network,
+    },
   };
 }
 
@@ -168,9 +192,9 @@ export const choice_methods = {
         ),
         networks: networkChoices(member.state, networks),
       };
-      if (project === undefined) return choices;
+      if (project === undefined) return completed(cluster, choices);
       const found = member.state.get('projects', project);
-      if (found) return withinProject(member.state, found, choices);
+      if (found) return completed(cluster, withinProject(member.state, found, choices));
       throw new ApiFailure(
         'not-found',
         `there is no project ${JSON.stringify(project)}`,

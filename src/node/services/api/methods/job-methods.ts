@@ -1,9 +1,11 @@
 /** API methods that submit, watch and control single jobs. */
 
 import * as z from 'zod';
+import { max_dry_runs } from '../../../../config/jobs/jobless-opcodes.ts';
 import { jobKey } from '../../../../config/keys.ts';
 import type { Job } from '../../../../config/model.ts';
 import { checkId } from '../../../../config/validate.ts';
+import { request_timeout_ms } from '../../../../ops/engine/jobless-run.ts';
 import { withLookedUpNames } from '../../../../ops/engine/looked-up-names.ts';
 import { maintenance_id } from '../../../../ops/opcodes/node/maintenance-run.ts';
 import { within } from '../../../../runtime/within.ts';
@@ -33,15 +35,13 @@ const request_id = z
     const wrong = checkId(text);
     if (wrong !== null) context.addIssue(wrong);
   });
+const op_schema = z.looseObject({ OP_ID: z.string().regex(/^OP_[A-Z_]+$/, { abort: true }) });
 const submit_schema = z.object({
   request_id,
   jobs: z
     .array(
       z.object({
-        ops: z
-          .array(z.looseObject({ OP_ID: z.string().regex(/^OP_[A-Z_]+$/, { abort: true }) }))
-          .min(1)
-          .max(100),
+        ops: z.array(op_schema).min(1).max(100),
         priority: z.number().int().min(-20).max(19).optional(),
         depends: z
           .array(z.object({ job: z.number().int(), states: z.array(op_status) }))
@@ -79,6 +79,27 @@ export const job_methods = {
           repeat: true,
         }),
       };
+    },
+  }),
+  /**
+   * Makes a dry run of each job's only opcode, without creating the job. It needs the rights that submitting
+   * the jobs would need.
+   */
+  'job.dry-run': clusterMethod({
+    params: z.object({
+      jobs: z
+        .array(z.object({ ops: z.array(op_schema).length(1), project: z.string().optional() }))
+        .min(1)
+        .max(max_dry_runs),
+    }),
+    access: (who, params, pass) => pass(permitJobs(who, params)),
+    async run(member, { jobs }) {
+      const requests = (await prepareJobs(member, jobs)).map(({ ops, project }) => ({
+        op: ops[0]!,
+        project,
+      }));
+      const timeout_ms = request_timeout_ms + read_timeout_ms;
+      return member.leader.call('lead.dry-run', { requests }, { timeout_ms, repeat: true });
     },
   }),
   /** Streams {@link JobEvent}s until the job has ended, and then returns the job. */

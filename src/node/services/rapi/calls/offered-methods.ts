@@ -27,8 +27,8 @@ export const reserved_params: readonly string[] = [
   'is_remote',
 ];
 
-/** These methods transfer files, and have routes of their own. */
-const with_own_route: readonly string[] = ['upload.append', 'backup.extract'];
+/** These methods have routes of their own, which transfer files or check the opcodes. */
+const with_own_route: readonly string[] = ['upload.append', 'backup.extract', 'job.dry-run'];
 
 /**
  * Checks that a remote client may call the method with this name.
