@@ -12,6 +12,7 @@ import { code, page, prose, table, withBlock } from './markdown.ts';
 import { metricsPage } from './metrics.ts';
 import { clusterParametersPage, hypervisorParametersPage } from './parameters.ts';
 import { portsTable } from './ports.ts';
+import { catalogueSource, problemsTable } from './problems.ts';
 import { sourceTree } from './source-tree.ts';
 import { terraformPage } from './terraform.ts';
 
@@ -112,3 +113,9 @@ function update(path: string, text: string): void {
 for (const [name, text] of Object.entries(pages)) update(`docs/reference/${name}.md`, text);
 for (const [path, block] of Object.entries(blocks))
   update(path, withBlock(readFileSync(fileOf(path), 'utf8'), block));
+
+// The catalogue is loaded only now, so that the table includes an entry that has just been added to the list.
+update('src/node/services/problems/catalogue.ts', catalogueSource());
+const { kinds } = await import('../../src/node/services/problems/find-problems.ts');
+const alerts_page = 'docs/reference/alerts.md';
+update(alerts_page, withBlock(readFileSync(fileOf(alerts_page), 'utf8'), problemsTable(kinds)));

@@ -66,7 +66,7 @@ export const clock_mutants: readonly Mutant[] = [
     replace: 'endedBefore(deps.state, time - archive_after_s).length > 0',
   }),
   mutant('every-clock-blamed', 'The health check blames the hosts whose clocks are right.', {
-    file: 'src/ops/opcodes/verify/verify-clocks.ts',
+    file: 'src/ops/clocks-apart.ts',
     find: 'differing.length > others.length / 2',
     replace: 'differing.length > 0',
   }),

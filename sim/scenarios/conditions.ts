@@ -71,7 +71,7 @@ import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import { jobKey } from '../../src/config/keys.ts';
 import type { Job } from '../../src/config/model.ts';
 import { createFactCollector } from '../../src/node/services/health/collect-facts.ts';
-import { copyProblems } from '../../src/node/services/health/copy-problems.ts';
+import { copyProblems } from '../../src/node/services/problems/kinds/nodes/copies.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import { hasOldAddress } from '../cluster/faults/host-changes.ts';
 import { sizeOf } from '../cluster/host/balloon.ts';

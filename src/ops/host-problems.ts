@@ -41,8 +41,7 @@ export interface HostProblem {
    */
   readonly network?: { readonly name: 'primary' | 'secondary'; readonly peers: readonly string[] };
   /**
-   * The problem is only advice, and nothing has failed. `cluster verify` and `host check` show it, but it
-   * does not affect the cluster's health.
+   * The problem is only advice, and nothing has failed. It is listed as `network-unused`.
    */
   readonly is_hint?: true;
   /**
@@ -63,7 +62,7 @@ export interface HostProblem {
    * `cuts_off` affects.
    */
   readonly repels_guests?: true;
-  /** `cluster verify` has a check of its own for this, whose error code scripts may rely on. */
+  /** The host's inspection finds this too, under an error code that scripts may rely on. */
   readonly has_verify_check?: true;
 }
 

@@ -25,7 +25,9 @@ import type { PeriodLoads } from '../placement/balance/by-load.ts';
 import type { TaskEnv } from '../runtime/task.ts';
 import type { LockWish } from './engine/locks.ts';
 import type { HookSpec } from './hooks/hook-spec.ts';
+import type { Inspection } from './host-inspection.ts';
 import type { ProbeReport } from './host-problems.ts';
+import type { Verdict, VerifyAsk } from './opcodes/verify/finding.ts';
 import type { PlacementQueue, PoolClaim } from './placement-types.ts';
 import type { OpRights } from './rights.ts';
 import type { ImportOffer } from './verbs/export-verbs.ts';
@@ -187,6 +189,8 @@ export interface OpsPorts {
   forecast?(
     nodes: readonly string[],
   ): Promise<readonly import('./planning/failure-forecast.ts').FailureForecast[]>;
+  /** Asks the catalogue of problems, with what the nodes have just answered. */
+  problems(ask: VerifyAsk): Promise<readonly Verdict[]>;
   /** Member numbers of the voters, both halves of a joint configuration. */
   voters(): readonly number[];
   /** Returns the UUID of the leader. */
@@ -376,6 +380,8 @@ export interface LiveNode extends DiskSpace {
   readonly copies?: readonly NodeCopy[];
   /** The results of the host's health checks. Undefined if it runs an earlier release. */
   readonly probes?: ProbeReport;
+  /** Releases up to 0.3.0 do not report it, and inspect their host only for `cluster verify`. */
+  readonly inspection?: Inspection;
   /**
    * The guests that shut themselves down on this node, each with the epoch (the instance's ownership counter)
    * under which it ran. Undefined if there are none.
@@ -520,6 +526,7 @@ export interface OpContext {
     OpsPorts,
     | 'placement'
     | 'forecast'
+    | 'problems'
     | 'query'
     | 'live'
     | 'evidence'

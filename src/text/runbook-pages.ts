@@ -3,7 +3,10 @@
 export interface Signs {
   /** The heading of the page. */
   readonly title: string;
-  /** Kinds of problems, codes of API errors, and opcodes that have failed. */
+  /**
+   * Codes of API errors, opcodes that have failed, and the kinds of problems of releases up to 0.3.0. Later
+   * releases send the runbook with the problem.
+   */
   readonly kinds: readonly string[];
 }
 

@@ -13,6 +13,8 @@ import { type Runbook, runbooks, type Signs } from './runbook-pages.ts';
 export { type Runbook, runbooks };
 
 export interface Trouble {
+  /** The runbook that the catalogue of problems has chosen. */
+  readonly runbook?: Runbook | null | undefined;
   readonly kind?: string | undefined;
   readonly reason?: Reason | undefined;
   readonly fields?: object;
@@ -24,7 +26,8 @@ export interface Trouble {
  * Returns the runbook for a problem, or null. The machine-readable reason names the cause, so it takes
  * precedence over the kind, which may only name an effect.
  */
-export function runbookOf({ kind = '', text = '', reason, fields = {} }: Trouble): Runbook | null {
+export function runbookOf({ kind = '', text = '', reason, fields = {}, runbook }: Trouble): Runbook | null {
+  if (runbook !== undefined) return runbook;
   const entries = Object.entries<Signs>(runbooks) as [Runbook, Signs][];
   return (
     runbookFor({ reason: reason ?? releasedProblemReason(kind, text), fields }) ??

@@ -39,12 +39,24 @@ export function problemLines(listing: Listing, manual_url: string | null = null)
   const { raised, failures_omitted: problems_omitted = listing.problems_omitted } = listing;
   if (problems.length === 0) return ['The cluster has no problems.', ''];
   const lines = problems.flatMap(
-    ({ id, kind, severity, since, text, next, command, effects = [], effects_omitted }) => [
+    ({
+      id,
+      kind,
+      severity,
+      since,
+      text,
+      next,
+      command,
+      runbook,
+      checked_s,
+      effects = [],
+      effects_omitted,
+    }) => [
       `${severity.toUpperCase()} ${kind}${since === null ? '' : ` since ${timeText(since)}`}${raised.includes(id) ? ' (alert raised)' : ''}`,
-      `  ${text}`,
+      `  ${text}${checked_s === undefined ? '' : ` This was checked ${checked_s} s ago.`}`,
       `  ${next}`,
       ...(command === null ? [] : [`  Try: ${command}`]),
-      ...runbookLines({ kind, text }, manual_url),
+      ...runbookLines({ kind, text, runbook }, manual_url),
       ...effects.map(effectLine),
       ...(effects_omitted ? [`    and ${effects_omitted} more`] : []),
       '',

@@ -8,6 +8,7 @@ import { dumpLines } from '../../output/dump.ts';
 import { formatTime } from '../../output/fields.ts';
 import { printInfo } from '../../output/info.ts';
 import { addListFields } from '../../output/list.ts';
+import { briefProblemLines } from '../../output/problem-lines.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -70,6 +71,9 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
           return;
         }
         session.printLines(answer.lines.map((line) => withEvidenceTerm(line, evidenceTerm)));
+        // Releases up to 0.3.0 send no problems.
+        const { problems = [] } = answer;
+        session.printLines(briefProblemLines(problems, `skein instance why ${problems[0]?.subject.name}`));
         session.troubles.push(
           ...(answer.reasons ?? releasedReasons(answer.lines)).map((reason) => ({ reason })),
         );

@@ -2,9 +2,13 @@
 
 import { releasedReasons } from '../../../src/errors/released-messages.ts';
 import type { AgentStatus } from '../../../src/node/base/api/api-data.ts';
+import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
+import { counted } from '../../../src/text/quantities.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
+
+type Health = ApiMethods['health']['result'];
 
 /** Formats the agent's status as human-readable lines. */
 export function statusLines(status: AgentStatus): readonly string[] {
@@ -38,15 +42,32 @@ export function statusLines(status: AgentStatus): readonly string[] {
   ];
 }
 
+const max_problems = 5;
+
+/** @param health Null if the cluster could not be asked. */
+function problemLines(health: Health | null): readonly string[] {
+  if (health === null) return ['cluster: its problems are unknown'];
+  const problems = health.failures ?? health.problems;
+  if (problems.length === 0) return ['cluster: no problems'];
+  return [
+    `cluster: ${counted(problems.length + (health.failures_omitted ?? 0), 'problem')}; see skein alert list`,
+    ...problems
+      .slice(0, max_problems)
+      .map(({ severity, kind, subject }) => `         ${severity} ${kind}: ${subject.name}`),
+  ];
+}
+
 export const register: Register = (program, wrap) => {
   addExamples(program.command('status'), 'skein status')
-    .description('show this host’s role, leader, lease and guests')
+    .description('show this host’s role, leader, lease and guests, and the cluster’s problems')
     .action(
       wrap(async (session): Promise<ExitStatus> => {
         const status = await session.call('status', {});
-        if (session.globals.json) session.printJson(status);
+        // The status of the host must not depend on the cluster, nor on the right to read all of it.
+        const health = status.leader === '' ? null : await session.call('health', {}).catch(() => null);
+        if (session.globals.json) session.printJson({ ...status, problems: health?.problems ?? null });
         else {
-          session.printLines(statusLines(status));
+          session.printLines([...statusLines(status), ...(status.in_cluster ? problemLines(health) : [])]);
           if (status.in_cluster && status.leader === '') session.troubles.push({ reason: 'no-quorum' });
           session.troubles.push(
             ...(status.reasons ?? releasedReasons(status.warnings)).map((reason) => ({ reason })),

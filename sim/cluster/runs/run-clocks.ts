@@ -3,7 +3,7 @@
  * lifetimes (oracle O28), and also tests failovers, `ha disarm` and the health check under them.
  */
 import { createFactCollector } from '../../../src/node/services/health/collect-facts.ts';
-import { findProblems } from '../../../src/node/services/health/find-problems.ts';
+import { findProblems } from '../../../src/node/services/problems/find-problems.ts';
 import { Knobs } from '../../kit/knobs.ts';
 import { Breach } from '../cluster.ts';
 import { timed_kinds } from '../oracles/lifetimes.ts';

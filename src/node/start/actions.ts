@@ -4,14 +4,8 @@ import type { Actions } from '../base/steps/types.ts';
 import { lackedAddresses } from '../cluster/membership/address-check.ts';
 import { burninDirectory, disconnectNode } from '../local/admin/burnin.ts';
 import { awaitCertificate, checkCertificate } from '../local/admin/certificate.ts';
-import {
-  checkNode,
-  checkSwitch,
-  createSwitch,
-  delay,
-  storageOfNode,
-  verifyNode,
-} from '../local/admin/node.ts';
+import { verifyNode } from '../local/admin/inspect-host.ts';
+import { checkNode, checkSwitch, createSwitch, delay, storageOfNode } from '../local/admin/node.ts';
 import { rebootNode, runOutOfBand, testFence } from '../local/admin/power.ts';
 import { runRestricted } from '../local/admin/restricted.ts';
 import { saveConfig } from '../local/backups/config/files.ts';

@@ -40,7 +40,7 @@ import { voterNodes } from '../cluster/voters/voter-nodes.ts';
 import { answeringGuests } from '../local/guests/readiness.ts';
 import { createSiteLoop, type SiteLoop, type SiteLoopDeps } from '../local/sites/leader/site-loop.ts';
 import type { AskSite } from '../local/sites/protocol.ts';
-import { createOpsPorts, proposeCommand } from './ops-ports.ts';
+import { createOpsPorts, type OpsPortsDeps, proposeCommand } from './ops-ports.ts';
 import type { Service, Services } from './supervision/services.ts';
 
 export interface LeaderDuties {
@@ -91,6 +91,7 @@ export interface LeaderDutiesDeps {
   masterIp(): MasterIpView | undefined;
   readonly askSite: AskSite;
   readonly checkStandbys: SiteLoopDeps['checkStandbys'];
+  readonly sharedFacts: OpsPortsDeps['sharedFacts'];
   readonly self_member: number;
   readonly self_boot: number;
   /** See {@link ColdStartDeps.is_cold}. */
@@ -253,6 +254,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     evidence: (uuid, instance) => ha.evidence(uuid, instance),
     barLease: (uuid) => granter.bar(uuid),
     memberRemoved: deps.memberRemoved,
+    held: () => ha.held(),
+    sharedFacts: deps.sharedFacts,
   });
   const ports: OpsPorts = {
     ...general_ports,

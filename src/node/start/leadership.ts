@@ -59,6 +59,7 @@ export interface LeadershipDeps
     | 'services'
     | 'askSite'
     | 'checkStandbys'
+    | 'sharedFacts'
   > {
   readonly options: Pick<AgentOptions, 'name' | 'timing' | 'master_ip_script'>;
   readonly file: Pick<MemberFile, 'member' | 'node_uuid' | 'pending_init'>;
@@ -194,6 +195,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           mesh,
           askSite: deps.askSite,
           checkStandbys: deps.checkStandbys,
+          sharedFacts: deps.sharedFacts,
           self_member: file.member,
           self_boot: keeper.boot,
           is_cold: isColdStart(),

@@ -16,6 +16,7 @@ import { checkStandbys } from '../local/sites/checks/check-standbys.ts';
 import { serveInspections } from '../local/sites/checks/inspect.ts';
 import { site_handlers } from '../local/sites/handlers.ts';
 import { startSiteServer } from '../local/sites/link/server.ts';
+import { sharedFacts } from '../services/health/shared-facts.ts';
 import { type Leadership, startLeadership } from './leadership.ts';
 import type { MemberCore } from './member-core.ts';
 import { startNodeServices } from './node-services.ts';
@@ -100,6 +101,7 @@ export function startParts(core: MemberCore) {
     unseal: node.secrets.unseal,
     askSite: node.world.sites.ask,
     checkStandbys: (questions, max_age_ms) => checkStandbys(site_world, questions, max_age_ms),
+    sharedFacts: () => sharedFacts(site_world),
     event_hooks,
   });
 

@@ -14,7 +14,7 @@ import { lagsOf } from '../cluster/leader/lags.ts';
 import { createPeerDirectory } from '../cluster/membership/peer-directory.ts';
 import { checkArrival } from '../local/guests/dry-start.ts';
 import { shareArchive } from '../services/api/shared-archive.ts';
-import { reportedStorageProblems } from '../services/health/storage-problems.ts';
+import { reportedStorageProblems } from '../services/problems/kinds/storage/failing.ts';
 import { type MemberCore, type MemberDeps, openMember, openRaft, startCore } from './member-core.ts';
 import { type MemberParts, servePeers, startParts } from './member-parts.ts';
 import { close, retire } from './member-stop.ts';

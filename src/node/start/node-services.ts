@@ -26,6 +26,7 @@ import type { RestoreWatch } from '../cluster/membership/restore-watch.ts';
 import type { ShutdownActivity } from '../cluster/shutdown/deps.ts';
 import type { ShutdownServerDeps } from '../cluster/shutdown/peer-methods.ts';
 import { createReturnRecord } from '../cluster/shutdown/return-record.ts';
+import { inspectSetup, inspectStorage } from '../local/admin/inspect-host.ts';
 import { createOpenCaptures } from '../local/disks/open-captures.ts';
 import { createDrbdLoop } from '../local/drbd/loop.ts';
 import { createCpuRecord } from '../local/guests/cpu-record.ts';
@@ -45,6 +46,7 @@ import { createStoppedLoop } from '../local/mirror/stopped-loop.ts';
 import { recordNetworkEvents } from '../local/networks/network-events.ts';
 import { type NetworkLoop, startNetworkLoop } from '../local/networks/network-loop.ts';
 import { createDefaultMarking } from '../local/pools/default-markers.ts';
+import { createInspector, type Inspector } from '../local/probes/inspection.ts';
 import { type ProbeLoop, startProbeLoop } from '../local/probes/probe-loop.ts';
 import { probe_factories } from '../local/probes/registry.ts';
 import { createSiteClient } from '../local/sites/link/client.ts';
@@ -148,6 +150,15 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();
   const isCatchingUp = (): boolean => lease.isCatchingUp();
 
+  // Simulated hosts have no probes, and are inspected only by `cluster verify`.
+  const inspector: Inspector | undefined =
+    host.measures.facts &&
+    createInspector({
+      env,
+      storage: () => inspectStorage(world, false),
+      setup: () => inspectSetup(world),
+      changed: () => lease.renewSoon(),
+    });
   const ended_guests = createEndedGuests();
   const power_offs = new PowerOffs(ended_guests.poweredOff);
   const memory = new HostMemory({ ...node, propose });
@@ -167,6 +178,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     dataFault: () => deps.data_directory.fault,
     isShuttingDown: () => activity.running > 0,
     probes: () => probes?.report(),
+    inspection: () => inspector?.result(),
     copies: deps.admission.copies,
     hostChanged: () => probes?.hostChanged(),
     pacer,
@@ -230,6 +242,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     addressProblems: deps.addressProblems,
     disconnect: deps.disconnect,
     probeNow: () => probes!.refresh(),
+    noteInspection: (storage, setup) => inspector?.note(storage, setup),
     flush: deps.flush,
     prepareHash: deps.prepareHash,
     hash: () => ({ index: state.index, hash: state.hash() }),
@@ -274,7 +287,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const probe_world = { ...world, options, mesh, records: host.membership, runningSteps: steps.running };
   const findFault = createFaultFinder(probe_world);
   probes = startProbeLoop(
-    probe_factories.flatMap((create) => create(probe_world) ?? []),
+    [...probe_factories.map((create) => create(probe_world)), inspector].flatMap((probe) => probe ?? []),
     {
       env,
       scale: () => timeScale({ ha: haParams(state) }),

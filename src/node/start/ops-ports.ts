@@ -25,7 +25,9 @@ import type { Mesh } from '../base/typed-mesh.ts';
 import { forecastFailures } from '../cluster/ha/what-if.ts';
 import { nodeAsker } from '../cluster/leader/ask-node.ts';
 import { CommandRefused } from '../cluster/leader/command-refused.ts';
+import type { SharedFacts } from '../services/health/shared-facts.ts';
 import { measuredLoad, periodLoads } from '../services/monitor/measured-load.ts';
+import { verifyCluster } from '../services/problems/verify-view.ts';
 import { surveyProviders } from '../services/query/fields/provider-fields.ts';
 import { answerJob } from '../services/query/for-jobs.ts';
 import { surveyOs } from '../services/query/os-survey.ts';
@@ -70,6 +72,9 @@ export interface OpsPortsDeps {
   live(node_uuid: string): LiveNode | undefined;
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
   barLease(node_uuid: string): () => void;
+  /** Returns why automatic failover is on hold, or ''. */
+  held(): string;
+  sharedFacts(): Promise<SharedFacts>;
   /**
    * Notifies a member of its removal. Resolves when it has received the notice or the attempts have timed
    * out, and never rejects.
@@ -189,6 +194,12 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       const view = { state, live: liveNodes(), leader, voters: configuration.voters, wall_s: env.wall_s() };
       const nodes = uuids.flatMap((uuid) => state.get('nodes', uuid) ?? []);
       return forecastFailures(view, nodes, (asks) => placement.report({ type: 'failovers', asks }));
+    },
+    async problems(ask) {
+      const shared = ask.scope === 'configuration' ? {} : await deps.sharedFacts();
+      const { leader, configuration } = replica.status();
+      const view = { state, live: liveNodes(), leader, voters: configuration.voters, wall_s: env.wall_s() };
+      return verifyCluster({ ...view, ...shared, held: deps.held() }, ask);
     },
     measuredLoad: () => measuredLoad(deps),
     periodLoads: () => periodLoads(deps),

@@ -4,7 +4,7 @@ import type { Host } from '../base/host/host.ts';
 import type { ActionWorld } from '../base/steps/types.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import { serveCommands } from '../local/admin/command-server.ts';
-import { verifyNode } from '../local/admin/node.ts';
+import { verifyNode } from '../local/admin/inspect-host.ts';
 import { bmcProblem } from '../local/admin/out-of-band.ts';
 import { serveBackupDirectories } from '../local/backups/stores.ts';
 import { serveDiskReads } from '../local/disks/disk-copy.ts';

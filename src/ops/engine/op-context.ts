@@ -273,6 +273,7 @@ function sessionPorts(session: Session): OpContext['ports'] {
     periodLoads: async () => session.wait(ports.periodLoads?.() ?? Promise.resolve({})),
     removeMember: (member) => session.wait(ports.removeMember(member)),
     ...(ports.forecast && { forecast: (nodes) => session.wait(ports.forecast!(nodes)) }),
+    problems: (ask) => session.wait(ports.problems(ask)),
     voters: () => ports.voters(),
     leader: () => ports.leader(),
   };

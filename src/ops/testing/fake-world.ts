@@ -11,6 +11,7 @@ import { isReplicated, usesDrbd } from '../../config/disk-templates.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import type { Evidence, Job, OpInput } from '../../config/model.ts';
 import { createState } from '../../config/store/state.ts';
+import { verifyCluster } from '../../node/services/problems/verify-view.ts';
 import type { PlacementQueue } from '../placement-types.ts';
 import {
   createPlacementQueue,
@@ -238,6 +239,14 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         ...hooks.sites,
       },
       live: hooks.live ?? live,
+      async problems(ask) {
+        const reports = state.list('nodes').flatMap(({ uuid }) => {
+          const report = this.live(uuid);
+          return report ? [[uuid, report] as const] : [];
+        });
+        const known = { state, live: new Map(reports), wall_s: clock.wall_s() };
+        return verifyCluster({ ...known, leader: 1, voters: this.voters() }, ask);
+      },
       evidence: (uuid) => evidence.get(uuid) ?? null,
       barLease(uuid) {
         bars.set(uuid, (bars.get(uuid) ?? 0) + 1);

@@ -93,8 +93,9 @@ export class Cluster {
 
   async #problems(): Promise<readonly Problem[]> {
     const { problems } = JSON.parse(await this.skein('alert', 'list', '--json')) as { problems: Problem[] };
-    // Ignore the failover warning, which only reports a past event and stays for ten minutes.
-    return problems.filter(({ kind }) => kind !== 'instance-failover');
+    // Ignore the warnings about restarts after an outage, which only report a past event and stay for ten
+    // minutes.
+    return problems.filter(({ kind }) => kind !== 'instance-failover' && kind !== 'instance-restarted');
   }
 
   async hasOnlyProblem(id: string): Promise<void> {

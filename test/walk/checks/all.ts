@@ -21,6 +21,8 @@ const tidying_ms = 90_000;
  * and one lab has only two hosts.
  */
 const expected_findings = [/^is returning:/, /^fewer than three nodes can vote/];
+/** The walk's faults interrupt backups and transfers between sites, and it cannot free the machine's disk. */
+const expected_codes = ['EBACKUP', 'ESITE', 'EPOOLSPACE'];
 
 async function checkVerify({ cluster, model }: Walk): Promise<void> {
   const [, findings] = (await cluster.must({
@@ -28,7 +30,8 @@ async function checkVerify({ cluster, model }: Walk): Promise<void> {
     skip_checks: ['nplusone_mem'],
   })) as [boolean, readonly Finding[]];
   const unexpected = findings.filter(
-    ([, , , name, text]) =>
+    ([, code, , name, text]) =>
+      !expected_codes.includes(code) &&
       !expected_findings.some((expected) => expected.test(text)) &&
       !(model.named(name)?.was_converted_live && text.startsWith('is not HA-managed')),
   );

@@ -3,6 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Instance } from '../../../config/model.ts';
+import type { SetupFindings, StorageFindings } from '../../../ops/host-inspection.ts';
 import type { ProbeReport } from '../../../ops/host-problems.ts';
 import type { NodeCopy, Progress } from '../../../ops/types.ts';
 import type { AddressProblem, CertificateReport } from '../../../ops/verbs/host-verbs.ts';
@@ -98,6 +99,8 @@ export interface ActionWorld {
   addressProblems?(): Promise<readonly AddressProblem[]>;
   /** Reruns this host's health checks. It finishes within seconds. */
   probeNow?(): Promise<ProbeReport>;
+  /** Reports these results with the next lease renewal, instead of those of the background inspection. */
+  noteInspection?(storage: StorageFindings, setup: SetupFindings): void;
   /** Makes the applied state durable. */
   flush(): Promise<unknown>;
   /**

@@ -5,12 +5,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Disk, Instance, Node } from '../../../config/model.ts';
-import { verifyFailures } from '../../../ops/opcodes/verify/verify-failures.ts';
+import { redundancyIn } from '../../../ops/opcodes/verify/cluster-verify.ts';
 import { createPlacementViewer } from '../../../ops/planning/placement-view.ts';
 import { aDisk, aNode, anInstance, aReport, sceneState } from '../../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import type { FailoverAsk } from '../../../placement/allocate/failover-plans.ts';
 import { makeReport } from '../../../placement/reports.ts';
+import { verifyCluster } from '../../services/problems/verify-view.ts';
 import { withPrediction } from './predicted-losses.ts';
 import { predictTakeovers, protectionJudge } from './protection.ts';
 import { forecastFailures, whatIfNodeFails } from './what-if.ts';
@@ -50,7 +51,17 @@ async function predict({ count = 3, nodes: changes = {}, reports = {}, instances
   const down = what_if.stay_down.map(({ name }) => name).sort();
   assert.deepEqual(loss.homeless.map(({ name }) => name).sort(), down);
   assert.equal(loss.quorum_lost === undefined, what_if.quorum.survives);
-  const verify = verifyFailures(state, forecasts);
+  const { stranded, remarks } = redundancyIn(forecasts);
+  const verify = [
+    ...verifyCluster(view, {
+      scope: 'all',
+      reports: nodes.map(({ uuid }) => ({ uuid, report: null, problem: '' })),
+      stranded,
+    }),
+    ...remarks,
+  ]
+    .map(({ line }) => line)
+    .filter(([, code]) => code === 'ENODEN1');
   assert.equal(
     verify.some((finding) => finding[3] === 'n1'),
     down.length > 0,

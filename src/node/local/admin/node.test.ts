@@ -4,11 +4,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Disk } from '../../../config/model.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
-import { verifyNodes } from '../../../ops/opcodes/verify/verify-checks.ts';
 import { aCluster, aNode, sceneState } from '../../../ops/testing/placement-state.ts';
 import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
+import { verified } from '../../services/problems/testing/verify.ts';
 import { ballooning_off } from '../memory/testing/off.ts';
-import { checkNode, storageOfNode, verifyReport } from './node.ts';
+import { verifyNode } from './inspect-host.ts';
+import { checkNode, storageOfNode } from './node.ts';
 
 const detached = (uuid: string, node: string | null): Disk => ({
   uuid,
@@ -43,7 +44,8 @@ async function host(name: string, files: readonly string[], wall_s = 0, version 
     list: () => [],
     resources: () => ({ free_memory_mib: 1_000 }),
   };
-  const report = await verifyReport({
+  const report = await verifyNode({
+    certificate: async () => null,
     state,
     version,
     node_uuid: `u-${name}`,
@@ -56,26 +58,37 @@ async function host(name: string, files: readonly string[], wall_s = 0, version 
     },
     measures: {},
   } as unknown as ActionWorld);
-  return { uuid: `u-${name}`, name, report, problem: '' };
+  return [`u-${name}`, report];
 }
 
 const said = async (...hosts: ReturnType<typeof host>[]) =>
-  verifyNodes(state, await Promise.all(hosts), 0).map(([, , , name, text]) => `${name} ${text}`);
+  verified(state, { answers: Object.fromEntries(await Promise.all(hosts)) })
+    .filter(([, , type]) => type === 'node')
+    .map(([, , , name, text]) => `${name} ${text.split(';')[0]}`);
 
 test('the file of a detached disk is missed where it should be, and is no leftover', async () => {
   assert.deepEqual(await said(host('n1', ['/srv/shared']), host('n2', ['/srv/stray']), host('witness', [])), [
     'n1 is missing the detached disk own: /srv/own',
-    'n2 has the orphaned file /srv/stray, which belongs to no known disk',
     'n2 is missing the detached disk shared: /srv/shared',
+    'n2 has the orphaned file /srv/stray, which belongs to no known disk',
   ]);
 });
 
 test('a clock that is off, and versions that differ', async () => {
-  assert.deepEqual(await said(host('n2', ['/srv/shared'], 150), host('witness', [], -151, '2')), [
-    'witness clock is off by 151 s (maximum: 150 s)',
-    'n2 runs version 1; the cluster has 1, 2',
-    'witness runs version 2; the cluster has 1, 2',
-  ]);
+  const hosts = [
+    host('n1', ['/srv/own', '/srv/shared']),
+    host('n2', ['/srv/shared'], 150),
+    host('witness', [], -151, '2'),
+  ];
+  assert.deepEqual(
+    (await said(...hosts)).filter((line) => !line.includes('orphaned')),
+    [
+      'n1 runs version 1',
+      'n2 runs version 1',
+      'witness runs version 2',
+      'witness clock is off by 301 s (maximum: 150 s)',
+    ],
+  );
 });
 
 test('a node refuses new disks whose volumes it could not create with exactly their size', async () => {

@@ -1,31 +1,20 @@
 /**
- * Node actions that inspect the host itself: checks before an instance is created, the report for
- * `cluster verify`, and storage usage.
+ * Node actions that inspect the host itself: checks before an instance is created, and storage usage.
  */
 
-import { join } from 'node:path';
-import { poolKey, sharedPoolKey } from '../../../config/cluster/storage-dirs.ts';
 import { isKnownDisk } from '../../../config/copies/volumes.ts';
-import { poolOf, usesProviders, volumePath } from '../../../config/disk-templates.ts';
-import { diskLabel } from '../../../config/disks/apply-detached.ts';
-import { volumeSpec } from '../../../config/disks/volume.ts';
-import { known_levels } from '../../../config/levels.ts';
+import { usesProviders } from '../../../config/disk-templates.ts';
 import { switchOfNode } from '../../../config/nodes/node-switch.ts';
-import { poolOnNode } from '../../../config/storage/pools.ts';
-import type { Bridges } from '../../../drivers/network/types.ts';
-import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import { fieldsOf, infoOf, type Remark, remarkReason, remarkText } from '../../../errors/error-info.ts';
 import { storesReasons } from '../../../ops/engine/op-result.ts';
 import { storageOf } from '../../base/host/drivers.ts';
-import type { Actions, ActionWorld } from '../../base/steps/types.ts';
-import { lookAtDirectories } from '../disks/node-storage.ts';
+import type { Actions } from '../../base/steps/types.ts';
 import { sizesHere } from '../disks/volume-groups.ts';
-import { diskSpecs } from '../guests/guest-spec.ts';
-import { defaultHypervisor, hostAccelerator, hostResources } from '../guests/host-resources.ts';
+import { hostResources } from '../guests/host-resources.ts';
 import { switchProblem } from '../guests/host-switch.ts';
 import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
-import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
+import { checkLink, isUntrusted, osProblem } from './lacks.ts';
 import { checkHypervisor, checkParameters, checkStorage } from './start-checks.ts';
 
 /** Finds the problems that would make the creation of an instance fail later, before anything is changed. */
@@ -89,126 +78,6 @@ export const createSwitch: Actions['switch.create'] = async ({ drivers, state, n
   if (wanted !== null) await drivers.switches?.create(wanted);
   return null;
 };
-
-/**
- * Returns an error handler that reports a disk as missing if its storage directory does not exist, so that
- * the error does not abort the whole report.
- */
-const absent =
-  (template: string, { logical_id }: Pick<DiskSpec, 'logical_id'>) =>
-  (error: unknown) => {
-    const path = volumePath(template, logical_id);
-    // This storage has no directory that a cluster parameter configures, so the report has no entry for a
-    // directory that could show the error. Report the error with each disk instead.
-    if (error instanceof DriverError && poolOf(template)?.setting === undefined)
-      return { exists: false, path: `${path} (${error.message})` };
-    if (!(error instanceof DriverError && error.code === 'not-found')) throw error;
-    return { exists: false, path };
-  };
-
-export async function verifyReport(world: ActionWorld, listed?: Bridges): ReturnType<Actions['node.verify']> {
-  const { orphan_files, free_mib, storage } = await lookAtDirectories(world);
-  // A directory that does not work is reported once, not with each of its disks.
-  const broken = Object.keys(storage).filter(
-    (path) => (storage[path]?.problem?.kind ?? 'missing') !== 'missing',
-  );
-  const inBroken = ({ logical_id, params = {} }: Pick<DiskSpec, 'logical_id' | 'params'>, template: string) =>
-    broken.includes(
-      poolKey(
-        poolOnNode(world.state, { dev_type: template, logical_id, params }, world.node_uuid)?.name ?? '',
-      ),
-    ) ||
-    broken.includes(sharedPoolKey(template)) ||
-    broken.some((path) => path === logical_id[0] || String(logical_id[1]).startsWith(join(path, '/')));
-  const missing_disks: { instance: string; disk: string; path: string }[] = [];
-  for (const instance of world.state.find('instances', `owner ${world.node_uuid}`)) {
-    if (instance.forthcoming) continue;
-    for (const spec of diskSpecs(world.state, instance)) {
-      if (inBroken(spec, instance.disk_template)) continue;
-      const info = await storageOf(world.drivers, instance.disk_template)
-        .info(spec)
-        .catch(absent(instance.disk_template, spec));
-      if (!info.exists)
-        missing_disks.push({ instance: instance.name, disk: `disk/${spec.index}`, path: info.path });
-    }
-  }
-  const missing_detached: { disk: string; path: string }[] = [];
-  // A detached disk on shared storage may be attached on any node that runs guests, so all those nodes check
-  // it.
-  const has_guests = world.state.get('nodes', world.node_uuid)?.vm_capable;
-  for (const disk of world.state.list('disks')) {
-    const node = disk.detached?.node;
-    if (node === null ? !has_guests : node !== world.node_uuid) continue;
-    // Skip the volumes of external storage providers, because checking whether such a volume exists would
-    // attach it to every node.
-    if (inBroken(disk, disk.dev_type) || usesProviders(disk.dev_type)) continue;
-    const { exists, path } = await storageOf(world.drivers, disk.dev_type)
-      .info(volumeSpec(disk, '', 0))
-      .catch(absent(disk.dev_type, disk));
-    if (!exists) missing_detached.push({ disk: diskLabel(disk), path });
-  }
-  const guests = [];
-  const hypervisors: Record<string, { available: boolean; reason: string }> = {};
-  const enabled = world.state.get('cluster', 'cluster')?.enabled_hypervisors ?? [];
-  for (const [hypervisor, driver] of world.drivers.hypervisors) {
-    // Only enabled hypervisors are asked for their capabilities, because that check may start a trial guest.
-    if (enabled.includes(hypervisor)) {
-      const able = await driver.capabilities();
-      hypervisors[hypervisor] = { available: able.available, reason: able.reason };
-    }
-    for (const { name, uuid, epoch, state, full_disks, halt, accel } of await driver.list())
-      guests.push({
-        name,
-        uuid,
-        epoch,
-        state,
-        ...(accel && { accel }),
-        ...(halt && { halt }),
-        ...(full_disks === undefined ? {} : { full_disks }),
-      });
-  }
-  const accelerator = hostAccelerator(world.drivers.hypervisors);
-  const resources = await hostResources(world.drivers.hypervisors, defaultHypervisor(world.state));
-  const lacks = await lacksOf(world, listed);
-  await world.prepareHash?.();
-  return {
-    guests,
-    ...(accelerator && { accelerator }),
-    orphan_files,
-    missing_disks,
-    ...(missing_detached.length > 0 && { missing_detached }),
-    lacks,
-    applied_index: world.state.index,
-    state_hash_at: world.hash(),
-    version: world.version,
-    ...(world.outdated_keeper === true && { outdated_keeper: true }),
-    ...(world.copies?.().length ? { copies: world.copies() } : {}),
-    levels: world.env.levels ?? known_levels,
-    wall_time: world.env.wall_s(),
-    hypervisors,
-    // The key `memory` is the host's free memory. The other keys are storage directories.
-    free_mib: { memory: resources.free_memory_mib, ...free_mib },
-    storage,
-  };
-}
-
-export async function verifyNode(world: ActionWorld): ReturnType<Actions['node.verify']> {
-  const bridged = world.drivers.network.get('bridged');
-  const earlier = bridged?.lastBridges?.();
-  const probes = await world.probeNow?.();
-  // If the probes have just listed the bridges, the report does not list them again.
-  const listed = bridged?.lastBridges?.();
-  const certificate = await world.certificate();
-  const master_ip_problem = await world.masterIpProblem?.();
-  const address_problems = (await world.addressProblems?.()) ?? [];
-  return {
-    ...(await verifyReport(world, listed === earlier ? undefined : listed)),
-    ...(address_problems.length > 0 && { address_problems }),
-    ...(probes && { probes }),
-    ...(certificate && { certificate }),
-    ...(master_ip_problem && { master_ip_problem }),
-  };
-}
 
 export const storageOfNode: Actions['node.storage'] = async (world, { directory, template }) => {
   if (template !== undefined) {

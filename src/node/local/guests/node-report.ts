@@ -8,6 +8,7 @@ import { storageDirsOf } from '../../../config/cluster/storage-dirs.ts';
 import { haParams } from '../../../config/ha/ha-settings.ts';
 import { known_levels } from '../../../config/levels.ts';
 import { nodePools } from '../../../config/storage/node-pools.ts';
+import type { Inspection } from '../../../ops/host-inspection.ts';
 import type { ProbeReport } from '../../../ops/host-problems.ts';
 import type { LiveNode, NodeCopy } from '../../../ops/types.ts';
 import type { Env } from '../../../runtime/env.ts';
@@ -52,6 +53,7 @@ export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'res
   dataFault?(): string | null;
   isShuttingDown(): boolean;
   probes(): ProbeReport | undefined;
+  inspection?(): Inspection | undefined;
   /** Is called when the faults in the report have changed, before `probes` is read for that report. */
   hostChanged(): void;
   copies(): readonly NodeCopy[];
@@ -196,12 +198,14 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       if (faults !== reported_faults) deps.hostChanged();
       reported_faults = faults;
       const probes = deps.probes();
+      const inspection = deps.inspection?.();
       const copies = deps.copies();
       const shared_storage = shared.report(found.guests);
       return {
         ...found,
         ...(shared_storage && { shared_storage }),
         ...(probes && { probes }),
+        ...(inspection && { inspection }),
         ...(copies.length > 0 && { copies }),
         ...deps.memory.report(found.guests),
         ...(deps.dataFault?.() && { data_directory_failed: true }),

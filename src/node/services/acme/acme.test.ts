@@ -5,8 +5,8 @@ import type { AcmeSettings } from '../../../config/acme/acme-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
 import { init, stateWith } from '../../../config/testing/fixtures.ts';
 import type { Member } from '../../base/member-types.ts';
-import { acmeProblems } from '../health/acme-problems.ts';
-import type { Facts } from '../health/facts.ts';
+import type { Facts } from '../problems/facts.ts';
+import { acmeProblems } from '../problems/kinds/nodes/certificates.ts';
 import { forwardConflict } from './http-challenge.ts';
 import { renewalTime, retryTime } from './schedule.ts';
 

@@ -6,10 +6,9 @@ import type { Command } from '../../../config/commands.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { FactCollector } from '../health/collect-facts.ts';
-import { findProblems } from '../health/find-problems.ts';
+import { findProblems, isUndecided } from '../problems/find-problems.ts';
 import { Courier, type CourierPorts } from './courier.ts';
 import { no_memory, review } from './review.ts';
-import { isUndecided } from './undecided.ts';
 
 export interface LeaderAlerts {
   readonly term: number;

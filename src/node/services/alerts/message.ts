@@ -4,8 +4,9 @@ import type { Alert, AlertTarget } from '../../../config/alerts/alert-schemas.ts
 import type { LinkedAlert, Message } from '../../../drivers/notify/types.ts';
 import { oneLine, printable } from '../../../text/escape.ts';
 import { counted } from '../../../text/quantities.ts';
-import { runbookLink, runbookOf } from '../../../text/runbooks.ts';
+import { runbookLink } from '../../../text/runbooks.ts';
 import { utcTime } from '../../../text/utc-time.ts';
+import { runbookOfProblem } from '../problems/find-problems.ts';
 
 export interface Sender {
   readonly cluster: string;
@@ -91,7 +92,7 @@ export function alertMessage(
   const alerts = given
     .toSorted((a, b) => rank(a) - rank(b))
     .map((alert): LinkedAlert => {
-      const runbook = runbookOf(alert);
+      const runbook = runbookOfProblem(alert);
       return { ...alert, runbook: runbook && runbookLink(runbook, manual_url) };
     });
   const first = alerts[0]!;

@@ -6,8 +6,9 @@ import type { Alert } from '../../../config/alerts/alert-schemas.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import type { Node } from '../../../config/model.ts';
 import { isLost } from '../../../ops/opcodes/common/lookup.ts';
-import { quorumProblem } from '../health/cluster-problems.ts';
-import type { Facts } from '../health/facts.ts';
+import type { Facts } from '../problems/facts.ts';
+import { complete } from '../problems/find-problems.ts';
+import { quorumProblem } from '../problems/kinds/cluster/quorum.ts';
 import { calmMs, toAlert } from './review.ts';
 
 /**
@@ -32,7 +33,8 @@ export function reporters({ state, voters }: Facts): readonly Node[] {
 export function nextOutage(facts: Facts, for_ms: number, last: Alert | null): Alert | null {
   const scale = timeScale(facts.cluster);
   const serial = (last?.serial ?? 0) + 1;
-  const problem = quorumProblem(facts);
+  const found = quorumProblem(facts);
+  const problem = found && complete(found);
   if (last?.resolved_at === null)
     return problem === null && for_ms >= calmMs(0) * scale
       ? { ...last, serial, resolved_at: facts.wall_s }

@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import { type Alert, newAlert } from '../../../config/alerts/alert-schemas.ts';
 import { limits } from '../../../config/limits.ts';
 import { anInstance } from '../../../ops/testing/placement-state.ts';
-import type { Finding } from '../health/facts.ts';
-import { factsOf, leaderless, type Scene } from '../health/testing/facts.ts';
+import { isUndecided } from '../problems/find-problems.ts';
+import type { Finding } from '../problems/problem.ts';
+import { factsOf, leaderless, type Scene } from '../problems/testing/facts.ts';
 import { nextOutage } from './outage.ts';
 import { no_memory, review, toAlert } from './review.ts';
 import { anAlert } from './testing/alerts.ts';
-import { isUndecided } from './undecided.ts';
 
 const warning: Finding = {
   id: 'x',

@@ -6,8 +6,8 @@
 import type { Alert, NewAlert } from '../../../config/alerts/alert-schemas.ts';
 import { limits } from '../../../config/limits.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
-import type { Finding } from '../health/facts.ts';
-import { toProblem } from '../health/find-problems.ts';
+import { toProblem } from '../problems/find-problems.ts';
+import type { Finding } from '../problems/problem.ts';
 
 /**
  * What the leader remembers between reviews. The keys are problem IDs, and the times are on the leader's own

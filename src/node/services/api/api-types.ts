@@ -27,3 +27,4 @@ export type ApiMethods = {
 };
 
 export type ClusterInitParams = ApiMethods['cluster.init']['params'];
+export type { Problem } from '../health/health-types.ts';

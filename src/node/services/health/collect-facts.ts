@@ -3,14 +3,11 @@
  * compute are refreshed when they are requested.
  */
 
-import { poolOf } from '../../../config/disk-templates.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
 import { cluster_key } from '../../../config/keys.ts';
-import type { Cluster } from '../../../config/model.ts';
 import { isRepair } from '../../../ops/engine/urgent-repairs.ts';
 import { recordedChoices } from '../../../ops/planning/choices.ts';
 import { createPlacementViewer } from '../../../ops/planning/placement-view.ts';
-import type { CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import { toStranded } from '../../../placement/redundancy/stranded.ts';
 import { within } from '../../../runtime/within.ts';
 import { ApiFailure } from '../../base/api/api-server.ts';
@@ -19,11 +16,11 @@ import type { Member } from '../../base/member-types.ts';
 import { createJobWatch } from '../../cluster/ha/job-watch.ts';
 import { predictionView, reportedObstacles } from '../../cluster/ha/prediction-view.ts';
 import { forecastFailures } from '../../cluster/ha/what-if.ts';
-import { spaceOfPool } from '../../local/guests/pools.ts';
 import type { SiteSurveys } from '../../local/sites/status/status-types.ts';
 import { surveySites } from '../../local/sites/status/survey.ts';
+import { awaitsReports, type Facts } from '../problems/facts.ts';
 import { type BackgroundValue, backgroundValue } from './background-value.ts';
-import { type Facts, isReachable } from './facts.ts';
+import { sharedDirectorySpace } from './shared-facts.ts';
 
 export interface FactCollector {
   /**
@@ -44,14 +41,12 @@ export interface FactCollector {
 
 const leader_timeout_ms = 2_000;
 const first_answer_ms = 1_000;
-const peer_timeout_ms = 5_000;
 const redundancy_age_ms = 30_000;
 /**
  * N+1 is recomputed at this interval even if the configuration is unchanged, because a host's free memory may
  * have shrunk.
  */
 const unchanged_redundancy_age_ms = 5 * 60_000;
-const certificates_age_ms = 5 * 60_000;
 const shared_directory_age_ms = 30_000;
 const sites_age_ms = 30_000;
 
@@ -87,9 +82,7 @@ function watchRedundancy(member: Member) {
   function get(facts: Facts): Facts['stranded'] {
     // Postpone the computation during a repair, which needs the CPU more, and while a new leader still lacks
     // the node reports that the result depends on.
-    const must_wait =
-      state.find('jobs', 'open').some(isRepair) ||
-      state.list('nodes').some((node) => isReachable(facts, node) && !facts.live.has(node.uuid));
+    const must_wait = state.find('jobs', 'open').some(isRepair) || awaitsReports(facts);
     // The problems that the nodes report have changed, so a cached result that says "redundant" may be wrong.
     // Return it only if it reports a shortfall.
     if (unmet !== unmetIn(facts.live)) {
@@ -105,44 +98,13 @@ function watchRedundancy(member: Member) {
   return { get, settled: value.settled };
 }
 
-/**
- * Collects the certificate reports of all nodes. If a node does not answer, perhaps because it runs an older
- * release, its last report is kept.
- */
-function watchCertificates({ env, state, mesh }: Member): BackgroundValue<Facts['certificates']> {
-  return backgroundValue(env, 'the certificates of the nodes', async (last) => {
-    const reports = new Map<string, CertificateReport | null>();
-    const asks = state.list('nodes').map(async ({ uuid, member }) => {
-      const report = await mesh
-        .call(member, 'rapi.certificate', {}, { timeout_ms: peer_timeout_ms })
-        .catch(() => last?.get(uuid));
-      if (report !== undefined) reports.set(uuid, report);
-    });
-    await Promise.all(asks);
-    return reports;
-  });
-}
-
-const usesSharedDirectory = ({ enabled_disk_templates }: Cluster): boolean =>
-  enabled_disk_templates.some((name) => poolOf(name)?.setting === 'shared_file_storage_dir');
-
-function watchSharedDirectory(member: Member): BackgroundValue<Facts['shared_directory']> {
-  return backgroundValue(member.env, 'the space in the shared directory', async () => {
-    const cluster = member.state.get('cluster', cluster_key);
-    if (cluster === undefined || !usesSharedDirectory(cluster)) return null;
-    const location = cluster.shared_file_storage_dir;
-    const { total_mib, free_mib, problem } = await spaceOfPool(member, location);
-    if (problem !== undefined) throw new Error(problem);
-    return { location, total_mib, free_mib };
-  });
-}
-
 export function createFactCollector(member: Member): FactCollector {
   const { state, env, mesh, replica } = member;
   const jobs = createJobWatch(state);
   const redundancy = watchRedundancy(member);
-  const certificates = watchCertificates(member);
-  const shared_directory = watchSharedDirectory(member);
+  const shared_directory = backgroundValue(env, 'the space in the shared directory', () =>
+    sharedDirectorySpace(member),
+  );
   const surveys = backgroundValue(env, 'the status of the other sites', () => surveySites(member));
 
   function sites(): SiteSurveys | null {
@@ -174,7 +136,6 @@ export function createFactCollector(member: Member): FactCollector {
       copies: member.copies(),
       held: leader ? member.repairHeld() : '',
       stranded: null,
-      certificates: new Map(),
       shared_directory: null,
     };
   }
@@ -187,7 +148,6 @@ export function createFactCollector(member: Member): FactCollector {
       ...facts,
       sites: sites(),
       stranded: redundancy.get(facts),
-      certificates: certificates.get(certificates_age_ms * scale) ?? facts.certificates,
       shared_directory: shared_directory.get(shared_directory_age_ms * scale),
     };
   }
@@ -201,9 +161,7 @@ export function createFactCollector(member: Member): FactCollector {
     const is_old = Math.abs(facts.wall_s - (facts.stranded?.time ?? 0)) > (2 * redundancy_age_ms) / 1000;
     if (!led || !is_old) return facts;
     // Wait briefly for the refresh, so that a caller who asks only once does not get an old answer.
-    const slow_parts = Promise.all(
-      [redundancy, certificates, shared_directory, surveys].map((part) => part.settled()),
-    );
+    const slow_parts = Promise.all([redundancy, shared_directory, surveys].map((part) => part.settled()));
     await within(env.after, slow_parts, first_answer_ms, 'the health check').catch(() => undefined);
     return now(led);
   }

@@ -1,62 +1,11 @@
 /**
- * The answer of `GET /skein/v1/health`. This file has no imports, so that the web interface and the CLI can
- * use its types.
+ * The answer of `GET /skein/v1/health`. This file imports only types, so that the web interface and the CLI
+ * can use its types.
  */
 import type { Reason } from '../../../errors/reasons.ts';
+import type { Runbook } from '../../../text/runbook-pages.ts';
 
 export type Severity = 'warning' | 'critical';
-
-export type ProblemKind =
-  | 'quorum-lost'
-  | 'failover-held'
-  | 'failover-suspended'
-  | 'node-lost'
-  | 'node-fenced'
-  | 'node-unreachable'
-  | 'node-degraded'
-  | 'node-copied'
-  | 'clock-wrong'
-  | 'start-check-failing'
-  | 'path-failing'
-  | 'host-changed'
-  | 'directory-nearly-full'
-  | 'work-stalled'
-  | 'writes-at-risk'
-  | 'data-directory-restored'
-  | 'service-failing'
-  | 'instance-failover'
-  | 'instance-crashed'
-  | 'instance-restarted'
-  | 'instance-paused'
-  | 'instance-unprotected'
-  | 'instance-down'
-  | 'instance-disk-full'
-  | 'move-unsettled'
-  | 'replica-out-of-sync'
-  | 'replicas-differ'
-  | 'replica-outdated'
-  | 'former-disks-kept'
-  | 'pool-nearly-full'
-  | 'storage-failing'
-  | 'network-failing'
-  | 'nic-disconnected'
-  | 'redundancy-lost'
-  | 'backup-failed'
-  | 'backup-overdue'
-  | 'site-unreachable'
-  | 'site-conflict'
-  | 'site-diverged'
-  | 'site-no-room'
-  | 'replication-failed'
-  | 'replication-overdue'
-  | 'replication-pending'
-  | 'rehearsal-failed'
-  | 'site-unprotected'
-  | 'security-group-missing'
-  | 'standby-damaged'
-  | 'standby-repaired'
-  | 'standby-not-compared'
-  | 'certificate-expiring';
 
 export interface Subject {
   readonly type: 'cluster' | 'node' | 'instance';
@@ -68,7 +17,8 @@ export interface Problem {
    * The ID of the problem. It stays the same while the problem lasts, even if its kind or severity changes.
    */
   readonly id: string;
-  readonly kind: ProblemKind;
+  /** One of the kinds of the catalogue. Later releases add kinds. */
+  readonly kind: string;
   /**
    * The specific cause. It is set only for the kinds of problems that have several causes, each with its own
    * runbook.
@@ -82,6 +32,10 @@ export interface Problem {
   readonly command: string | null;
   /** When the problem began, in Unix seconds, or null if that is not known. */
   readonly since: number | null;
+  /** The name of its runbook in the manual. Releases up to 0.3.0 do not send it. */
+  readonly runbook: Runbook | null;
+  /** If a check that does not run constantly has found the problem, the age of its result in seconds. */
+  readonly checked_s?: number;
 }
 
 /** One failure. Its severity is the worst of its own and that of its effects. */

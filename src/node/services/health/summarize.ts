@@ -3,14 +3,13 @@
 import { isAmong } from '../../../config/access/api-token.ts';
 import type { Node } from '../../../config/model.ts';
 import { startChecksAge } from '../../../ops/planning/obstacles.ts';
-import { essentialVoters } from './cluster-problems.ts';
-import { type Facts, instanceState, isReachable, neededVoters, reportOf } from './facts.ts';
-import { findProblems, toProblem } from './find-problems.ts';
-import { groupProblems } from './group-problems.ts';
+import { type Facts, instanceState, isReachable, neededVoters, reportOf } from '../problems/facts.ts';
+import { findProblems, toProblem } from '../problems/find-problems.ts';
+import { groupProblems } from '../problems/group-problems.ts';
+import { essentialVoters } from '../problems/kinds/cluster/redundancy.ts';
+import { guestsWithoutFailover } from '../problems/kinds/instances/protection.ts';
+import { poolsOf, withDistinctSpace } from '../problems/pools.ts';
 import type { Health, Readable, Subject } from './health-types.ts';
-import { memberSiteProblems } from './member-site-problems.ts';
-import { poolsOf, withDistinctSpace } from './pools.ts';
-import { guestsWithoutFailover } from './protection-problems.ts';
 
 const max_problems = 500;
 const max_unprotected = 20;
@@ -89,10 +88,9 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
       : isAmong(name, readable[type]) || (type === 'instance' && owned.has(name));
   const mayReadNode = (name: string): boolean => mayRead({ type: 'node', name });
   const reads_all = readable.node.includes('*') && readable.instance.includes('*');
-  const findings = [
-    ...findProblems(facts).filter(({ subject }) => mayRead(subject)),
-    ...memberSiteProblems(facts, readable.projects ?? []),
-  ];
+  const findings = findProblems({ ...facts, reader_projects: readable.projects ?? [] }).filter(
+    ({ subject }) => mayRead(subject),
+  );
 
   const shown_nodes = state.list('nodes').filter(({ name }) => mayReadNode(name));
   const nodes = { total: shown_nodes.length, online: 0, drained: 0, offline: 0, unreachable: 0 };

@@ -3,7 +3,6 @@
  * values are computed on first use and cached.
  */
 
-import { currentNodes } from '../../../config/disks/generations.ts';
 import { keptReplicas } from '../../../config/disks/kept-replicas.ts';
 import { dataDisks } from '../../../config/disks/state-disks.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
@@ -13,6 +12,7 @@ import { primaryHangs } from '../../../ops/opcodes/disk/stalled-storage.ts';
 import { consoleData } from '../../../ops/opcodes/instance/console-data.ts';
 import type { LiveNode, WritePath } from '../../../ops/types.ts';
 import { leftText } from '../../../text/resync-progress.ts';
+import { absenceText, replicaState } from '../problems/replica-state.ts';
 import { type LiveGuest, type QueryContext, secondNodes } from './context.ts';
 import { offline } from './field.ts';
 import { guestCondition } from './guest-condition.ts';
@@ -111,18 +111,19 @@ export class InstanceRow {
    * mirrored disks.
    */
   get mirror(): string | null {
-    const { context, all_disks } = this;
-    const mirrors = all_disks.flatMap(({ mirror }) => mirror ?? []);
-    if (mirrors.length === 0) return null;
-    if (mirrors.some(({ nodes }) => nodes.length < 2)) return 'no second copy';
-    const behind = new Set(
-      mirrors.flatMap((mirror) => mirror.nodes.filter((node) => !currentNodes(mirror).includes(node))),
-    );
-    const names = [...behind].map((uuid) => context.state.get('nodes', uuid)?.name ?? uuid);
-    if (names.length === 0)
-      return primaryHangs(this.instance, context.heard(this.node))
-        ? `storage hangs on ${this.node?.name}`
-        : 'in sync';
+    const { context, instance, node } = this;
+    const found = replicaState(context.state, instance, (each) => context.heard(each) !== undefined);
+    if (found === null) return null;
+    if (found.is === 'single') return 'no second copy';
+    if (found.is === 'differing') return 'replicas differ';
+    if (found.is === 'unobserved') {
+      const [absent] = found.nodes as [Node];
+      const role = absent.uuid === instance.owner.node ? 'primary' : 'secondary';
+      return context.stale ? 'unknown' : `${role} ${absent.name} is ${absenceText(absent)}`;
+    }
+    if (found.is !== 'behind')
+      return primaryHangs(instance, context.heard(node)) ? `storage hangs on ${node?.name}` : 'in sync';
+    const names = found.nodes.map((uuid) => context.state.get('nodes', uuid)?.name ?? uuid);
     const copied = this.resyncs;
     const [problem] = copied.flatMap((one) => one.problem ?? []);
     if (problem !== undefined) return `behind on ${names.join(' and ')}: ${problem}`;

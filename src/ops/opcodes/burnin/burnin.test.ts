@@ -7,11 +7,11 @@ import { test } from 'node:test';
 import { covers } from '../../../config/backups/backup-coverage.ts';
 import { burnin_ready, burnin_source, burninName } from '../../../config/burnin/names.ts';
 import { ruleCovers } from '../../../config/sites/coverage.ts';
+import { verified } from '../../../node/services/problems/testing/verify.ts';
 import { namesIn, run } from '../../testing/burnin-scenarios.ts';
 import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { ended, lead, runOp, settle } from '../../testing/harness.ts';
 import { create } from '../../testing/scenario.ts';
-import { verifyTestGuest } from '../verify/verify-burnin.ts';
 
 const supervisor = { OP_ID: 'OP_CLUSTER_BURNIN', run };
 const guest = (params = {}) => ({
@@ -92,11 +92,12 @@ test('schedules and replication skip its guests, and its target refuses other in
 test('kept guests stay, and verify names them', async () => {
   const world = cluster();
   const job = await begin(world, { keep_instances: true });
-  const kept = world.state.get('instances', world.addInstance('guest', { burnin: run }));
-  assert.deepEqual(verifyTestGuest(world.state, kept), []);
+  world.addInstance('guest', { burnin: run });
+  const findings = () => verified(world.state).filter(([, , , , text]) => text.includes('burn-in'));
+  assert.deepEqual(findings(), []);
   await end(world, job);
   assert.deepEqual(namesIn(world), ['guest']);
-  assert.match(verifyTestGuest(world.state, kept).join(), /burnin --clean-up/);
+  assert.match(findings().join(), /burnin --clean-up/);
 });
 
 test('a guest that has got another disk is not removed', async () => {

@@ -215,3 +215,21 @@ test('the settings of data collectors are merged, and a default is not stored', 
     assert.match(String(await set(wrong)), /for any of cpu-avg-load/);
   engine.stop();
 });
+
+test('cluster verify links the guests of a dead host to that host', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  for (const name of ['a', 'b']) world.addInstance(name);
+  world.apply({ type: 'node-health', time: 1, uuid: 'node-1', health: 'lost', reason: 'silent', if_boot: 1 });
+  const [good, findings] = await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY', skip_checks: ['nplusone_mem'] });
+  assert.equal(good, false);
+  assert.deepEqual(
+    findings.map(([, code, , name, , cause]) => [code, name, cause]),
+    [
+      ['ENODERPC', 'n1', undefined],
+      ['EINSTANCEBADNODE', 'a', 0],
+      ['EINSTANCEBADNODE', 'b', 0],
+    ],
+  );
+  engine.stop();
+});

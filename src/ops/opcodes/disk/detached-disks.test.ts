@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { permitOp } from '../../../node/services/access/token-ops.ts';
+import { verifiedConfiguration } from '../../../node/services/problems/testing/verify.ts';
 import { createFakeWorld, leftovers, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
-import { verifyConfiguration } from '../verify/verify-checks.ts';
 
 const change = (instance_name: string, ...disks: unknown[]) => ({
   OP_ID: 'OP_INSTANCE_SET_PARAMS',
@@ -45,7 +45,7 @@ test('it outlives its instance, and holds its node, its template and the feature
     /does not support detached disks/,
   );
   assert.deepEqual(
-    [world.state.count('disks'), leftovers(world), verifyConfiguration(world.state)],
+    [world.state.count('disks'), leftovers(world), verifiedConfiguration(world.state)],
     [1, [], []],
   );
 });

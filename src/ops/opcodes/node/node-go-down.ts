@@ -11,6 +11,7 @@ import { levelHasCommand } from '../../../config/commands.ts';
 import type { Cluster, HostShutdown, Node } from '../../../config/model.ts';
 import type { EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
 import { counted } from '../../../text/quantities.ts';
+import { clock_skew_s } from '../../clocks-apart.ts';
 import { hasEnded, submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
@@ -26,7 +27,6 @@ import type { Preview } from '../../preview/preview-types.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { clusterOf, findNode, needNode, node_ref, refOf } from '../common/lookup.ts';
-import { clock_skew_s } from '../verify/verify-clocks.ts';
 
 const parse = parser({
   ...node_ref,

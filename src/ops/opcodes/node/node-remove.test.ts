@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { backupStatusOf } from '../../../config/backups/lost-targets.ts';
 import type { Command } from '../../../config/commands.ts';
+import { verifiedConfiguration } from '../../../node/services/problems/testing/verify.ts';
 import { createFakeWorld, type Hooks } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 import { addSnapshot } from '../../testing/snapshot-scenarios.ts';
 import { NodeCallError } from '../../types.ts';
-import { verifyTargets } from '../verify/verify-targets.ts';
 
 const time = 1;
 const removal: Command = { type: 'node-remove', time, uuid: 'node-3' };
@@ -57,7 +57,7 @@ test('a dead node can be removed, and its backups are no longer claimed, also be
     assert.equal(world.state.foresee(removal).ok, level === 6);
     assert.equal(await remove(['backups']), 'null');
     assert.equal(backupStatusOf(world.state, 'inst-web', 'vault')?.success ?? null, null);
-    assert.match(verifyTargets(world.state).join(), /vault on a node that was removed/);
+    assert.match(verifiedConfiguration(world.state).join(), /vault on a node that was removed/);
   }
 });
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { mayBeDamaged } from '../../../config/snapshots/snapshots.ts';
+import { verified } from '../../../node/services/problems/testing/verify.ts';
 import { createFakeWorld, leftovers } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 import { addSnapshot } from '../../testing/snapshot-scenarios.ts';
 import { NodeCallError } from '../../types.ts';
-import { verifySnapshots } from '../verify/verify-snapshots.ts';
 import { defaultSnapshotName } from './snapshot-create.ts';
 
 /** The instance `web` on node 1 has the snapshot `first`. Verbs in `failing` fail. */
@@ -22,7 +22,7 @@ function setUp(template: string, up = false) {
   const run = async (op: string, more: object = {}) =>
     String(await runOp(world, { OP_ID: `OP_${op}`, instance_name: 'web', ...more }));
   const copies = () => world.state.get('snapshots', 'snapshot-1')?.copies;
-  const findings = () => verifySnapshots(world.state, world.state.get('instances', 'inst-web')!).join();
+  const findings = () => verified(world.state, { codes: ['EINSTANCEMISSINGDISK'] }).join();
   return { world, failing, run, copies, findings };
 }
 const first = { snapshot_name: 'first' };

@@ -1,5 +1,6 @@
-import { reasonsOf } from '../../../errors/error-info.ts';
 import type { Reason } from '../../../errors/reasons.ts';
+import type { Stranded } from '../../../placement/redundancy/stranded.ts';
+import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 
 /** One result of `cluster verify`, in Ganeti's form. */
 export type Finding = readonly [
@@ -26,23 +27,36 @@ export type Notice = readonly [
 
 export const isFinding = (one: Finding | Notice): one is Finding => one[0] !== 'NOTICE';
 
-/**
- * The machine-readable reason of each finding. It is kept beside the finding, because Ganeti's form of a
- * finding has no place for one.
- */
-const finding_reasons = new WeakMap<Finding | Notice, Reason>();
-
-/**
- * Attaches a machine-readable reason to the finding, and returns the finding. The reason selects the
- * troubleshooting guide that the user is pointed to.
- */
-export function withReason(reason: Reason, finding: Finding): Finding {
-  finding_reasons.set(finding, reason);
-  return finding;
+export interface NodeReport {
+  readonly uuid: string;
+  readonly name: string;
+  readonly report: NodeVerifyReport | null;
+  /** Why there is no report. */
+  readonly problem: string;
 }
 
-/** Returns the distinct reasons of these findings, without `other`. */
-export const findingReasons = (findings: readonly (Finding | Notice)[]): readonly Reason[] =>
-  reasonsOf(
-    findings.map((finding) => ({ text: finding[4], reason: finding_reasons.get(finding) ?? 'other' })),
-  );
+/** What a verification has just learnt, and which problems it asks the catalogue for. */
+export interface VerifyAsk {
+  /** `configuration` and `nodes` are the two halves of `all`, which Ganeti checks in separate jobs. */
+  readonly scope: 'all' | 'configuration' | 'nodes';
+  /** The answers of the nodes that are to be checked. */
+  readonly reports: readonly NodeReport[];
+  /** The nodes whose instances would not fit elsewhere, or null if N+1 is not to be checked. */
+  readonly stranded: readonly Stranded[] | null;
+}
+
+/** One line of a problem in a verification. */
+export interface Verdict {
+  readonly line: readonly [
+    type: Finding[0] | Notice[0],
+    code: string,
+    object_type: string,
+    object_name: string,
+    text: string,
+  ];
+  /** It selects the runbook that the user is pointed to. */
+  readonly reason?: Reason;
+  /** The ID of its problem, and that of the problem that explains it. They are equal if none does. */
+  readonly problem?: string;
+  readonly cause?: string;
+}

@@ -1,6 +1,6 @@
 /** The code that the verification opcodes share: collecting the nodes' reports, and logging the findings. */
 
-import { because } from '../../../errors/error-info.ts';
+import { because, reasonsOf } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { storesReasons } from '../../engine/op-result.ts';
 import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
@@ -8,9 +8,7 @@ import { awaitNodeReports } from '../../planning/await-node-reports.ts';
 import { NodeCallError, OpError } from '../../types.ts';
 import type { NodeVerifyReport } from '../../verbs/host-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
-import { type Finding, findingReasons, isFinding, type Notice } from './finding.ts';
-import { withCauses } from './verify-causes.ts';
-import type { NodeReport } from './verify-checks.ts';
+import { type Finding, isFinding, type NodeReport, type Notice, type Verdict } from './finding.ts';
 
 /** The parameters of every opcode that reports findings. */
 export const finding_params = {
@@ -120,28 +118,34 @@ async function askNode(
   }
 }
 
+/** Gives each finding the index of the first finding of its cause, and puts the notices last. */
+function toFindings(verdicts: readonly Verdict[], ignored: readonly string[]): (Finding | Notice)[] {
+  const faults = verdicts.filter(({ line }) => line[0] !== 'NOTICE');
+  const first_of = new Map(faults.map(({ problem }, at) => [problem, at] as const).reverse());
+  const findings = faults.map(({ line: [type, ...rest], cause }, at): Finding => {
+    const weight = type === 'ERROR' && !ignored.includes(rest[0]) ? 'ERROR' : 'WARNING';
+    const index = cause === undefined ? at : (first_of.get(cause) ?? at);
+    return faults[index]!.problem === faults[at]!.problem ? [weight, ...rest] : [weight, ...rest, index];
+  });
+  const notices = verdicts.filter(({ line }) => line[0] === 'NOTICE');
+  return [...findings, ...notices.map(({ line: [, ...rest] }): Notice => ['NOTICE', ...rest])];
+}
+
 /** Records the findings that `find` returns, and writes them to the job log. */
 export async function reportFindings(
   ctx: RunContext,
   given: { readonly error_codes: boolean; readonly ignore_errors: readonly string[] },
-  find: () => readonly (Finding | Notice)[] | Promise<readonly (Finding | Notice)[]>,
+  find: () => Promise<readonly Verdict[]>,
 ): Promise<{
   readonly good: boolean;
   readonly findings: readonly Finding[];
 }> {
   const recorded = await ctx.learn('findings', async () => {
     const found = await find();
-    const weighed = found
-      .filter(isFinding)
-      .map(
-        (each): Finding =>
-          given.ignore_errors.includes(each[1]) ? ['WARNING', each[1], each[2], each[3], each[4]] : each,
-      );
-    const all = [
-      ...withCauses(ctx.state, weighed, (node) => ctx.ports.live(node)),
-      ...found.filter((one) => !isFinding(one)),
-    ];
-    return storesReasons(ctx.state) ? { all, reasons: findingReasons(found) } : all;
+    const all = toFindings(found, given.ignore_errors);
+    const faults = found.filter(({ line }) => line[0] !== 'NOTICE');
+    const reasons = reasonsOf(faults.map(({ line, reason = 'other' }) => ({ text: line[4], reason })));
+    return storesReasons(ctx.state) ? { all, reasons } : all;
   });
   const all = Array.isArray(recorded) ? recorded : recorded.all;
   const findings = all.filter(isFinding);

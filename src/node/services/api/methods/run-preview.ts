@@ -47,6 +47,7 @@ function hostOf(member: Member, { pace, signal }: Request): PreviewHost {
       voters: () => member.replica.status().configuration.voters,
       leader: () => state.list('nodes').find((node) => node.member === knownLeader(member))?.uuid ?? '',
       query: () => Promise.reject(new Error('a preview runs no queries')),
+      problems: () => Promise.reject(new Error('a preview verifies nothing')),
     },
     async pace() {
       signal.throwIfAborted();

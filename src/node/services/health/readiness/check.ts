@@ -2,8 +2,9 @@
 import type { Instance } from '../../../../config/model.ts';
 import type { HostSetup } from '../../../base/host/host-setup.ts';
 import type { ProtectionCause } from '../../../cluster/ha/protection.ts';
-import type { Facts, Finding } from '../facts.ts';
-import { toProblem } from '../find-problems.ts';
+import type { Facts } from '../../problems/facts.ts';
+import { toProblem } from '../../problems/find-problems.ts';
+import type { Finding } from '../../problems/problem.ts';
 import type { Verdict } from './readiness-types.ts';
 
 export interface ReadinessFacts extends Facts {

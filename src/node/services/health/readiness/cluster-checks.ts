@@ -6,7 +6,7 @@ import { named } from '../../../../text/names.ts';
 import { counted } from '../../../../text/quantities.ts';
 import type { ProtectionCause } from '../../../cluster/ha/protection.ts';
 import { protectionText } from '../../../cluster/ha/protection-text.ts';
-import { reportOf } from '../facts.ts';
+import { reportOf } from '../../problems/facts.ts';
 import {
   type Check,
   done,

@@ -7,12 +7,13 @@ import { cpuPools, wantsHostCpu } from '../../../../config/hypervisors/common-cp
 import { hypervisorHas } from '../../../../config/hypervisors/index.ts';
 import type { Node } from '../../../../config/model.ts';
 import { fillHvParams } from '../../../../config/params.ts';
-import { verifyCpus } from '../../../../ops/opcodes/verify/verify-cpus.ts';
 import { shellWord } from '../../../../text/escape.ts';
 import { named } from '../../../../text/names.ts';
 import { counted } from '../../../../text/quantities.ts';
-import { essentialVoters } from '../cluster-problems.ts';
-import { type Facts, reportOf, sentence } from '../facts.ts';
+import { type Facts, reportOf } from '../../problems/facts.ts';
+import { cpuWarnings } from '../../problems/kinds/cluster/cpus.ts';
+import { essentialVoters } from '../../problems/kinds/cluster/redundancy.ts';
+import { sentence } from '../../problems/problem.ts';
 import { type Check, done, firstProblem, missing, notNeeded, problemOfKind, unknown } from './check.ts';
 import type { Verdict } from './readiness-types.ts';
 
@@ -138,6 +139,8 @@ export const checkStorage: Check = (facts) => {
   const problem = problemOfKind(
     facts,
     'storage-failing',
+    'storage-unusable',
+    'storage-full',
     'pool-nearly-full',
     'directory-nearly-full',
     'instance-disk-full',
@@ -176,10 +179,10 @@ export const checkCpus: Check = (facts) => {
     );
   const lacking = unchecked(facts, hosts, ({ cpu_support = [] }) => cpu_support.length > 0);
   if (lacking !== null) return lacking;
-  const [finding] = verifyCpus(facts.state);
-  if (finding)
+  const [warning] = cpuWarnings(facts.state);
+  if (warning)
     return missing(
-      sentence(`Group ${finding[3]}`, finding[4]),
+      sentence(`Group ${warning[0]}`, warning[1][0]!),
       'skein instance modify -H cpu_type=common INSTANCE',
     );
   return done(
@@ -190,7 +193,7 @@ export const checkCpus: Check = (facts) => {
 };
 
 export const checkPorts: Check = (facts) =>
-  problemOfKind(facts, 'path-failing', 'network-failing') ??
+  problemOfKind(facts, 'path-failing', 'network-failing', 'link-missing') ??
   unprobed(facts) ??
   done("The hosts' tests of ports, bridges and shares pass.");
 

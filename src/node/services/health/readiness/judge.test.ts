@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { backupStatusKey } from '../../../../config/backups/backups.ts';
 import { burnin_passed_tag } from '../../../../config/burnin/names.ts';
-import { anInstance, aReport } from '../../../../ops/testing/placement-state.ts';
+import { aDisk, anInstance, aReport } from '../../../../ops/testing/placement-state.ts';
 import { runAtOnce } from '../../../base/api/paced.ts';
-import { findProblems } from '../find-problems.ts';
-import { factsOf, leaderless, now_s } from '../testing/facts.ts';
+import { findProblems } from '../../problems/find-problems.ts';
+import { factsOf, leaderless, now_s } from '../../problems/testing/facts.ts';
 import { judgeReadiness } from './judge.ts';
 
 const day_s = 86_400;
@@ -29,12 +29,18 @@ const schedule = { name: 'nightly', target: 'vault', tags: [], groups: [], perio
 
 /** Judges a cluster that is ready except for the changes. Those of a node, report or setup apply to n3. */
 function openChecks(changes = {}): string {
-  const web = anInstance('web', 'n1', { disk_template: 'rbd', disks: ['d'], ...changes.instance });
+  const web = anInstance('web', 'n1', {
+    hypervisor: 'kvm',
+    disk_template: 'rbd',
+    disks: ['d-a'],
+    ...changes.instance,
+  });
   const base = factsOf({
     instances: [web],
+    disks: [aDisk('a', 'web', 1_024)],
     nodes: { n1: node, n2: node, n3: { ...node, ...changes.node } },
     reports: {
-      n1: aReport({ ...report, guests: [{ name: 'web', uuid: web.uuid, state: 'running' }] }),
+      n1: aReport({ ...report, guests: [{ name: 'web', uuid: web.uuid, epoch: 1, state: 'running' }] }),
       n2: aReport(report),
       n3: aReport({ ...report, ...changes.report }),
     },
@@ -94,11 +100,11 @@ test('each omission is found by its own check', () => {
   assertCases([
     ['', {}],
     ['', { cause: 'policy' }],
-    ['hosts', { node: { master_capable: false } }],
-    ['kvm', { report: { accelerator: { accel: 'tcg' } } }],
+    ['hosts health', { node: { master_capable: false } }],
+    ['kvm health', { report: { accelerator: { accel: 'tcg' } } }],
     ['clocks', { setup: { clock: { status: 'warning', fix: 'timedatectl set-ntp true' } } }],
     ['storage', { setup: { disks_share_space: true } }],
-    ['cpus', { node: { cpu_support: [{ ...cpu, models: ['old'] }] } }],
+    ['cpus health', { node: { cpu_support: [{ ...cpu, models: ['old'] }] } }],
     ['cpus', { node: { cpu_support: [{ ...cpu, vendor: 'amd' }] } }],
     ['ports health', { report: { probes: { checked: {}, problems: [port] } } }],
     ['authentication', { cluster: { require_authentication: false } }],

@@ -6,6 +6,7 @@
 import { isSize } from '../../../../config/projects/usage.ts';
 import { host_problem_kinds } from '../../../../ops/host-problems.ts';
 import { bytes_per_mib } from '../../../../text/quantities.ts';
+import type { Problem } from '../../health/health-types.ts';
 import { type Metric, metric } from './metric.ts';
 import { type SiteFacts, site_metrics } from './site-metrics.ts';
 
@@ -16,6 +17,7 @@ export interface ClusterFacts extends SiteFacts {
   readonly instances: readonly Row[];
   readonly projects: readonly Row[];
   readonly jobs: readonly Row[];
+  readonly problems: readonly Pick<Problem, 'kind' | 'severity' | 'subject'>[];
   /** The age of the rows, or null if a leader has just confirmed them. */
   readonly stale_ms: number | null;
 }
@@ -67,6 +69,17 @@ export const cluster_metrics: readonly Metric<ClusterFacts>[] = [
     'Age of this answer; 0 if a leader has confirmed it.',
     [],
     ({ stale_ms }) => [[[], (stale_ms ?? 0) / 1000]],
+  ),
+  metric(
+    'problems',
+    'Number of current problems of that kind that the cluster, node or instance has.',
+    ['kind', 'severity', 'type', 'name'],
+    ({ problems }) =>
+      [
+        ...Map.groupBy(problems, ({ kind, severity, subject }) =>
+          [kind, severity, subject.type, subject.name].join(' '),
+        ),
+      ].map(([labels, all]) => [labels.split(' '), all.length]),
   ),
   metric('node_condition', 'Whether the node is in that condition.', ['node', 'condition'], ({ nodes }) =>
     nodes.flatMap(({ name, condition }) =>
@@ -120,11 +133,12 @@ export const cluster_metrics: readonly Metric<ClusterFacts>[] = [
   ),
   metric(
     'instance_in_sync',
-    'Whether all mirrored disks of the instance are in sync.',
+    'Whether all mirrored disks of the instance are in sync, on two nodes that are up.',
     ['name'],
-    ({ instances }) =>
+    // Without a leader, it is not known whether the nodes of the replicas are up.
+    ({ instances, stale_ms }) =>
       instances
-        .filter(({ mirror }) => mirror !== null)
+        .filter(({ mirror }) => mirror !== null && stale_ms === null)
         .map(({ name, mirror }) => [[name], mirror === 'in sync']),
   ),
   ofProjects('usage', 'What the project uses of a resource. Memory and disk space are in bytes.'),

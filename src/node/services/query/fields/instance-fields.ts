@@ -386,8 +386,16 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'mirror',
     'Mirror',
     'text',
-    'Secondary replica: "in sync", "behind on NODE" (out of sync) or "no second copy"',
+    'The replicas: "in sync", or what keeps them from protecting the instance, such as "behind on NODE" (out of sync), "no second copy", "secondary NODE is down" or "replicas differ"',
     (row) => row.mirror,
+    live,
+  ),
+  field(
+    'problems',
+    'Problems',
+    'other',
+    'Kinds of the problems of the instance, the worst first',
+    ({ context, instance }) => context.problemsOf(instance),
     live,
   ),
   field(

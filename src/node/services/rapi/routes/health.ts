@@ -17,7 +17,7 @@ const withOptional = (required: Record<string, object>, optional: Record<string,
 });
 const amount = having({ used: number, total: number });
 
-const problem: Schemas<Omit<Problem, 'reason'>> = {
+const problem: Schemas<Omit<Problem, 'reason' | 'checked_s'>> = {
   id: text,
   kind: text,
   severity: { enum: ['warning', 'critical'] },
@@ -26,9 +26,12 @@ const problem: Schemas<Omit<Problem, 'reason'>> = {
   next: text,
   command: orNull('string'),
   since: orNull('number'),
+  runbook: orNull('string'),
 };
 
-const flat_problem = withOptional(problem, { reason: text });
+const optional = { reason: text, checked_s: whole };
+
+const flat_problem = withOptional(problem, optional);
 
 const health: Schemas<Health> = {
   cluster: text,
@@ -46,7 +49,7 @@ const health: Schemas<Health> = {
   problems: listOf(flat_problem),
   problems_omitted: whole,
   failures: listOf(
-    withOptional(problem, { reason: text, effects: listOf(flat_problem), effects_omitted: whole }),
+    withOptional(problem, { ...optional, effects: listOf(flat_problem), effects_omitted: whole }),
   ),
   failures_omitted: whole,
   nodes: counts('total', 'online', 'drained', 'offline', 'unreachable'),

@@ -53,11 +53,15 @@ async function clusterFacts(
   const nodes = await (stale
     ? ask('node')
     : within(cluster.after, ask('node'), leader_timeout_ms, 'the leader'));
-  const [instances, jobs, projects, sites] = await Promise.all([
+  const [instances, jobs, projects, sites, problems] = await Promise.all([
     ask('instance'),
     ask('job'),
     ask('project').catch(noneIfForbidden),
     cluster.call('site.status', { cached: true }, signal).then((rows) => ({ rows }), noneIfForbidden),
+    // Without a leader, the health check would wait for one again, and could not tell much.
+    stale
+      ? { rows: [] }
+      : cluster.call('health', {}, signal).then(({ problems: rows }) => ({ rows }), noneIfForbidden),
   ]);
   return {
     nodes: nodes.rows,
@@ -65,6 +69,7 @@ async function clusterFacts(
     jobs: jobs.rows,
     projects: projects.rows,
     sites: sites.rows,
+    problems: problems.rows,
     stale_ms: nodes.stale_ms,
   };
 }

@@ -6,8 +6,8 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { init, stateWith } from '../../../../config/testing/fixtures.ts';
 import { needsPrograms } from '../../../../drivers/testing/needs.ts';
-import { verifyCertificates } from '../../../../ops/opcodes/verify/verify-certificates.ts';
 import type { NodeVerifyReport } from '../../../../ops/verbs/host-verbs.ts';
 import type { Member } from '../../../base/member-types.ts';
 import {
@@ -18,11 +18,15 @@ import {
   pemProblem,
   renewAuthority,
 } from '../../../base/secrets/make-certificate.ts';
+import { verified } from '../../problems/testing/verify.ts';
 import { type AuthorityDeps, createAuthority } from './authority.ts';
 import { certificateReport, createCertificates } from './certificates.ts';
 import { keepAuthority } from './member-authority.ts';
 
 const without_openssl = await needsPrograms('openssl');
+
+const findingsOf = (report, wall_s) =>
+  verified(stateWith(init), { answers: { 'node-1': report }, wall_s, codes: ['ECLUSTERCERT'] });
 
 test('a certificate is good for each name of the node, however long, and by the authority', {
   skip: without_openssl,
@@ -142,13 +146,10 @@ test("cluster verify names what ends, what is of a former authority, and an oper
   const path = join(dir, 'rapi.pem');
   const found = async (left_days: number, authority = signer.cert) => {
     const report = { certificate: await certificateReport(path, cert, authority) } as NodeVerifyReport;
-    return verifyCertificates(
-      [{ uuid: 'u', name: 'n1', report, problem: '' }],
-      endOf(cert) - left_days * 86_400,
-    ).join();
+    return findingsOf(report, endOf(cert) - left_days * 86_400).join();
   };
   assert.equal(await found(30), '');
-  assert.match(await found(29), /^WARNING,ECLUSTERCERT,node,n1,.* expires in 29 days$/);
+  assert.match(await found(29), /^WARNING,ECLUSTERCERT,node,node1,.* expires in 29 days; renew/);
   assert.match(await found(30, ''), /^WARNING.*not signed by the current CA/);
   await writeFile(path, cert + key);
   assert.equal(await found(30, ''), '');
@@ -278,6 +279,6 @@ test('a certificate and a CA that are not yet valid are replaced, and cluster ve
   assert.ok(new X509Certificate(cluster.rapi_authority).verify(new X509Certificate(signer.cert).publicKey));
   await writeFile(path, first.cert + first.key);
   const report = { certificate: await certificateReport(path, '', '') } as NodeVerifyReport;
-  const found = verifyCertificates([{ uuid: 'u', name: 'n1', report, problem: '' }], wall_s);
+  const found = findingsOf(report, wall_s);
   assert.match(found.join(), /^ERROR.*rapi.pem is not yet valid/);
 });

@@ -1,0 +1,54 @@
+/**
+ * What a host finds when it inspects itself. It does that in the background and for `cluster verify`, and
+ * sends the results with its lease renewals, outside of the Raft log.
+ */
+import type { NodeVerifyReport } from './verbs/host-verbs.ts';
+
+/** What the host finds in its storage. The cost of this part grows with the number of disks. */
+export type StorageFindings = Pick<
+  NodeVerifyReport,
+  'storage' | 'orphan_files' | 'missing_disks' | 'missing_detached' | 'free_mib'
+>;
+
+export type SetupFindings = Pick<
+  NodeVerifyReport,
+  | 'lacks'
+  | 'hypervisors'
+  | 'address_problems'
+  | 'master_ip_problem'
+  | 'certificate'
+  | 'outdated_keeper'
+  | 'state_hash_at'
+>;
+
+/** `time` is the host's wall-clock time of a result. A part is absent until its first result. */
+export interface Inspection {
+  readonly storage?: StorageFindings & { readonly time: number };
+  readonly setup?: SetupFindings & { readonly time: number };
+}
+
+/** Extracts the inspection from an answer to `cluster verify`, which every release can give. */
+export function inspectionIn(report: NodeVerifyReport): Required<Inspection> {
+  const { storage, orphan_files, missing_disks, missing_detached, free_mib, wall_time: time } = report;
+  const { lacks, hypervisors, address_problems, master_ip_problem, certificate, outdated_keeper } = report;
+  return {
+    storage: {
+      time,
+      orphan_files,
+      missing_disks,
+      free_mib,
+      ...(storage && { storage }),
+      ...(missing_detached && { missing_detached }),
+    },
+    setup: {
+      time,
+      hypervisors,
+      state_hash_at: report.state_hash_at,
+      ...(lacks && { lacks }),
+      ...(address_problems && { address_problems }),
+      ...(master_ip_problem && { master_ip_problem }),
+      ...(certificate && { certificate }),
+      ...(outdated_keeper && { outdated_keeper }),
+    },
+  };
+}
