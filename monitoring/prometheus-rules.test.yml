@@ -50,6 +50,21 @@ tests:
               summary: Node n2 has a problem of the kind path-failing.
               runbook: /usr/share/doc/skein/guide/health-checks.md
               runbook_url: https://host3:5080/ui/manual/guide/health-checks.html
+  - name: SkeinProblem
+    interval: 1m
+    input_series:
+      - { series: 'up{job="s",instance="host3:5080"}', values: '1x60' }
+      - { series: 'skein_problems{job="s",instance="a",kind="disk-missing",severity="critical",type="instance",name="web"}', values: '1x60' }
+      - { series: 'skein_problems{job="s",instance="a",kind="node-lost",severity="critical",type="node",name="n2"}', values: '1x60' }
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: SkeinProblem
+        exp_alerts:
+          - exp_labels: { severity: critical, job: s, kind: disk-missing, type: instance, name: web }
+            exp_annotations:
+              summary: The instance web has a problem of the kind disk-missing.
+              runbook: /usr/share/doc/skein/reference/alerts.md
+              runbook_url: https://host3:5080/ui/manual/reference/alerts.html
   - name: SkeinNodeUnhealthy
     interval: 1m
     input_series:

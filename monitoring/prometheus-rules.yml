@@ -43,6 +43,15 @@ groups:
           runbook: /usr/share/doc/skein/guide/health-checks.md
           runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/guide/health-checks.html{{ end }}'
 
+      # This covers the problems that no other rule reports.
+      - alert: SkeinProblem
+        expr: max by (job, kind, severity, type, name) (skein_problems{kind!~"node-(lost|fenced|unreachable|degraded|returning)|instance-(down|unknown|paused|disk-full)|replica-(out-of-sync|missing|unreachable)|backup-.*|pool-nearly-full|quorum-lost|start-check-failing|path-failing|host-changed|directory-nearly-full|work-stalled|writes-at-risk|data-directory-restored|service-failing"}) > 0
+        for: 2m
+        annotations:
+          summary: 'The {{ $labels.type }} {{ $labels.name }} has a problem of the kind {{ $labels.kind }}.'
+          runbook: /usr/share/doc/skein/reference/alerts.md
+          runbook_url: '{{ with printf "up{job=%q} == 1" $labels.job | query }}https://{{ sortByLabel "instance" . | first | label "instance" }}/ui/manual/reference/alerts.html{{ end }}'
+
       - alert: SkeinInstanceDown
         expr: max by (job, name, status) (skein_instance_status{status=~"ERROR_.*|paused"} and on (job, instance) skein_cluster_quorum == 1) == 1
         for: 2m

@@ -96,6 +96,7 @@ describe('monitoring', { timeout: 900_000 }, () => {
     await skein(`backup target add vault ${join(dir, 'vault')} --shared`);
     await skein('backup create web1 --target vault');
     await skein('backup schedule add nightly --target vault --at 02:30 --all');
+    await skein('tag add instance web1 skein:misspelt');
   });
 
   after(async () => {
@@ -114,6 +115,7 @@ describe('monitoring', { timeout: 900_000 }, () => {
     await holds('skein_guest_memory_used_bytes > 1e7 <= skein_guest_memory_size_bytes');
     await holds('skein_guest_network_transmit_packets_total{nic="0"}');
     await holds('skein_replica_in_sync{name="web1"} == 1');
+    await holds('skein_problems{kind="tag-ignored",name="web1"} == 1', 3);
   });
 
   test('each agent reports its background tasks, and only the leader those of a leader', async () => {

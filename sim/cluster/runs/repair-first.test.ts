@@ -270,7 +270,7 @@ test('a guest that its job has stopped stays stopped, and the reports name that 
   const id = await scene.hangIn('export.send', { ...exported, shutdown: true, long_sleep: true });
   await scene.cluster.run(60_000);
   assert.deepEqual([scene.runsOn(), scene.job(id).status], ['', 'running']);
-  const reason = new RegExp(`job ${id} \\(BACKUP_EXPORT\\(web\\)\\) may have stopped the guest on purpose`);
+  const reason = new RegExp(`job ${id} \\(BACKUP_EXPORT\\(web\\)\\) may stop the guest on purpose`);
   assert.match(await scene.why(), reason);
   assert.match(JSON.stringify(await scene.call('ha.status', {})), reason);
   await scene.loseHost();

@@ -37,6 +37,7 @@ import { entry as storage_directories } from './kinds/storage/directories.ts';
 import { entry as storage_disk_faults } from './kinds/storage/disk-faults.ts';
 import { entry as storage_failing } from './kinds/storage/failing.ts';
 import { entry as storage_former_disks } from './kinds/storage/former-disks.ts';
+import { entry as storage_images } from './kinds/storage/images.ts';
 import { entry as storage_volume_groups } from './kinds/storage/volume-groups.ts';
 import { entry as storage_volumes } from './kinds/storage/volumes.ts';
 
@@ -79,6 +80,7 @@ export const entries = [
   storage_disk_faults,
   storage_failing,
   storage_former_disks,
+  storage_images,
   storage_volume_groups,
   storage_volumes,
 ] as const;

@@ -75,6 +75,10 @@ test('an image that only the node has is copied to another one, or must be given
   lost.addImage('node-3');
   assert.match(await lost.remove(), /image base on node n3 is the only copy/);
   assert.equal(await lost.remove(['images']), 'null');
+  assert.match(
+    verifiedConfiguration(lost.world.state).join(),
+    /image base .* may be lost.*image remove base/,
+  );
 });
 
 test('a snapshot needs a proof of its other copy before the node leaves the Raft group', async () => {

@@ -1,6 +1,7 @@
 /** The code that the verification opcodes share: collecting the nodes' reports, and logging the findings. */
 
 import { because, reasonsOf } from '../../../errors/error-info.ts';
+import { named } from '../../../text/names.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { storesReasons } from '../../engine/op-result.ts';
 import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
@@ -64,19 +65,28 @@ export async function askNodes(
     if (!ask) return { uuid, name, report: null, problem: 'no recent heartbeat' };
     return { uuid, name, ...(await (stepless ? askWithoutStep(ctx, uuid) : askNode(ctx, name, uuid))) };
   }
-  if (nodes.some(({ stepless }) => stepless)) return () => askInTurns(nodes, askOne);
+  if (nodes.some(({ stepless }) => stepless)) return () => askInTurns(ctx, nodes, askOne);
   const reports = await Promise.all(nodes.map(askOne));
   return () => Promise.resolve(reports);
 }
 
-async function askInTurns<T>(
+async function askInTurns<T extends { readonly name: string }>(
+  ctx: RunContext,
   nodes: readonly T[],
   ask: (node: T) => Promise<NodeReport>,
 ): Promise<readonly NodeReport[]> {
   const reports: NodeReport[] = [];
   const left = nodes.entries();
+  const waiting = new Set(nodes);
   async function work(): Promise<void> {
-    for (const [at, node] of left) reports[at] = await ask(node);
+    for (const [at, node] of left) {
+      reports[at] = await ask(node);
+      waiting.delete(node);
+      // A node whose storage hangs needs half a minute, so say who is still being checked.
+      const text = `checking ${named([...waiting])}`;
+      if (waiting.size > 0)
+        ctx.progress({ text, done: nodes.length - waiting.size, total: nodes.length, unit: '', eta_s: null });
+    }
   }
   await Promise.all(Array.from({ length: nodes_at_once }, work));
   return reports;

@@ -23,7 +23,7 @@ export function jobInTheWay({ holders, repairs }: InstanceJobs, uuid: string): s
   if (effect === 'ownership')
     return `${named(job)} is moving or removing the instance, and automatic repair waits for it`;
   return effect === 'power'
-    ? `${named(job)} may have stopped the guest on purpose, so automatic repair waits for it unless the node is lost`
+    ? `${named(job)} may stop the guest on purpose, so automatic repair waits for it unless the node is lost`
     : null;
 }
 

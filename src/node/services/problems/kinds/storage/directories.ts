@@ -105,6 +105,16 @@ function* ofPools({ state, cluster }: Facts, host: Host): Iterable<Finding> {
   }
 }
 
+/** This spares healthy hosts the listing of their directories, whose cost grows with the cluster's disks. */
+function mayHaveFault({ found: { storage = {}, free_mib } }: Host): boolean {
+  return (
+    Object.values(free_mib).some((free) => free < min_free_mib) ||
+    Object.values(storage).some(
+      (one) => one.problem || one.not_shared_with || one.unseen || one.findings?.length,
+    )
+  );
+}
+
 const common = {
   severity: 'critical',
   alert_after_s: inspection_delay_s,
@@ -128,6 +138,7 @@ export const entry = defineProblems({
   },
   find: (facts) =>
     inspected(facts, 'storage')
+      .filter(mayHaveFault)
       .flatMap((host) => [
         ...storageDirsOf(facts.state, host.node.uuid).flatMap((directory) => [
           ...ofDirectory(facts, host, directory),

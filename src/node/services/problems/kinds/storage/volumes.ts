@@ -1,20 +1,24 @@
 /** Disks whose volumes are missing, and volumes that belong to no disk. */
 import { configuredPools } from '../../../../../config/storage/pools.ts';
+import { causesOn } from '../../causes.ts';
 import { type Facts, instanceSubject, nodeSubject } from '../../facts.ts';
 import { storageFaultIds } from '../../ids.ts';
 import { type Inspected, inspected, lacksInspection } from '../../inspections.ts';
 import { defineProblems, type Found, inspection_delay_s, saying, type VerifyLine } from '../../problem.ts';
 
-function* missing({ state }: Facts, host: Inspected<'storage'>): Iterable<Found<'disk-missing'>> {
+function* missing(facts: Facts, host: Inspected<'storage'>): Iterable<Found<'disk-missing'>> {
   const { node, found, checked_s } = host;
   const common = { kind: 'disk-missing', causes: storageFaultIds(node), checked_s } as const;
   const object = ['node', node.name] as const;
   for (const [name, disks] of Map.groupBy(found.missing_disks, ({ instance }) => instance)) {
-    const [instance] = state.find('instances', `name ${name}`);
+    const [instance] = facts.state.find('instances', `name ${name}`);
     // The instance may have left the node, or been removed, since the inspection.
     if (instance?.owner.node !== node.uuid) continue;
+    // The start checks and the mirror look for the disks of running instances too.
+    const causes = [...causesOn(facts, node, instance), `replica-outdated/${name}`];
     yield {
       ...common,
+      causes,
       subject: instanceSubject(instance),
       text: `A disk of instance ${name} is missing.`,
       ...saying(
