@@ -294,3 +294,19 @@ test('a change that leaves instances outside warns of them by name, once; verify
     ],
   ]);
 });
+
+test('the built-in bounds allow an instance without NICs, also later, but bounds that were set do not', async () => {
+  const world = twoGroups({});
+  const succeeds = async (op: OpInput) =>
+    assert.partialDeepStrictEqual(await run(world, op), { status: 'success', warnings: [] }, op.OP_ID);
+  await run(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ipolicy: { minmax: 'default', std: 'default' } });
+  const bare = { ...create, nics: [], disks: [{ size: 1024 }] };
+  await succeeds(bare);
+  await succeeds({ OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web', beparams: { maxmem: 256 } });
+  await succeeds({ OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name: 'web', disk: 0, amount: 1 });
+  await succeeds({ OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'web', target_node: 'n3' });
+  await succeeds({ OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'web', target_node: 'n2' });
+  assert.deepEqual((await run(world, { OP_ID: 'OP_CLUSTER_VERIFY' })).result, [true, []]);
+  await run(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ipolicy: { minmax: default_ipolicy.minmax } });
+  assert.match(String((await run(world, { ...bare, instance_name: 'db' })).result), /nic-count 0 is below/);
+});

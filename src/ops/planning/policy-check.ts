@@ -115,7 +115,8 @@ function pairViolations(
 
 /**
  * Returns the violations of the group's policy. If `group` is null or undefined, the cluster's policy
- * applies.
+ * applies. An instance may have no NICs unless an administrator has set the bounds, because a copy of a guest
+ * is made without them to keep it off the network.
  */
 export function violationsIn(
   cluster: Cluster,
@@ -123,7 +124,9 @@ export function violationsIn(
   subject: PolicySubject,
 ): readonly Violation[] {
   const whose = ownerText(group ?? 'the cluster');
-  return policyViolations(subject, fillIPolicy(cluster, group ?? null), whose);
+  const found = policyViolations(subject, fillIPolicy(cluster, group ?? null), whose);
+  const has_own_bounds = (group?.ipolicy?.minmax ?? cluster.ipolicy?.minmax) !== undefined;
+  return has_own_bounds || subject.nic_count > 0 ? found : found.filter(({ limit }) => limit !== 'nic-count');
 }
 
 /** Returns the violations of each instance that breaks its group's policy, by instance name. */
