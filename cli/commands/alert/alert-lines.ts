@@ -67,15 +67,21 @@ export function problemLines(listing: Listing, manual_url: string | null = null)
     : [...lines, `Further problems that are not shown: ${problems_omitted}`, ''];
 }
 
+/** The lack of a failure proves nothing: a target is tried only for an alert, and each leader starts afresh. */
+function deliveryText({ pending, sent_at, failure }: Listing['targets'][number]): string {
+  if (failure !== null)
+    return `attempt ${failure.attempts} failed, next in ${failure.retry_in_s} s: ${failure.error}`;
+  if (pending > 0) return 'not delivered yet';
+  return sent_at === null ? 'not tried yet' : 'last alert delivered';
+}
+
 export function deliveryLines({ targets }: Listing): readonly string[] {
   if (targets.length === 0) return ['No alerts are sent. To add a target: skein alert target add --help'];
-  const rows = targets.map(({ name, pending, sent_at, failure }) => [
-    name,
-    String(pending),
-    sent_at === null ? 'never' : timeText(sent_at),
-    failure === null
-      ? 'ok'
-      : `attempt ${failure.attempts} failed, next in ${failure.retry_in_s} s: ${failure.error}`,
+  const rows = targets.map((target) => [
+    target.name,
+    String(target.pending),
+    target.sent_at === null ? 'never' : timeText(target.sent_at),
+    deliveryText(target),
   ]);
   return table(['Target', 'Pending', 'LastSent', 'Delivery'], rows);
 }

@@ -32,6 +32,15 @@ export interface HostReport {
 
 /** One in this many collections measures everything again. So does the first one after `makeNextThorough`. */
 const thorough_every = 10;
+/** The share of free space below which storage counts as full. */
+const full_below = 0.05;
+
+/** Such storage is measured for every report, so that alerts and repair learn at once when it has room again. */
+function hasFullStorage(facts: LeaseRenewal['live']): boolean {
+  return [facts, ...Object.values(facts.pools ?? {})].some(
+    ({ total_disk_mib, free_disk_mib }) => free_disk_mib < total_disk_mib * full_below,
+  );
+}
 
 export function createHostReport(deps: HostReportDeps): HostReport {
   const { env } = deps;
@@ -42,7 +51,7 @@ export function createHostReport(deps: HostReportDeps): HostReport {
   let quick_collections_left = 0;
 
   function collect(): Promise<void> {
-    const thorough = quick_collections_left === 0;
+    const thorough = quick_collections_left === 0 || (last_facts !== null && hasFullStorage(last_facts));
     quick_collections_left = thorough ? thorough_every - 1 : quick_collections_left - 1;
     const index = deps.applied();
     return deps

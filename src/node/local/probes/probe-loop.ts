@@ -173,7 +173,7 @@ class RepeatedProbe {
     cancelHang();
     this.#publish(this.#last_found.filter(({ id }) => earlier.has(id)));
     if (is_outdated || this.#hasUnconfirmed()) return confirm_ms;
-    return this.problems.length > 0 ? while_failing_ms : probe.every_ms;
+    return this.problems.length > 0 ? (probe.while_failing_ms ?? while_failing_ms) : probe.every_ms;
   }
 
   #publish(problems: readonly HostProblem[]): void {

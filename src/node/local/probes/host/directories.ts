@@ -126,4 +126,11 @@ export async function directoryProblems(
 }
 
 export const createDirectoryProbe: ProbeFactory = ({ measures: { facts }, options }) =>
-  facts ? { name: 'directories', every_ms: 45_000, run: () => directoryProblems(facts, options) } : null;
+  facts
+    ? {
+        name: 'directories',
+        every_ms: 45_000,
+        while_failing_ms: 5_000,
+        run: () => directoryProblems(facts, options),
+      }
+    : null;

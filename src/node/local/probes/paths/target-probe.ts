@@ -11,6 +11,7 @@ import type { BackupTarget } from '../../../../config/backups/backups.ts';
 import { runOfName } from '../../../../config/burnin/names.ts';
 import { cluster_key } from '../../../../config/keys.ts';
 import type { PathDrivers } from '../../../../drivers/paths/types.ts';
+import { DriverError } from '../../../../drivers/types.ts';
 import { hasReason } from '../../../../errors/error-info.ts';
 import type { HostProblem } from '../../../../ops/host-problems.ts';
 import { marker_name, ownerFileName } from '../../backups/marker.ts';
@@ -83,7 +84,8 @@ async function use(world: World, target: BackupTarget): Promise<void> {
   // A target that this cluster only restores from may be read-only.
   if (claim === null && !isScheduled(world, target)) return;
   const problem = await world.measures.storage?.problemOf(location);
-  if (problem) throw new Error(`${location} ${problem.text}`);
+  if (problem)
+    throw new DriverError(problem.kind === 'hangs' ? 'timeout' : 'failed', `${location} ${problem.text}`);
   if (target.node === null) await checkShared(world, target);
 }
 
@@ -107,17 +109,21 @@ async function checkShared({ state, node_uuid, measures, ask }: World, target: B
     throw new Error(`${target.location} is not shared with ${peers.map(({ name }) => name).join(' and ')}`);
 }
 
+function remedyFor({ s3, location }: BackupTarget, error: Error): string {
+  if (hasReason(error, 'missing-program')) return 'Install that program on this node.';
+  if (s3) return "Check the service, the firewall on the way to it, and the target's keys.";
+  if (error instanceof DriverError && error.code === 'timeout')
+    return `Check the file server or the disk of ${location}, and the network on the way to it.`;
+  return `Mount the target's file system at ${location} on this node, with write access.`;
+}
+
 function unusable(world: World, target: BackupTarget, error: Error): HostProblem {
   return {
     id: `backup-target/${target.name}`,
     kind: 'path-failing',
     severity: isScheduled(world, target) ? 'critical' : 'warning',
     text: `cannot use the backup target ${target.name}: ${error.message.replace(/\.$/, '')}`,
-    remedy: hasReason(error, 'missing-program')
-      ? 'Install that program on this node.'
-      : target.s3
-        ? "Check the service, the firewall on the way to it, and the target's keys."
-        : `Mount the target's file system at ${target.location} on this node, with write access.`,
+    remedy: remedyFor(target, error),
   };
 }
 

@@ -111,3 +111,10 @@ test('a repeated submission returns its job, although the object is gone', async
   assert.equal((await alice.ask(line('submit'), removal)).text, '{"result":{"jobs":[1]}}\n');
   assert.equal(await bob.status(line('submit'), removal), 403);
 });
+
+test('an answer that is too large has an error status, as on the other routes', async (t) => {
+  const admin = await (await sessionServer(t)).user('alice', 'admin');
+  const { status, text } = await admin.ask(line('config.get'), {});
+  assert.match(text, /the answer is too large/);
+  assert.equal(status, 400);
+});

@@ -13,6 +13,7 @@ import type { ApiError } from '../../../base/api/api-data.ts';
 import { toApiError } from '../../../base/api/api-server.ts';
 import { HttpError } from '../../../base/api/http-error.ts';
 import { JsonWriter } from '../../../base/api/json-writer.ts';
+import { AnswerTooLarge } from '../../../base/api/request-scheduler.ts';
 import type { ApiMethods } from '../../api/api-types.ts';
 import { takePlainRows } from '../../query/query.ts';
 import { type ClusterApi, toHttpError } from '../cluster-api.ts';
@@ -126,7 +127,8 @@ async function respond(request: RapiRequest, cluster: ClusterApi, response: Serv
     await writer.sendPaced({ result, ...(notice && { notice }) }, request.pace);
   } catch (error) {
     const is_denial = error instanceof HttpError && [401, 403, 429].includes(error.status);
-    if (request.signal.aborted || (is_denial && !response.headersSent)) throw error;
+    const has_status = is_denial || error instanceof AnswerTooLarge;
+    if (request.signal.aborted || (has_status && !response.headersSent)) throw error;
     send({ error: redactUrls(describeError(error, request)) });
   } finally {
     beats.stop();

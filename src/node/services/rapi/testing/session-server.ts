@@ -11,6 +11,7 @@ import type { FlowStream } from '../../../../mesh/flow.ts';
 import { createTestEnv } from '../../../../runtime/testing/env.ts';
 import type { InstanceConsoles } from '../../../base/api/api-data.ts';
 import { ApiFailure, type ApiHandler } from '../../../base/api/api-server.ts';
+import { AnswerTooLarge } from '../../../base/api/request-scheduler.ts';
 import { LoginLimits } from '../../access/login-limits.ts';
 import { Sessions } from '../../access/sessions.ts';
 import { parseUsers } from '../../access/users.ts';
@@ -59,6 +60,7 @@ export async function sessionServer(t: TestContext, openConsole?: () => Promise<
         jobs: [world.submitted.push(...(params as ApiMethods['submit']['params']).jobs)],
       }),
     ],
+    ['config.get', () => Promise.reject(new AnswerTooLarge(1 << 20))],
     ['events', (_params, { signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve))],
     [
       'instance.consoles',

@@ -1,0 +1,12 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { deliveryLines } from './alert-lines.ts';
+
+test('a target is never described as working beyond what has been delivered to it', () => {
+  const said = (pending: number, sent_at: number | null) =>
+    deliveryLines({ targets: [{ name: 'hook', pending, sent_at, failure: null }] } as never)[1]!;
+  assert.match(said(0, null), /not tried yet$/);
+  assert.match(said(2, null), /not delivered yet$/);
+  assert.match(said(2, 1), /not delivered yet$/);
+  assert.match(said(0, 1), /last alert delivered$/);
+});
