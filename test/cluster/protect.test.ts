@@ -67,7 +67,11 @@ describe('protecting the guests of a cluster that has grown', () => {
 
   test('guests that can migrate are protected without a restart', async () => {
     const earlier = await pids('local');
+    const planned = (await attempt('ha protect --all --dry-run')).stdout;
     const { code, stdout, stderr } = await attempt('ha protect --all');
+    const migrated = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, name]) => name);
+    assert.deepEqual(migrated(planned, /would migrate instance (\w+)/g), ['first', 'mirrored', 'shared']);
+    assert.deepEqual(migrated(stderr, /Instance (\w+) now runs on/g), ['first', 'mirrored', 'shared']);
     assert.match(
       stdout,
       /first is now protected.*mirrored is now protected.*shared is now protected/s,

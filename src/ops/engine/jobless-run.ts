@@ -137,6 +137,7 @@ function outcomeOf(written: readonly Command[]): Pick<DryRunAnswer, 'verdict' | 
 
 async function runOp(
   ports: OpsPorts,
+  opcodes: Opcodes,
   { hooks: _hooks, ...opcode }: Opcode<unknown>,
   request: JoblessRequest,
   timeout_ms: number,
@@ -187,7 +188,7 @@ async function runOp(
       checks_end = written.length;
     }
   }
-  const { ended } = runJob(session, new Map([[opcode.id, { ...opcode, run }]]), {
+  const { ended } = runJob(session, new Map([...opcodes, [opcode.id, { ...opcode, run }]]), {
     job,
     locks: job.locks,
     reject: null,
@@ -215,7 +216,7 @@ export function createJoblessRunner(ports: OpsPorts, opcodes: Opcodes): JoblessR
         const opcode = opcodes.get(request.op.OP_ID);
         const left_ms = Math.min(op_timeout_ms, end_ms - ports.now_ms() - poll_ms);
         if (opcode && runsWithoutJob(request.op) && left_ms > 0)
-          answers[at] = await runOp(ports, opcode, request, left_ms);
+          answers[at] = await runOp(ports, opcodes, opcode, request, left_ms);
       }
     }
     running += 1;

@@ -60,6 +60,7 @@ for (const op of [
   { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'box', allow_failover: true },
   { OP_ID: 'OP_INSTANCE_REBOOT', ...web, reboot_type: 'full' },
   { OP_ID: 'OP_INSTANCE_REMOVE', ...web },
+  { OP_ID: 'OP_BACKUP_EXPORT', ...web, target_node: 'n2' },
 ])
   test(`the dry run of ${JSON.stringify(op)} names what happens to the guests`, async () => {
     const world = setUp();

@@ -429,6 +429,7 @@ function withPretendedPlans(state: StateView, queue: PlacementQueue): PlacementQ
     report: async (ask, supposed) =>
       ask.type === 'evacuation' ||
       ask.type === 'stranded' ||
+      ask.type === 'failovers' ||
       ask.type === 'allocator' ||
       ask.type === 'capacity'
         ? queue.report(ask, supposed)

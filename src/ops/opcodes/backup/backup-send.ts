@@ -5,6 +5,7 @@
  * An instance that is to be removed is marked offline before its last byte leaves, because the other cluster
  * may run it from then on. Without an answer, it stays offline with its disks until an administrator decides.
  */
+
 import { lossOfSent } from '../../../config/copies/leaving.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -20,6 +21,7 @@ import {
   readyForExport,
   startAfterExport,
   staysDown,
+  toExport,
 } from './export-source.ts';
 import { causeOf, checkLeaving, endHold, holdOffline, unsettledError, unsettledText } from './leaving.ts';
 
@@ -79,6 +81,7 @@ export async function sendElsewhere(
   });
   const { uuid, owner } = planned;
   await ctx.step('check', owner.node, 'transfer.check', target);
+  ctx.intend(toExport(planned, given, true, `send instance ${planned.name} to the other cluster`));
   const facts = await readyForExport(ctx, planned, given);
   await ctx.log(
     `sending ${counted(facts.disks.length, 'disk')} of instance ${facts.name} to another cluster`,

@@ -3,6 +3,8 @@
 import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { toPower, toRemove } from '../../preview/intentions.ts';
+import type { Intention } from '../../preview/preview-types.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts, needInstance } from '../common/lookup.ts';
 import { checkPrimaryReplicas } from '../disk/check-primary.ts';
@@ -64,6 +66,21 @@ export async function readyForExport(
   // mirrored disk may have failed while the temporary guest zeroed the free space.
   return await ctx.learn('zeroed', () => exportFacts(ctx, { ...given, instance: facts.uuid }));
 }
+
+/** @param text The export itself, worded to follow "would". */
+export const toExport =
+  (
+    { uuid, name, admin_state }: InstanceFacts,
+    given: ExportSource,
+    stops: boolean,
+    text: string,
+  ): Intention =>
+  async (preview) => {
+    if (stops) await toPower(uuid, 'stop')(preview);
+    preview.add({ kind: 'create', instance: name, text });
+    if (given.remove_instance) await toRemove(uuid)(preview);
+    else if (stops && admin_state === 'up') await toPower(uuid, 'start')(preview);
+  };
 
 /** Stops the guest. If the opcode is rolled back, the guest is started again. */
 async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {

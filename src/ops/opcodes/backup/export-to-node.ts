@@ -10,6 +10,8 @@ import { exportRefusal } from '../../../config/copies/stored-copies.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
+import { sizeText } from '../../preview/intentions.ts';
+import type { Intention } from '../../preview/preview-types.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
@@ -24,6 +26,7 @@ import {
   readyForExport,
   startAfterExport,
   staysDown,
+  toExport,
 } from './export-source.ts';
 import { checkLeaving } from './leaving.ts';
 
@@ -99,6 +102,13 @@ export async function awaitReport(
   listed: boolean,
 ): Promise<void> {
   await ctx.until(() => (ctx.ports.live(node)?.backups ?? []).includes(name) === listed, report_timeout_ms);
+}
+
+function toExportHere(ctx: RunContext, given: LocalExport, { facts, target, method }: Plan): Intention {
+  const replaces = ctx.ports.live(target.uuid)?.backups?.includes(given.export_name ?? facts.name);
+  const size = sizeText(facts.disks.map(({ spec }) => spec));
+  const text = `export ${size} of instance ${facts.name} to node ${target.name}${replaces ? ', and delete the earlier export there' : ''}`;
+  return toExport(facts, given, method?.guest !== 'up', text);
 }
 
 function announce(ctx: RunContext, facts: InstanceFacts, { target }: Plan): Promise<void> {
@@ -181,6 +191,7 @@ export async function exportToNode(ctx: RunContext, given: LocalExport, node: st
   const planned = await ctx.learn('plan', () => plan(ctx, given, node));
   const { target, method } = planned;
   ctx.foretell({ target: target.uuid });
+  ctx.intend(toExportHere(ctx, given, planned));
   const written = await (method === undefined
     ? writeStopped(ctx, given, planned)
     : write(ctx, given, planned, method));

@@ -10,6 +10,7 @@ import { addressesOf } from '../../../config/networks/pool.ts';
 import { because, type ErrorInfo } from '../../../errors/error-info.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, name, nullable, optional, parser } from '../../params.ts';
+import { toPower } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -97,6 +98,7 @@ export const instanceRelease: Opcode<ReleaseParams> = {
       return found;
     });
     const { uuid, name: own_name, hypervisor, owner } = facts;
+    ctx.intend(toPower(uuid, 'stop'));
     if (facts.admin_state !== 'offline') await commitAdminState(ctx, facts, 'down');
     const guest = { instance: uuid, name: own_name, hypervisor };
     const stop = { ...guest, timeout_ms: given.shutdown_timeout * 1000, cleanup: true };

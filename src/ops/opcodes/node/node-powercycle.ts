@@ -32,6 +32,11 @@ export const nodePowercycle: Opcode<PowercycleParams> = {
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
     const { uuid, name, boot } = await ctx.learn('node', () => findTarget(ctx, given));
+    ctx.intend((preview) => {
+      const running = ctx.ports.live(uuid)?.guests.map((guest) => guest.name) ?? [];
+      const ends = running.length > 0 ? `, which ends its guests: ${running.join(', ')}` : '';
+      preview.add({ kind: 'reboot', instance: null, text: `reset node ${name}${ends}` });
+    });
     // The request names the boot that must end. If a new leader repeats the step, the host sees that this
     // boot is over and does not reboot again.
     await ctx.step('reboot', uuid, 'node.reboot', { boot, hard: true }, { tolerate_lost: true });

@@ -16,7 +16,7 @@ import { cancelWanted } from '../../maintenance/hold.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { clusterOf } from '../common/lookup.ts';
+import { clusterOf, needInstance } from '../common/lookup.ts';
 import { needSchedule } from './schedule-edit.ts';
 
 const parse = parser({ schedule_name: name });
@@ -139,6 +139,14 @@ export const backupScheduleRun: Opcode<ReturnType<typeof parse>> = {
         ...(found.project === undefined &&
           ctx.state.get('backup_targets', found.target)?.config_backup && { config: true }),
       };
+    });
+    ctx.intend((preview) => {
+      for (const instance of uuids.map((uuid) => needInstance(ctx.state, uuid))) {
+        const prunes = retentionOf(ctx.state, instance, schedule.target) !== null;
+        const then = prunes ? ', then delete those of its backups that the retention no longer keeps' : '';
+        const text = `back up instance ${instance.name} to ${schedule.target}${then}`;
+        preview.add({ kind: prunes ? 'delete' : 'create', instance: instance.name, text });
+      }
     });
     ctx.pointOfNoReturn();
     await ctx.log(`backing up ${counted(uuids.length, 'instance')} to ${schedule.target}`);

@@ -132,6 +132,15 @@ export const siteSwitch: Opcode<Given> = {
     await preflight(ctx, 'check', site, chosen, { refuses: refuses && is_dry, warns: is_dry });
     await ctx.log(`instances to move to site ${site}: ${namesOf(chosen)}`);
     await warnOfErrors(ctx, chosen);
+    ctx.intend((preview) => {
+      for (const { uuid, name: instance } of chosen)
+        if (ctx.state.get('instances', uuid)?.admin_state === 'up')
+          preview.add({
+            kind: 'restart',
+            instance,
+            text: `stop instance ${instance}, and restart it at site ${site}`,
+          });
+    });
     ctx.pointOfNoReturn();
     await ctx.log('sending their changes while they are still running');
     await throwFailures(ctx, await sendEach(ctx, chosen), 'could not be sent, so no guest was stopped');
