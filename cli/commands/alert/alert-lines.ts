@@ -67,7 +67,7 @@ export function problemLines(listing: Listing, manual_url: string | null = null)
     : [...lines, `Further problems that are not shown: ${problems_omitted}`, ''];
 }
 
-/** The lack of a failure proves nothing: a target is tried only for an alert, and each leader starts afresh. */
+/** No failure proves nothing, because a target is tried only for an alert, and each leader starts afresh. */
 function deliveryText({ pending, sent_at, failure }: Listing['targets'][number]): string {
   if (failure !== null)
     return `attempt ${failure.attempts} failed, next in ${failure.retry_in_s} s: ${failure.error}`;

@@ -6,7 +6,7 @@ import { type AskNode, OpError } from '../../../ops/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 
 const timeout_ms = 20_000;
-/** How long a node that has not answered is not asked again, so that a preview does not wait for each guest. */
+/** A node that has not answered is not asked again for this long, or a preview would wait for each guest. */
 const silence_ms = 10_000;
 
 export function nodeAsker(state: StateView, mesh: Pick<Mesh, 'call'>, now_ms: () => number): AskNode {

@@ -35,7 +35,7 @@ const thorough_every = 10;
 /** The share of free space below which storage counts as full. */
 const full_below = 0.05;
 
-/** Such storage is measured for every report, so that alerts and repair learn at once when it has room again. */
+/** Such storage is measured for every report, so that alerts learn at once when it has room again. */
 function hasFullStorage(facts: LeaseRenewal['live']): boolean {
   return [facts, ...Object.values(facts.pools ?? {})].some(
     ({ total_disk_mib, free_disk_mib }) => free_disk_mib < total_disk_mib * full_below,

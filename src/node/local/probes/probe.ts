@@ -22,7 +22,7 @@ export interface Probe {
    * The pause between two runs, under the default lease. A probe that has found a problem is repeated sooner.
    */
   readonly every_ms: number;
-  /** The pause while it has found a problem, for a probe that is cheap enough to run more often than others. */
+  /** The pause while it has found a problem, if the probe is cheap enough to run more often than others. */
   readonly while_failing_ms?: number;
   /**
    * Resolves to all problems that exist now. Two runs of the same probe never overlap.
