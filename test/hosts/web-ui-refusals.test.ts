@@ -46,6 +46,8 @@ test('dialogs without dead ends', { skip: no_browser, timeout: 400_000 }, async 
 
   await t.test('migrates to a node without a replica, and moves the replica', async () => {
     await open('instances/web');
+    await page.locator('.problems', { hasText: 'skein ha protect web' }).waitFor();
+    await inspect('instance-problems');
     await button('Migrate').click();
     await option(/^Chosen automatically \(n2\)/);
     await field('Target node').selectOption('n1');
@@ -72,7 +74,7 @@ test('dialogs without dead ends', { skip: no_browser, timeout: 400_000 }, async 
       .waitFor();
     await inspect('protect');
     await confirm(page, 'Protect');
-    await waitUntil(async () => (await instance('db'))['protected'], 'db to be protected');
+    await page.locator('dt:text-is("Failover") + dd', { hasText: /^Protected$/ }).waitFor();
     await run('instance remove -f --shutdown-timeout 0 db');
   });
 

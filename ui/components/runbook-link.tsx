@@ -2,15 +2,18 @@
  * Links from problems and errors to their runbooks. This module is loaded on demand, because the table of
  * runbooks is large.
  */
+
 import { opErrorInfo } from '../../src/errors/received.ts';
+import type { Runbook } from '../../src/text/runbook-pages.ts';
 import { failedOp, runbookOf, runbooks, type Trouble } from '../../src/text/runbooks.ts';
 import { type Job, jobError } from '../api/jobs.ts';
 import { ManualLink, Notice } from './states.tsx';
 
 /** Shows nothing if no runbook covers the trouble. */
-export function RunbookLink(trouble: Trouble) {
-  const runbook = runbookOf(trouble);
-  if (runbook === null) return null;
+export const RunbookLink = (trouble: Trouble) => <NamedRunbook runbook={runbookOf(trouble)} />;
+
+export function NamedRunbook({ runbook }: { readonly runbook: Runbook | null }) {
+  if (!runbook) return null;
   return (
     <div>
       <ManualLink page={`runbooks/${runbook}.html`}>Runbook: {runbooks[runbook].title}</ManualLink>

@@ -5,8 +5,8 @@ import { Badge } from '../components/badge.tsx';
 import { Button, CopyButton } from '../components/button.tsx';
 import { Icon } from '../components/icon.tsx';
 import { Card } from '../components/page.tsx';
-import { RunbookLink } from '../components/runbook-link.tsx';
-import { ago, plural } from '../format.ts';
+import { NamedRunbook } from '../components/runbook-link.tsx';
+import { ago, duration, plural } from '../format.ts';
 import { href } from '../shell/router.ts';
 
 const tones = { ok: 'ok', warning: 'warn', critical: 'bad' } as const;
@@ -49,7 +49,7 @@ function Effects({ problem: { effects = [], effects_omitted = 0 } }: { readonly 
 }
 
 function ProblemItem({ problem }: { readonly problem: GroupedProblem }) {
-  const { kind, severity, subject, text, next, command, since } = problem;
+  const { severity, subject, text, next, command, since, runbook, checked_s } = problem;
   const [headline, ...details] = text.split(/(?<=\.) /);
   return (
     <li>
@@ -62,12 +62,13 @@ function ProblemItem({ problem }: { readonly problem: GroupedProblem }) {
             <code>{command}</code> <CopyButton text={command} />
           </div>
         )}
-        <RunbookLink kind={kind} reason={problem.reason} text={text} />
+        <NamedRunbook runbook={runbook} />
         <Effects problem={problem} />
       </div>
       <div class="problem-side">
         {subject.type !== 'cluster' && <a href={href(`${subject.type}s`, subject.name)}>{subject.name}</a>}
         {since !== null && <span class="muted">{ago(since)}</span>}
+        {checked_s !== undefined && <span class="muted">Checked {duration(checked_s)} ago</span>}
       </div>
     </li>
   );
