@@ -162,6 +162,9 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'GET /2/jobs/{#id}': job(),
   'DELETE /2/jobs/{#id}': job(),
   'GET /2/jobs/{#id}/wait': job({ ...may_be_refused, body: { fields: times(999, () => 'ops') } }),
+  'POST /skein/v1/dry-runs': plain({
+    body: { ops: times(50, () => ({ OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: running })) },
+  }),
   'GET /skein/v1/jobs/{#id}/events': job(),
   'GET /skein/v1/jobs/{#id}/why': job(),
   'PUT /skein/v1/jobs/{#id}/pause': job({ expect: ['400'] }),
@@ -210,6 +213,7 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'GET /skein/v1/nodes/{name}/what-if': node(),
   'GET /skein/v1/plans/drain': plain({ query: ({ leader }) => `node=${leader}&allow_restart=1` }),
   'GET /skein/v1/plans/balance': plain({ query: 'max_moves=999&allow_restart=1' }),
+  'GET /skein/v1/plans/protect': plain({ query: 'all=1' }),
   'GET /skein/v1/plans/maintenance': plain({ query: 'offline=1' }),
 
   'POST /skein/v1/tokens': plain({ body: ({ own }) => ({ name: own, rights: costly.rights }) }),
