@@ -66,9 +66,9 @@ const pinned = [
   ['config/nodes/apply-reinstall.ts', /no other host can take its place/, 'node-not-replaceable'],
   ['drivers/storage/file/image-lifecycle.ts', /not enough space/, 'no-space'],
   ['config/ha/good-replica.ts', /has the current data of/, 'replica-outdated'],
-  ['ops/opcodes/verify/verify-storage.ts', /is out of sync/, 'replica-out-of-sync'],
-  ['ops/opcodes/verify/verify-checks.ts', /should be running on node/, 'instance-down'],
-  ['node/services/health/instance-problems.ts', /^Its node 1 is 1\.$/],
+  ['node/services/problems/kinds/replicas/out-of-sync.ts', /is out of sync/, 'replica-out-of-sync'],
+  ['node/services/problems/kinds/instances/down.ts', /should be running on node/, 'instance-down'],
+  ['node/services/problems/kinds/instances/down.ts', /^Its node 1 is 1\.$/],
   // The web interface reads the progress of a rolling reboot in its log.
   ['ops/maintenance/reboots.ts', /^rebooting 1$/],
   ['ops/maintenance/reboots.ts', /^reboot 1 manually now$/],

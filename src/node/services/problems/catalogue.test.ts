@@ -6,6 +6,7 @@ import { createContext } from '../query/context.ts';
 import { InstanceRow } from '../query/instance-row.ts';
 import { entries } from './catalogue.ts';
 import { findProblems, isUndecided, kinds } from './find-problems.ts';
+import { problemsByInstance } from './instance-view.ts';
 import { factsOf, now_s, type Scene } from './testing/facts.ts';
 import { verifyCluster } from './verify-view.ts';
 
@@ -140,7 +141,7 @@ test('the list calls a mirror in sync only while both of its nodes report', () =
   assert.equal(rowOf({}).mirror, 'in sync');
   const dead = rowOf({ nodes: { n2: { health: 'lost' } } });
   assert.equal(dead.mirror, 'secondary n2 is down');
-  assert.ok(dead.context.problemsOf(dead.instance).includes('replica-unreachable'));
+  assert.ok(problemsByInstance(() => dead.context)('vm').some(({ kind }) => kind === 'replica-unreachable'));
   assert.equal(rowOf(on('n1', { age_ms: 9_000 })).mirror, 'primary n1 is unreachable');
   assert.equal(rowOf({ reports: { n2: null } }, true).mirror, 'unknown');
 });

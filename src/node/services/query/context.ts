@@ -9,8 +9,6 @@ import { fillHvParams } from '../../../config/params.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import { type InstanceJobs, instanceJobs } from '../../cluster/ha/job-watch.ts';
 import { type ProtectionCause, protectionJudge } from '../../cluster/ha/protection.ts';
-import { findProblems } from '../problems/find-problems.ts';
-import { factsOfLeader } from '../problems/leader-facts.ts';
 import type { QueryWorld } from './types.ts';
 
 export type LiveGuest = LiveNode['guests'][number];
@@ -31,8 +29,6 @@ export interface QueryContext extends QueryWorld {
   nodesOf(group: string): readonly Node[];
   readonly instanceJobs: () => InstanceJobs;
   protectionOf(instance: Instance): ProtectionCause;
-  /** Returns the kinds of the instance's problems, the worst first, or undefined if no leader was asked. */
-  problemsOf(instance: Instance): readonly string[] | undefined;
   /**
    * Returns an instance's effective hypervisor parameters, without those that can only be set for the whole
    * cluster.
@@ -94,14 +90,6 @@ export function createContext(world: QueryWorld): QueryContext {
   const inherited = new Map<string, Params>();
   const members = once(() => grouped(state.list('nodes').map((node) => [node.group, node] as const)));
   const judge = once(() => protectionJudge(world, world.takeoverOf));
-  const problems = once(() =>
-    grouped(
-      findProblems(factsOfLeader(world)).map(({ subject, kind }) => [
-        `${subject.type} ${subject.name}`,
-        kind,
-      ]),
-    ),
-  );
   return {
     ...world,
     get cluster() {
@@ -121,7 +109,6 @@ export function createContext(world: QueryWorld): QueryContext {
     nodesOf: (group) => members().get(group) ?? [],
     instanceJobs: once(() => instanceJobs(state)),
     protectionOf: (instance) => (world.stale ? 'unknown' : judge()(instance)),
-    problemsOf: ({ name }) => (world.stale ? undefined : (problems().get(`instance ${name}`) ?? [])),
     hvparamsOf(instance) {
       const { hypervisor, os, hvparams } = instance;
       const inputs = Object.entries(hvparams).filter(([name]) => profile_inputs.includes(name));

@@ -10,7 +10,7 @@ export const offline = Symbol('offline');
 export interface FieldTraits {
   /** The value comes from the latest reports of the nodes. */
   readonly live?: true;
-  /** Another field has the same information, so this one is left out when all fields are requested. */
+  /** The field is left out when all fields are requested, because it is costly or repeats another one. */
   readonly part?: true;
   /**
    * How a query's filter compares the value. With `hostname`, the leading labels of a name match the full

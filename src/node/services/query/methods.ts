@@ -15,12 +15,14 @@ import type { Pace } from '../../base/api/request-scheduler.ts';
 import { version } from '../../base/host/version.ts';
 import type { Member } from '../../base/member-types.ts';
 import { withArchived } from '../../base/store/archived-jobs.ts';
+import { predictionView } from '../../cluster/ha/prediction-view.ts';
 import type { TakeoverOf } from '../../cluster/ha/protection.ts';
 import { archiveFilter } from '../access/members/archive-filter.ts';
 import { query_scopes } from '../access/members/query-scopes.ts';
 import { asBearer, reader_schema } from '../access/members/reader.ts';
 import { seesJob, visibleState } from '../access/members/visible-state.ts';
 import { guardRows } from '../access/token-rows.ts';
+import { problemsByInstance } from '../problems/instance-view.ts';
 import { clusterInfo } from '../rapi/routes/cluster-info.ts';
 import { createContext } from './context.ts';
 import { type QueryKind, query_kinds, resources } from './fields/index.ts';
@@ -164,7 +166,10 @@ async function answer(member: Member, question: Question, { pace }: ApiContext):
         : null;
     const { configuration } = member.replica.status();
     const leader = knownLeader(member);
+    // The catalogue needs the whole state, also for a reader who sees only a part of it.
+    const problems = problemsByInstance(() => predictionView(member));
     const world = await surveyed(member, what, {
+      ...(!stale && { problemsOf: (name: string) => problems(name).map(({ kind }) => kind) }),
       state: who && scope ? visibleState(who, scope.tables) : state,
       live: new Map(member.liveNodes()),
       lags: member.lags(),

@@ -21,8 +21,8 @@ import type { ConsoleCheck, PeerResult } from '../../../base/peer-calls.ts';
 import { predictionView } from '../../../cluster/ha/prediction-view.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../../../local/guests/console.ts';
 import { consoleOf, mayUseConsole } from '../../access/console-access.ts';
-import { findProblems, toProblem } from '../../problems/find-problems.ts';
-import { factsOfLeader } from '../../problems/leader-facts.ts';
+import { toProblem } from '../../problems/find-problems.ts';
+import { problemsByInstance } from '../../problems/instance-view.ts';
 import { unknownLines } from '../../query/condition.ts';
 import { awaitLink } from '../await-link.ts';
 import { formerName } from '../former-names.ts';
@@ -149,9 +149,8 @@ export const instance_methods = {
       const [first = '', ...others] = remarks.map(remarkText);
       const guest = guestWhy(state, instance, report, member.env.wall_s());
       const last_words = guest.has_last_words && !no_console && { has_last_words: true };
-      const problems = findProblems(factsOfLeader(predictionView(member)))
-        .filter(({ subject }) => subject.type === 'instance' && subject.name === instance.name)
-        .map((finding) => toProblem(finding, !brief));
+      const problemsOf = problemsByInstance(() => predictionView(member));
+      const problems = problemsOf(instance.name).map((finding) => toProblem(finding, !brief));
       if (brief) return { lines: [first, ...guest.lines], problems, reasons: [], log, ...last_words };
       const unknown = unknownLines(
         { state, live: member.liveNodes(), wall_s: member.env.wall_s() },

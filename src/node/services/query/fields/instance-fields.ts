@@ -395,8 +395,8 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'Problems',
     'other',
     'Kinds of the problems of the instance, the worst first',
-    ({ context, instance }) => context.problemsOf(instance),
-    live,
+    ({ context, instance }) => context.problemsOf?.(instance.name),
+    { live: true, part: true },
   ),
   field(
     'resync_seconds_left',

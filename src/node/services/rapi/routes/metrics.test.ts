@@ -17,6 +17,8 @@ const rows: Record<string, Dict[]> = {
   job: [{ status: 'waiting' }, { status: 'success' }],
 };
 
+const problem = { kind: 'disk-missing', severity: 'critical', subject: { type: 'instance', name: 'c' } };
+
 /**
  * Returns the text of the metrics route.
  * @param leader How a read that needs the leader behaves. With `hangs`, all timeouts expire at once.
@@ -27,6 +29,7 @@ function scrape(leader: 'answers' | 'hangs' | 'fails'): Promise<string> {
     { what, fields, stale }: { what: string; fields: string[]; stale: boolean },
   ) {
     if (method === 'site.status') return [];
+    if (method === 'health') return { problems: [problem, problem] };
     if (!stale && leader === 'hangs') await new Promise(() => undefined);
     if (!stale && leader === 'fails') throw new ApiFailure('no-quorum', 'no leader');
     const data = rows[what]!.map((row) => fields.map((field) => [0, row[field]]));
@@ -58,6 +61,10 @@ test('a lost node, a replica that is out of sync and a waiting job are reported'
     ],
   );
   assert.match(text, /^skein_instance_status\{name="b",node="n2",status="ERROR_nodedown"\} 1$/m);
+  assert.match(
+    text,
+    /^skein_problems\{kind="disk-missing",severity="critical",type="instance",name="c"\} 2$/m,
+  );
 });
 
 test('a project has its usage and its limits, with sizes in bytes', async () => {
