@@ -116,6 +116,7 @@ test('a read-only user can change nothing on any route and open no console', asy
     '/2/instances-multi-alloc': { instances: [] },
     '/2/nodes/{name}/role': 'drained',
     '/skein/v1/jobs': job,
+    '/skein/v1/dry-runs': job,
     '/skein/v1/calls/{method}': { request_id: 'a-request', jobs: [job] },
   };
   const not_refused = [];

@@ -173,6 +173,7 @@ test('no resource serves a token whose rights are about something else', async (
     '/2/instances-multi-alloc': { instances: [] },
     '/2/nodes/{name}/role': 'drained',
     '/skein/v1/jobs': { ops: [{ OP_ID: 'OP_BALANCE_RUN' }] },
+    '/skein/v1/dry-runs': { ops: [{ OP_ID: 'OP_BALANCE_RUN' }] },
   };
   const others: string[] = [];
   for (const { method, path } of resources.filter(({ own_account }) => !own_account)) {

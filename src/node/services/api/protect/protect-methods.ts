@@ -41,7 +41,7 @@ export const protect_methods = {
       const given = { ...params, ...(!mayAll(who, 'cluster', 'modify') && { names_secondary: false }) };
       const { instances } = params;
       const reads_plans = mayAll(who, 'node', 'read') && mayAll(who, 'instance', 'read');
-      if (reads_plans || params.all || !Array.isArray(instances)) return readsPlans(who, given, pass);
+      if (reads_plans || params.all || !instances?.length) return readsPlans(who, given, pass);
       // Whoever may move an instance learns as much about the nodes from the dry run of a move.
       return pass({ ...given, instances: instances.map((name) => pinned(who, 'instance', 'move', name)) });
     },
