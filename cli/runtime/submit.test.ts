@@ -11,7 +11,7 @@ import {
   runCli,
   startFakeAgent,
 } from '../testing/fake-agent.ts';
-import { resetFakeCluster } from '../testing/fake-rows.ts';
+import { cluster, instances, nodes, resetFakeCluster, serveRows } from '../testing/fake-rows.ts';
 
 let agent: FakeAgent;
 before(async () => {
@@ -334,6 +334,33 @@ test('a question before a move names what is there: a mistyped name is refused f
   for (const line of ['instance move -n n2 wbe1', 'instance reinstall wbe1', 'backup export -n n2 wbe1'])
     assert.match((await run(...line.split(' '))).err, /instance "wbe1" does not exist/, line);
   assert.ok(agent.requests.every(({ method }) => method === 'query'));
+});
+
+test('a migration to a named node allows a new replica from level 7, except in Ganeti’s command', async () => {
+  for (const [line, feature_level, allows] of [
+    ['instance migrate -f -n n2 web1', 7, true],
+    ['instance migrate -f -n n2 web1', 6, undefined],
+    ['instance migrate -f web1', 7, undefined],
+    ['gnt-instance migrate -f -n n2 web1', 7, undefined],
+  ] as const) {
+    resetFakeCluster(agent);
+    serveRows(agent, { instance: instances, node: nodes, cluster: [{ ...cluster[0], feature_level }] });
+    await run(...line.split(' '));
+    assert.equal(Object(submitted()[0]).allow_new_replica, allows, `${line} at level ${feature_level}`);
+  }
+});
+
+test('the question before a migration announces a new replica', async () => {
+  for (const second of ['n2', 'n3']) {
+    const instance = [{ ...instances[0], name: 'web1', pnode: 'n1', snodes: [second] }];
+    serveRows(agent, { instance, node: nodes, cluster: [{ ...cluster[0], feature_level: 7 }] });
+    const { err } = await run('instance', 'migrate', '-n', 'n2', 'web1');
+    assert.equal(
+      err.includes('first copied to n2, and its replica on n3 is then deleted'),
+      second === 'n3',
+      err,
+    );
+  }
 });
 
 test('a failed job: reason, advice, status 1; a canceled one likewise', async () => {

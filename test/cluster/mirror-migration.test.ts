@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
+import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { connectApi } from '../../src/node/services/api/api-client.ts';
 import { imageNames } from './image-names.ts';
 import {
@@ -17,11 +18,14 @@ import {
   othersThan,
   patience_ms,
   rowOf,
+  submit,
   submitAndWait,
   suiteLab,
+  waitForJob,
   waitUntil,
 } from './support.ts';
 import { runsOnce } from './support-guest.ts';
+import { storedIn } from './support-pools.ts';
 
 const instance = 'web1';
 const sector_bytes = 512;
@@ -32,11 +36,14 @@ const sector_bytes = 512;
 const records_at = 67_584 + 1;
 /** The number of records, one for each available sector. */
 const most_records = 2_000;
-const writer = [
-  'n=0; while [ $n -lt 2000 ]; do n=$((n+1))',
-  "printf '%-512d' $n | dd of=/dev/vda2 bs=512 seek=$n count=1 conv=notrunc,fsync 2>/dev/null && echo RECORD $n",
-  'done; echo ALL WRITTEN',
-].join('; ');
+/** @param mark What follows the number in each record, so that a record of an earlier run does not count. */
+const writer = (mark = '', pause_s = 0): string =>
+  [
+    `n=0; while [ $n -lt ${most_records} ]; do n=$((n+1))`,
+    `printf '%-512s' "$n"${mark} | dd of=/dev/vda2 bs=512 seek=$n count=1 conv=notrunc,fsync 2>/dev/null && echo RECORD $n`,
+    ...(pause_s > 0 ? [`sleep ${pause_s}`] : []),
+    'done; echo ALL WRITTEN',
+  ].join('; ');
 
 const consoleOn = (lab: Lab, node: string): string =>
   join(lab.node(node).run_dir, 'kvm', instance, 'console.log');
@@ -106,7 +113,7 @@ const imageOf = (lab: Lab, node: string): Buffer => {
   return readFileSync(join(dir, name));
 };
 
-describe('live migration on mirrored disks', { timeout: 480_000 }, () => {
+describe('live migration on mirrored disks', { timeout: 720_000 }, () => {
   const started = suiteLab({ hypervisor: 'kvm' });
   let lab: Lab;
   let leader: string;
@@ -144,7 +151,7 @@ describe('live migration on mirrored disks', { timeout: 480_000 }, () => {
   });
 
   test('a guest that writes all the time goes to its second copy and back; it never boots, and no record is missing', async (t) => {
-    await typeInto(lab, leader, writer);
+    await typeInto(lab, leader, writer());
     const records = new Set<number>();
     for (const [from, to] of [
       [home, second],
@@ -187,5 +194,63 @@ describe('live migration on mirrored disks', { timeout: 480_000 }, () => {
     }
     t.diagnostic(`${records.size} records, the last is ${last}`);
     assert.ok(own.equals(other), 'both copies have the same bytes');
+  });
+
+  test('a guest migrates to the node without a replica, also after a cancellation and without its secondary', async () => {
+    const run = (line: string) =>
+      cliOk(lab, leader, ['instance', ...line.split(' '), instance], { timeout_ms: 4 * patience_ms });
+    const isEmpty = (node: string): boolean => storedIn(lab.node(node).disk_dir!).length === 0;
+    async function writesOn(primary: string, secondary: string): Promise<void> {
+      const row = await rowOf(lab, leader, 'instance', instance);
+      assert.deepEqual([row.pnode, row.snodes, row.mirror], [primary, [secondary], 'in sync']);
+      const seen = said(lab, primary).length;
+      await waitUntil(() => said(lab, primary).length > seen + 3, `more records on ${primary}`);
+      const last = said(lab, primary).at(-1)!;
+      for (const node of [primary, secondary]) {
+        assert.equal(
+          imageNames(join(lab.node(node).disk_dir!, instance)).length,
+          1,
+          `the volumes on ${node}`,
+        );
+        const image = imageOf(lab, node);
+        for (let number = 1; number <= last; number++) {
+          const at = (records_at - 1 + number) * sector_bytes;
+          assert.equal(image.toString('latin1', at, at + sector_bytes).trim(), `${number}b`, node);
+        }
+      }
+    }
+    await run('startup');
+    await inSync(lab, leader);
+    await typeInto(lab, leader, writer('b', 0.2));
+
+    await run(`migrate -f -n ${leader}`);
+    await writesOn(leader, home);
+    assert.ok(isEmpty(second));
+
+    // The job is canceled while it sends the memory, so the guest stays where it is, with the new secondary.
+    await run('modify -H migration_bandwidth=1');
+    const op = {
+      OP_ID: 'OP_INSTANCE_MIGRATE',
+      instance_name: instance,
+      target_node: second,
+      allow_new_replica: true,
+    };
+    const [job = 0] = await submit(lab, leader, [{ ops: [op] }]);
+    const info = () => cliOk(lab, leader, ['job', 'info', String(job)]);
+    await waitUntil(async () => (await info()).includes('migrating instance'), 'the migration');
+    await lab.node(leader).call('job.cancel', { job });
+    assert.equal((await waitForJob(lab, leader, job)).status, 'canceled');
+    await writesOn(leader, second);
+    assert.ok(isEmpty(home));
+
+    await run('modify -H migration_bandwidth=0');
+    await labPowerOff(lab, second);
+    await waitUntil(async () => (await rowOf(lab, leader, 'node', second)).health === 'lost', 'the loss');
+    await run(`migrate -f -n ${home}`);
+    await writesOn(home, leader);
+    assert.doesNotMatch(readFileSync(consoleOn(lab, home), 'latin1'), /Linux version|SKEIN-GUEST/);
+    await run('verify-disks');
+    await labPowerOn(lab, second);
+    await waitUntil(() => isEmpty(second), 'the deletion of the former replica');
   });
 });

@@ -1,5 +1,5 @@
 /** Recipes (generators of random jobs) for the life cycle of an instance and its disks. */
-import { isShared } from '../../../src/config/disk-templates.ts';
+import { isReplicated, isShared } from '../../../src/config/disk-templates.ts';
 import type { Disk, OpInput } from '../../../src/config/model.ts';
 import { allPools } from '../../../src/config/storage/pools.ts';
 import { sim_os } from '../host/sim-drivers.ts';
@@ -69,7 +69,9 @@ export const instance_recipes: readonly Recipe[] = [
     reboot_type: knobs.pick(['soft', 'hard', 'full']),
   })),
   onInstance('INSTANCE_FAILOVER', () => soon),
-  onInstance('INSTANCE_MIGRATE'),
+  onInstance('INSTANCE_MIGRATE', ({ instance, node_name }) =>
+    isReplicated(instance.disk_template) ? { target_node: node_name, allow_new_replica: true } : {},
+  ),
   onInstance('INSTANCE_MOVE', ({ node_name }) => ({ ...soon, target_node: node_name })),
   onInstance('INSTANCE_SET_PARAMS', ({ knobs }) => ({ beparams: { vcpus: knobs.integer(1, 4) } })),
   onInstance('INSTANCE_REINSTALL', () => ({ os_type: sim_os }), whileStopped),

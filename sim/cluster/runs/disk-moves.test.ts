@@ -123,3 +123,54 @@ for (const template of ['file', 'sharedfile', 'mirror'])
       await submit(op('INSTANCE_STARTUP', { instance_name }));
       await recover();
     });
+
+test('a mirrored guest migrates to the node without a replica', async () => {
+  const { cluster, acts, state, instance, disk, until, wait, submit, recover, hostOf } = await setUp(
+    'mirror',
+    true,
+  );
+  const knobs = new Knobs(seed);
+  const originals = instance().disks;
+  const third = (): string =>
+    state()
+      .list('nodes')
+      .find(({ uuid }) => !disk().mirror!.nodes.includes(uuid))!.name;
+  const migrate = () =>
+    submit(op('INSTANCE_MIGRATE', { instance_name, target_node: third(), allow_new_replica: true }));
+  const begun_ms: number[] = [];
+  const undisturbed = await migrate();
+  await until('the first migration', () => {
+    while (begun_ms.length < state().count('steps')) begun_ms.push(cluster.time.now_ms);
+    assert.equal(disk().mirror!.in_sync.length, 2);
+    return Boolean(undisturbed()?.end_timestamp);
+  });
+  assert.equal(undisturbed()?.status, 'success', JSON.stringify(undisturbed()?.ops));
+  const outcomes = new Set<string>();
+
+  async function strike(step: number, role: string, fault: 'power-off' | 'kill-agent'): Promise<void> {
+    const [target, host] = [third(), role === 'target' ? third() : hostOf(role)];
+    const what = `${fault} of the ${role} in step ${step}`;
+    const job = await migrate();
+    await until(what, () => state().count('steps') > step || Boolean(job()?.end_timestamp));
+    await wait(knobs.random() * ((begun_ms[step + 1] ?? begun_ms[step]!) - begun_ms[step]!));
+    acts.perform({ do: fault, host });
+    await until(`the job after the ${what}`, () => Boolean(job()?.end_timestamp));
+    if (fault === 'kill-agent' && job()!.status === 'success') assert.equal(hostOf('primary'), target, what);
+    if (fault === 'power-off') {
+      await until(`the guest after the ${what}`, () =>
+        cluster.hosts.some(({ kernel }) => kernel?.guests.get(`guest/${instance_name}`)?.running),
+      );
+      await wait(0);
+      acts.perform({ do: 'power-on', host });
+    }
+    await recover();
+    outcomes.add(job()!.status);
+    for (const [at, uuid] of instance().disks.entries())
+      assert.ok(cluster.moved_data.hasAllOf(uuid, originals[at]!), what);
+  }
+
+  for (const step of begun_ms.keys())
+    for (const role of ['leader', 'primary', 'secondary', 'target'])
+      await strike(step, role, role === 'leader' ? 'kill-agent' : 'power-off');
+  assert.deepEqual([...outcomes].sort(), ['error', 'success']);
+});

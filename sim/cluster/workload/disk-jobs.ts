@@ -36,7 +36,10 @@ const recipes_by_template: Readonly<Record<string, readonly Recipe[]>> = {
     conversion,
     ...['INSTANCE_MOVE', 'INSTANCE_MOVE', 'INSTANCE_MOVE', 'INSTANCE_MIGRATE'].map(recipeOf),
   ],
-  mirror: [conversion, ...['INSTANCE_REPLACE_DISKS', 'INSTANCE_REPLACE_DISKS'].map(recipeOf)],
+  mirror: [
+    conversion,
+    ...['INSTANCE_REPLACE_DISKS', 'INSTANCE_REPLACE_DISKS', 'INSTANCE_MIGRATE'].map(recipeOf),
+  ],
 };
 
 export class DiskJobs {

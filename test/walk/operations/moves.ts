@@ -1,6 +1,6 @@
 /** Moving instances and replicas between nodes. None of it may change what a disk holds. */
 import assert from 'node:assert/strict';
-import { isReplicated } from '../../../src/config/disk-templates.ts';
+import { isReplicated, usesDiskGate } from '../../../src/config/disk-templates.ts';
 import { movesSnapshots } from '../../../src/config/snapshots/snapshots.ts';
 import { volumeOf } from '../checks/disks.ts';
 import type { Instance } from '../model.ts';
@@ -57,6 +57,25 @@ export const moves: readonly Operation[] = [
       // Sometimes migrate back at once, which overlaps with the clean-up of the first migration.
       if (instance.is_running && walk.row(instance).pnode !== pnode && walk.dice.chance(0.3))
         await walk.job({ OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: instance.name, target_node: pnode });
+    },
+  },
+  {
+    name: 'migrate-to-third-node',
+    weight: 4,
+    opcodes: ['OP_INSTANCE_MIGRATE'],
+    async run(walk) {
+      const instance = instanceWith(walk, usesDiskGate, walk.model.running);
+      const { pnode, snodes } = walk.row(instance);
+      const target_node = otherNode(walk, pnode, ...snodes);
+      await usuallyRemoveSnapshots(walk, instance);
+      const refusal =
+        instance.snapshots.some(({ parts }) => parts.some(({ disk }) => instance.disks.includes(disk))) &&
+        /snapshot/;
+      const happened = walk.fault === null && { happened: () => walk.row(instance).pnode === target_node };
+      await walk.job(
+        { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: instance.name, target_node, allow_new_replica: true },
+        { refusal, ...happened },
+      );
     },
   },
   {
