@@ -1,6 +1,6 @@
 /**
- * Names the command that a user of another tool means, from the nouns and the verb of the typed words. A wrong
- * hint is worse than none, so a verb counts only if every other word is understood and fits the subject.
+ * Names the command that a user of another tool means, from the nouns and the verb of the typed words.
+ * A wrong hint is worse than none, so a verb counts only if every other word is understood and fits.
  */
 import type { Command } from 'commander';
 import { childOf, namesOf } from '../runtime/command-words.ts';
@@ -86,7 +86,7 @@ export async function markedHint(
     : subjectHint(meaning, find);
 }
 
-/** Whether the word has nearly the letters of a command, as `grow-dsik` has. The parser then suggests that. */
+/** Whether the word has nearly the letters of a command, as `grow-dsik` has. The parser suggests it. */
 function isMistyped(group: Command, word: string): boolean {
   const letters = (text: string): ReadonlySet<string> => new Set(text);
   return group.commands.some(

@@ -109,7 +109,7 @@ export class Session {
     return String(rows[0]?.['name']);
   }
 
-  /** Returns the cluster's feature level, or 1 if an old server does not tell it. It needs no particular right. */
+  /** Returns the cluster's feature level, or 1 if an old server does not tell it. It needs no right. */
   async featureLevel(): Promise<number> {
     await this.prepare();
     const cluster = this.remote

@@ -169,7 +169,7 @@ export function migrateOp(name: string, options: MigrateOptions): OpInput {
   return op;
 }
 
-/** Ganeti's command keeps its refusal, and the leader of a cluster at a lower level may not know the parameter. */
+/** Ganeti's command keeps its refusal, and a leader at a lower level may not know the parameter. */
 async function allowsNewReplica(session: Session, { targetNode, cleanup }: MigrateOptions): Promise<boolean> {
   if (targetNode === undefined || cleanup || session.globals.ganeti) return false;
   return levelHas(await session.featureLevel(), 'a migration to a node without a replica');

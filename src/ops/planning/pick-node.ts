@@ -493,8 +493,8 @@ export async function pickCopy(
 }
 
 /**
- * Checks that the node of the other replica, or of a new one, has enough capacity for the instance. It does not
- * check whether that node is drained.
+ * Checks that the node of the other replica, or of a new one, has enough capacity for the instance. It does
+ * not check whether that node is drained.
  */
 export async function admitOnReplica(
   ctx: RunContext,

@@ -201,7 +201,7 @@ export async function liveMoveProblem(
   return (await ctx.step('may-mirror', facts.owner.node, 'disk.may-mirror', args)).problem;
 }
 
-/** Fills the new disks and enters them in the Raft log. The guest writes to the old ones too until it is settled. */
+/** Fills the new disks and enters them in the Raft log. The guest uses both sets until `disk.settle`. */
 export async function copyAndSwitch(ctx: RunContext, move: Move): Promise<SettleArgs> {
   const { facts, made: disks, former, second, others, limit } = move;
   const {
