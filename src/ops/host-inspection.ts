@@ -27,6 +27,23 @@ export interface Inspection {
   readonly setup?: SetupFindings & { readonly time: number };
 }
 
+/**
+ * The minimum free space in a storage directory. Disk images use space only as they are written, so a
+ * directory can fill up while guests run.
+ */
+export const min_free_mib = 100;
+
+/** Returns whether a directory, pool or volume group may be full, unshared or unusable. */
+export function hasStorageFault({ storage = {}, free_mib, missing_disks }: StorageFindings): boolean {
+  return (
+    Object.values(free_mib).some((free) => free < min_free_mib) ||
+    Object.values(storage).some(
+      (one) => one.problem || one.not_shared_with || one.unseen || one.findings?.length,
+    ) ||
+    missing_disks.some(({ is_unknown }) => is_unknown)
+  );
+}
+
 /** Extracts the inspection from an answer to `cluster verify`, which every release can give. */
 export function inspectionIn(report: NodeVerifyReport): Required<Inspection> {
   const { storage, orphan_files, missing_disks, missing_detached, free_mib, wall_time: time } = report;

@@ -282,14 +282,14 @@ test('a change that leaves instances outside warns of them by name, once; verify
         'EINSTANCEPOLICY',
         'instance',
         'a',
-        'violates its instance policy: disk-size/0 128 MiB is below the minimum of 1024 MiB for group default; nic-count 0 is below the minimum of 1 for group default',
+        'violates its instance policy: disk-size/0 128 MiB is below the minimum of 1024 MiB for group default; nic-count 0 is below the minimum of 1 for group default; change the instance, or widen the policy: skein group info',
       ],
       [
         'WARNING',
         'EINSTANCEPOLICY',
         'instance',
         'b',
-        'violates its instance policy: nic-count 0 is below the minimum of 1 for group default',
+        'violates its instance policy: nic-count 0 is below the minimum of 1 for group default; change the instance, or widen the policy: skein group info',
       ],
     ],
   ]);

@@ -92,7 +92,8 @@ export interface NodeVerifyReport {
   readonly accelerator?: HostAccelerator;
   /** Files under the storage directories that no disk of the configuration names. */
   readonly orphan_files: readonly string[];
-  readonly missing_disks: readonly { instance: string; disk: string; path: string }[];
+  /** With `is_unknown`, the storage has failed to say whether the volume exists. */
+  readonly missing_disks: readonly { instance: string; disk: string; path: string; is_unknown?: true }[];
   /** The detached disks whose volumes are missing. Undefined if there are none. */
   readonly missing_detached?: readonly { disk: string; path: string }[];
   /** The resources that the configuration needs and the host lacks. Undefined if the host did not check. */

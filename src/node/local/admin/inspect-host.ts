@@ -31,7 +31,7 @@ const absent =
     // This storage has no directory that a cluster parameter configures, so the report has no entry for a
     // directory that could show the error. Report the error with each disk instead.
     if (error instanceof DriverError && poolOf(template)?.setting === undefined)
-      return { exists: false, path: `${path} (${error.message})` };
+      return { exists: false, path: `${path} (${error.message})`, is_unknown: true };
     if (!(error instanceof DriverError && error.code === 'not-found')) throw error;
     return { exists: false, path };
   };
@@ -52,7 +52,7 @@ export async function inspectStorage(world: ActionWorld, is_requested: boolean):
     ) ||
     broken.includes(sharedPoolKey(template)) ||
     broken.some((path) => path === logical_id[0] || String(logical_id[1]).startsWith(join(path, '/')));
-  const missing: { uuid: string; instance: string; disk: string; path: string }[] = [];
+  const missing: { uuid: string; instance: string; disk: string; path: string; is_unknown?: true }[] = [];
   for (const instance of world.state.find('instances', `owner ${world.node_uuid}`)) {
     // Looking for the volume of an external storage provider attaches it, which only `cluster verify` may do.
     if (instance.forthcoming || (!is_requested && usesProviders(instance.disk_template))) continue;
@@ -67,6 +67,7 @@ export async function inspectStorage(world: ActionWorld, is_requested: boolean):
           instance: instance.name,
           disk: `disk/${spec.index}`,
           path: info.path,
+          ...('is_unknown' in info && { is_unknown: true }),
         });
     }
   }

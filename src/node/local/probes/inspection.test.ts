@@ -63,3 +63,13 @@ test('an inspection that fails leaves no result, and that of cluster verify coun
   inspector.note({ ...healthy, orphan_files: Array.from({ length: 100 }, String) }, setup);
   assert.deepEqual([orphans().length, rig.changes], [32, before + 1]);
 });
+
+test('storage that failed is found to work again within 15 s, however long its failure took', async () => {
+  const { rig, inspector, run } = createRig();
+  Object.assign(rig, { takes_ms: 30_000, found: { ...healthy, storage: { '/d': { problem: {} } } } });
+  await run(6);
+  Object.assign(rig, { takes_ms: 0, found: healthy });
+  const repaired_ms = rig.now_ms;
+  while (inspector.result().storage.storage) await run();
+  assert.ok(rig.now_ms - repaired_ms <= 15_000, `${rig.now_ms - repaired_ms}`);
+});

@@ -145,3 +145,17 @@ test('the list calls a mirror in sync only while both of its nodes report', () =
   assert.equal(rowOf(on('n1', { age_ms: 9_000 })).mirror, 'primary n1 is unreachable');
   assert.equal(rowOf({ reports: { n2: null } }, true).mirror, 'unknown');
 });
+
+test('a disk whose storage does not answer is not called missing', () => {
+  const missing_disks = [{ instance: 'vm', disk: 'disk/0', path: 'rbd/d (timeout)', is_unknown: true }];
+  const problemsWith = (more) =>
+    findProblems(
+      factsOf({ instances: [stopped()], ...on('n1', { ...storage({ missing_disks }), ...more }) }),
+    );
+  assert.match(problemsWith({})[0].text, /^It is not known whether/);
+  const with_ceph = problemsWith({ shared_storage: { ceph: { problem: 'no answer' } } });
+  assert.deepEqual(
+    with_ceph.map(({ kind }) => kind),
+    ['storage-failing'],
+  );
+});

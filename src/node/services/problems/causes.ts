@@ -3,12 +3,13 @@
 import { usesNodeSpace } from '../../../config/disk-templates.ts';
 import type { Instance, Node } from '../../../config/model.ts';
 import { poolOnNode } from '../../../config/storage/pools.ts';
+import { min_free_mib } from '../../../ops/host-inspection.ts';
 import type { HostProblem } from '../../../ops/host-problems.ts';
 import { blocksGuest } from '../../../ops/planning/guest-problems.ts';
 import { storageKeys } from '../../../ops/planning/requirements.ts';
 import { type Facts, reportOf } from './facts.ts';
 import { absenceId, pastFailureId, probeProblemId, storageFaultIds } from './ids.ts';
-import { fullPoolId, min_free_mib, poolsOf, poolsOfNode } from './pools.ts';
+import { fullPoolId, poolsOf, poolsOfNode } from './pools.ts';
 
 const retry_s = 120;
 

@@ -7,12 +7,6 @@ import { pool_kinds } from '../../../config/storage/pool-kinds.ts';
 import type { DiskSpace, LiveNode, SharedPoolSpace } from '../../../ops/types.ts';
 import { type Facts, reportOf } from './facts.ts';
 
-/**
- * The minimum free space in a storage directory. Disk images use space only as they are written, so a
- * directory can fill up while guests run.
- */
-export const min_free_mib = 100;
-
 export interface Pool {
   readonly kind: 'directory' | 'volume-group' | 'thin-pool' | 'shared';
   /** Null for a pool that all nodes share. */

@@ -10,11 +10,11 @@ import {
 } from '../../../../../config/cluster/storage-dirs.ts';
 import { template_names } from '../../../../../config/disk-templates.ts';
 import { configuredPools } from '../../../../../config/storage/pools.ts';
+import { hasStorageFault, min_free_mib } from '../../../../../ops/host-inspection.ts';
 import { fullPoolsOn } from '../../causes.ts';
 import { type Facts, nodeName, nodeSubject } from '../../facts.ts';
 import { probeProblemId } from '../../ids.ts';
 import { type Inspected, inspected, lacksInspection } from '../../inspections.ts';
-import { min_free_mib } from '../../pools.ts';
 import { defineProblems, type Found, inspection_delay_s, saying, type VerifyLine } from '../../problem.ts';
 import { sharedFailureIds } from './shared-storage.ts';
 
@@ -105,16 +105,6 @@ function* ofPools({ state, cluster }: Facts, host: Host): Iterable<Finding> {
   }
 }
 
-/** This spares healthy hosts the listing of their directories, whose cost grows with the cluster's disks. */
-function mayHaveFault({ found: { storage = {}, free_mib } }: Host): boolean {
-  return (
-    Object.values(free_mib).some((free) => free < min_free_mib) ||
-    Object.values(storage).some(
-      (one) => one.problem || one.not_shared_with || one.unseen || one.findings?.length,
-    )
-  );
-}
-
 const common = {
   severity: 'critical',
   alert_after_s: inspection_delay_s,
@@ -138,7 +128,9 @@ export const entry = defineProblems({
   },
   find: (facts) =>
     inspected(facts, 'storage')
-      .filter(mayHaveFault)
+      // This spares healthy hosts the listing of their directories, whose cost grows with the cluster's
+      // disks.
+      .filter(({ found }) => hasStorageFault(found))
       .flatMap((host) => [
         ...storageDirsOf(facts.state, host.node.uuid).flatMap((directory) => [
           ...ofDirectory(facts, host, directory),

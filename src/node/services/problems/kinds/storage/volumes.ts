@@ -5,6 +5,7 @@ import { type Facts, instanceSubject, nodeSubject } from '../../facts.ts';
 import { storageFaultIds } from '../../ids.ts';
 import { type Inspected, inspected, lacksInspection } from '../../inspections.ts';
 import { defineProblems, type Found, inspection_delay_s, saying, type VerifyLine } from '../../problem.ts';
+import { sharedFailureIds } from './shared-storage.ts';
 
 function* missing(facts: Facts, host: Inspected<'storage'>): Iterable<Found<'disk-missing'>> {
   const { node, found, checked_s } = host;
@@ -16,7 +17,7 @@ function* missing(facts: Facts, host: Inspected<'storage'>): Iterable<Found<'dis
     if (instance?.owner.node !== node.uuid) continue;
     // The start checks and the mirror look for the disks of running instances too.
     const causes = [...causesOn(facts, node, instance), `replica-outdated/${name}`];
-    yield {
+    const finding: Found<'disk-missing'> = {
       ...common,
       causes,
       subject: instanceSubject(instance),
@@ -27,6 +28,16 @@ function* missing(facts: Facts, host: Inspected<'storage'>): Iterable<Found<'dis
       next: 'Mount its storage. If the data is lost, restore a backup, or re-create the disk empty.',
       command: `skein instance why ${name}`,
     };
+    if (!disks.every(({ is_unknown }) => is_unknown)) yield finding;
+    // Nobody should be told to restore or re-create a disk only because its storage does not answer.
+    else
+      yield {
+        ...finding,
+        text: `It is not known whether the disks of instance ${name} exist, because their storage fails.`,
+        next: 'Repair that storage.',
+        command: `skein instance why ${name}`,
+        same_as: [...sharedFailureIds(node), ...storageFaultIds(node)],
+      };
   }
   if (found.missing_detached !== undefined)
     yield {
