@@ -1,6 +1,6 @@
 /** Guests that were started on one or two hosts are protected after the third has joined, and fail over. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
@@ -113,6 +113,7 @@ describe('protecting the guests of a cluster that has grown', () => {
     for (const node of ['n2', 'n3']) writeFileSync(join(lab().node(node).disk_dir, 'scratch'), '');
     assert.match((await running).stdout, /scratch is not protected. Error: /);
     assert.notDeepEqual(await pids('scratch'), earlier);
+    for (const node of ['n2', 'n3']) rmSync(join(lab().node(node).disk_dir, 'scratch'));
   });
 
   test('the protected guests fail over, and the dead host is one problem', async () => {
