@@ -1,5 +1,7 @@
 /** The forms that change the hardware of an instance. */
+
 import { useSignal } from '@preact/signals';
+import { default_disk_mib } from '../../src/config/images/launch-defaults.ts';
 import { ActionDialog } from '../actions/action-dialog.tsx';
 import { overPolicy } from '../actions/refusal.ts';
 import { isBlankSize, parseSize, sizeText } from '../actions/sizes.ts';
@@ -54,7 +56,7 @@ export function ResizeDialog({ instance }: Props) {
 }
 
 export function AddDiskDialog({ instance }: Props) {
-  const text = useSignal('10 GiB');
+  const text = useSignal(`${default_disk_mib / 1024} GiB`);
   const size = parseSize(text.value);
   const pool = useSignal('');
   const pools = usePoolNames(instance.project);

@@ -107,7 +107,7 @@ function printFindings(
   for (const cause of effects.get(undefined) ?? [])
     for (const finding of [cause, ...(effects.get(cause) ?? [])]) {
       const [type, code, kind, name, text] = finding;
-      const lead = finding === cause ? `${type}:` : '  -';
+      const lead = finding === cause ? `${type}:` : `  - ${type}:`;
       session.print(codes ? [type, code, kind, name, text].join(':') : `${lead} ${kind} ${name}: ${text}`);
     }
   const reasons =

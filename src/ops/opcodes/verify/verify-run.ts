@@ -135,7 +135,11 @@ function toFindings(verdicts: readonly Verdict[], ignored: readonly string[]): (
   const findings = faults.map(({ line: [type, ...rest], cause }, at): Finding => {
     const weight = type === 'ERROR' && !ignored.includes(rest[0]) ? 'ERROR' : 'WARNING';
     const index = cause === undefined ? at : (first_of.get(cause) ?? at);
-    return faults[index]!.problem === faults[at]!.problem ? [weight, ...rest] : [weight, ...rest, index];
+    // An error is not listed below a mere warning, where it would be overlooked.
+    const is_first =
+      faults[index]!.problem === faults[at]!.problem ||
+      (type === 'ERROR' && faults[index]!.line[0] !== 'ERROR');
+    return is_first ? [weight, ...rest] : [weight, ...rest, index];
   });
   const notices = verdicts.filter(({ line }) => line[0] === 'NOTICE');
   return [...findings, ...notices.map(({ line: [, ...rest] }): Notice => ['NOTICE', ...rest])];
