@@ -50,7 +50,7 @@ const rows: Readonly<Record<ProtectionCause, Row>> = {
   'node-down': ['no: host down', 'Its host is down or marked offline', why],
   'node-shutdown': ['no: host stopping', 'Its host is shutting down, and it waits for that host', why],
   disarmed: ['no: HA disarmed', 'HA is disarmed', () => 'skein ha arm'],
-  'watcher-paused': ['no: watcher paused', 'The watcher is paused', () => 'gnt-cluster watcher continue'],
+  'watcher-paused': ['no: watcher paused', 'The watcher is paused', () => 'skein repair resume'],
   held: ['no: failover held', 'Automatic failover is on hold', () => 'skein ha status'],
   quorum: ['no: quorum at risk', 'The cluster would have no quorum without its host', whatIf],
   capacity: ['no: no capacity', 'No other host is available with enough capacity for it', whatIf],

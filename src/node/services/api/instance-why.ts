@@ -61,7 +61,7 @@ export function whyRemarks(state: StateView, instance: Instance, time: number): 
   if (node) lines.push(...ofNode(state, node));
   if (isWatcherPaused(state.get('cluster', cluster_key)?.tags ?? [], time))
     lines.push(
-      'the watcher is paused: instances are not restarted automatically (to resume: gnt-cluster watcher continue)',
+      'the watcher is paused: instances are not restarted automatically (to resume: skein repair resume)',
     );
   // Give this advice only if the disks are not local. With local disks, neither a restart of the instance nor
   // a confirmation that its node is off lets it fail over.

@@ -22,7 +22,7 @@ function held(facts: Facts): readonly Found<'failover-held'>[] {
 
 function suspension({ state, cluster, wall_s }: Facts): readonly [reason: string, command: string] | null {
   if (state.get('meta', meta_key)?.disarmed) return ['HA is disarmed', 'skein ha arm'];
-  if (isWatcherPaused(cluster.tags, wall_s)) return ['the watcher is paused', 'gnt-cluster watcher continue'];
+  if (isWatcherPaused(cluster.tags, wall_s)) return ['the watcher is paused', 'skein repair resume'];
   return policyOfTags(cluster.tags, wall_s) === 'off' ? ['repair is suspended', 'skein repair resume'] : null;
 }
 

@@ -25,7 +25,7 @@ function* missing(facts: Facts, host: Inspected<'storage'>): Iterable<Found<'dis
       ...saying(
         ...disks.map(({ disk, path }) => ({ object, what: `is missing disk ${name} ${disk}: ${path}` })),
       ),
-      next: 'Mount its storage. If the data is lost, restore a backup, or re-create the disk empty.',
+      next: `Mount its storage. If the data is lost, restore a backup, or re-create the disk empty with "skein instance recreate-disks ${name}".`,
       command: `skein instance why ${name}`,
     };
     if (!disks.every(({ is_unknown }) => is_unknown)) yield finding;
