@@ -23,6 +23,7 @@ import { mirror_mutants } from './mirrors.ts';
 import type { Mutant } from './mutant.ts';
 import { network_mutants } from './networks.ts';
 import { partial_failure_mutants } from './partial-failures.ts';
+import { problem_mutants } from './problems.ts';
 import { quota_mutants } from './quotas.ts';
 import { relay_mutants } from './relays.ts';
 import { repair_first_mutants } from './repair-first.ts';
@@ -72,4 +73,5 @@ export const mutants: readonly Mutant[] = [
   ...host_change_mutants,
   ...clone_mutants,
   ...network_mutants,
+  ...problem_mutants,
 ];

@@ -8,6 +8,7 @@
 import { type Act, Acts, waysBetween } from '../cluster/acts.ts';
 import { Breach, SimCluster } from '../cluster/cluster.ts';
 import { type Mark, mark_names } from '../cluster/mark-names.ts';
+import { ProblemOracle } from '../cluster/oracles/problems/problem-oracle.ts';
 import { settle } from '../cluster/runs/run-seed.ts';
 import type { Turn } from '../cluster/virtual-time.ts';
 import { Trace } from '../kit/trace.ts';
@@ -85,6 +86,7 @@ class Player {
     const unknown = Object.keys(counts).find((name) => !mark_names.includes(name as Mark));
     if (unknown !== undefined) throw new Error(`"${unknown}" is no mark: see sim/cluster/mark-names.ts`);
     const forbidden = never.map((words) => ({ words, held: condition(cluster, words) }));
+    new ProblemOracle(cluster).start();
     await cluster.found();
     await cluster.joinAll();
     await cluster.run(Math.ceil(cluster.time.now_ms) - cluster.time.now_ms);

@@ -57,7 +57,7 @@ function hashOf({ write, damage }: Content, offset: number, length: number): str
 /** The markers of each file system's pools, by location. Like its files, they outlive an agent. */
 const markers = new WeakMap<object, Map<string, Set<string>>>();
 
-function markersAt(files: object, location: string): Set<string> {
+export function markersAt(files: object, location: string): Set<string> {
   const all = markers.get(files) ?? new Map<string, Set<string>>();
   markers.set(files, all.set(location, all.get(location) ?? new Set()));
   return all.get(location)!;

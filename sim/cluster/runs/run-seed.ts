@@ -20,6 +20,7 @@ import { Faults } from '../faults/faults.ts';
 import type { Mark } from '../mark-names.ts';
 import { leftOver, lostJob, notConverged } from '../oracles/convergence.ts';
 import { notExplained } from '../oracles/explained.ts';
+import { ProblemOracle } from '../oracles/problems/problem-oracle.ts';
 import { repeatRemovals } from '../oracles/unfinished-removals.ts';
 import type { Turn } from '../virtual-time.ts';
 import { DiskJobs } from '../workload/disk-jobs.ts';
@@ -176,6 +177,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
   let registers: Registers | null = null;
   try {
     options.observe?.(cluster);
+    new ProblemOracle(cluster).start();
     await cluster.found();
     await cluster.joinAll();
     // Actions must begin at a whole millisecond.
