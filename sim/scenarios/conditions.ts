@@ -71,7 +71,7 @@ import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import { jobKey } from '../../src/config/keys.ts';
 import type { Job } from '../../src/config/model.ts';
 import { createFactCollector } from '../../src/node/services/health/collect-facts.ts';
-import { copyProblems } from '../../src/node/services/problems/kinds/nodes/copies.ts';
+import { findProblems } from '../../src/node/services/problems/find-problems.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import { hasOldAddress } from '../cluster/faults/host-changes.ts';
 import { sizeOf } from '../cluster/host/balloon.ts';
@@ -267,7 +267,9 @@ function reportsCopy(cluster: SimCluster, text: string): Look {
   return () => {
     const member = cluster.leader()?.member;
     return member
-      ? JSON.stringify(copyProblems(createFactCollector(member).basic(true))).includes(text)
+      ? findProblems(createFactCollector(member).basic(true)).some(
+          (problem) => problem.kind === 'node-copied' && JSON.stringify(problem).includes(text),
+        )
       : null;
   };
 }
