@@ -15,7 +15,6 @@ import { labPowerOff, labPowerOn } from '../../../../cli/lab/faults.ts';
 import { runTool } from '../../../../cli/lab/run-tool.ts';
 import { imageNames } from '../../image-names.ts';
 import { type Lab, patience_ms, rowOf, waitUntil } from '../../support.ts';
-import { guestProcesses } from '../../support-guest.ts';
 import { awaitHealth, prepare, type } from '../reader.ts';
 import type { Step } from './row.ts';
 
@@ -62,8 +61,6 @@ export const awaitSync: Step = (lab) =>
     2 * patience_ms,
     500,
   );
-
-export const killGuest: Step = (lab) => process.kill(guestProcesses(lab, 'web1')[0]!.pid, 'SIGKILL');
 
 type Path = (lab: Lab) => string;
 

@@ -16,7 +16,6 @@ import {
   inLab,
   inLabDirectory,
   ip,
-  killGuest,
   lose,
   onDisksOf,
   powerOff,
@@ -186,14 +185,7 @@ const of_nodes = {
 } satisfies Partial<Record<ProblemKind, Row>>;
 
 const of_instances = {
-  'instance-down': [
-    {
-      when: 'a guest crashes while the watcher is paused',
-      cause: [addWeb('-t sharedfile -n n2'), pause_watcher, killGuest],
-      verify: /web1: should be running on node n2 but is not/,
-      advice: /instance start|repair resume/,
-    },
-  ],
+  'instance-down': untested('Its remedy depends on why the guest is down. The simulator sees it end.'),
   'instance-unknown': [hostIsOff(/web1: should run on node n3/, addWeb('-t file -n n3'))],
   'instance-paused': [
     {
