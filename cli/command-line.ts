@@ -395,8 +395,10 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
   const wrap: Wrap =
     <A extends readonly unknown[]>(action: Action<A>) =>
     async (...args: unknown[]) => {
-      const called = commandPath(commandOf(program, typed)).split(' ');
+      const command = commandOf(program, typed);
+      const called = commandPath(command).split(' ');
       const session = new Session(terminal, program.opts<GlobalOptions>(), called);
+      session.is_dry_run = command.getOptionValue('dryRun') === true;
       try {
         if (!self_contained.has(called[1] ?? '')) await session.prepare();
         const result = await action(session, ...(args as unknown as A));

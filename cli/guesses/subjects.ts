@@ -258,7 +258,11 @@ export const subjects: readonly Subject[] = [
       drain: '`storage pool drain --help`',
     },
   },
-  { nouns: ['quorum'], otherwise: '`raft status`; Skein chooses the voters itself' },
+  {
+    nouns: ['quorum'],
+    otherwise:
+      '`raft status`; Skein chooses the voters itself, and the runbook "Quorum is lost" says what to do without a quorum',
+  },
   { nouns: ['certificate'], otherwise: '`cluster renew-crypto --help`, or `cluster acme --help`' },
   {
     nouns: ['cluster', 'token'],

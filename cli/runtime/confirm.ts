@@ -32,7 +32,8 @@ export async function confirm(
   force: boolean,
   flag = '--force',
 ): Promise<void> {
-  if (force) return;
+  // Ganeti's programs ask before a dry run too, and scripts may answer that question.
+  if (force || (session.is_dry_run && !session.globals.ganeti)) return;
   const { terminal } = session;
   const where = await inCluster(session);
   if (!terminal.stdin_is_tty) {

@@ -51,6 +51,8 @@ export class Session {
    * them (runbooks) are printed.
    */
   readonly troubles: Trouble[] = [];
+  /** Whether the command has the option `--dry-run`, and therefore changes nothing. */
+  is_dry_run = false;
   private client: Promise<ApiClient> | null = null;
   private ended = false;
 

@@ -35,6 +35,8 @@ export const row_fields = [
 
 /** A row of the main list. Other lists leave these fields out, because they cost the agent more. */
 export interface ListedInstance extends InstanceRow {
+  /** The kinds of its problems, or null while they are not known. */
+  readonly problems: readonly string[] | null;
   readonly known_address: string | null;
   /** Null while it is not known. */
   readonly protected: boolean | null;
@@ -44,7 +46,7 @@ export interface ListedInstance extends InstanceRow {
 
 export const listed_fields = [
   ...row_fields,
-  ...(['known_address', 'protected', 'protection_advice', 'last_backup'] as const),
+  ...(['known_address', 'protected', 'protection_advice', 'last_backup', 'problems'] as const),
 ];
 
 type PerDevice = readonly (string | null)[];

@@ -15,7 +15,7 @@ import { href, search_params } from '../shell/router.ts';
 import { BulkActions, mayActOnInstances } from './bulk-actions.tsx';
 import { diskTotalMib, type ListedInstance } from './instance.ts';
 import { NameCell, ProtectionCell, RowButtons } from './row-cells.tsx';
-import { searchInstances, statusGroup } from './search.ts';
+import { groupsOf, searchInstances } from './search.ts';
 import { useInstanceRows } from './use-instance-rows.ts';
 import './instances.css';
 
@@ -166,7 +166,7 @@ function InstanceList({ rows }: { readonly rows: readonly ListedInstance[] }) {
     [cpu, has_projects],
   );
   const found = useMemo(() => searchInstances(rows, search.value), [rows, search.value]);
-  const inGroup = (id: string) => found.filter((row) => id === '' || statusGroup(row) === id);
+  const inGroup = (id: string) => found.filter((row) => id === '' || groupsOf(row).includes(id));
   const shown = useMemo(() => inGroup(group.value), [found, group.value]);
   // An action never applies to a row that the search hides.
   const selected = shown.filter(({ name }) => selection.value.has(name));

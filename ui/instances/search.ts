@@ -2,10 +2,16 @@
 import type { ListedInstance } from './instance.ts';
 
 /** `running`, `stopped`, or `problem` for every status that needs attention. */
-export function statusGroup({ status }: ListedInstance): string {
+function statusGroup({ status }: ListedInstance): string {
   if (status === 'running') return 'running';
   return /^(ADMIN|USER)_/.test(status) ? 'stopped' : 'problem';
 }
+
+/** An instance that runs or is stopped may have a problem too, such as a missing replica. */
+export const groupsOf = (row: ListedInstance): readonly string[] => [
+  statusGroup(row),
+  ...(row.problems?.length ? ['problem'] : []),
+];
 
 const keyed = new Map<string, (row: ListedInstance) => readonly (string | null)[]>([
   ['node', (row) => [row.pnode]],
@@ -13,7 +19,7 @@ const keyed = new Map<string, (row: ListedInstance) => readonly (string | null)[
   ['project', (row) => [row.project]],
   ['tag', (row) => row.tags],
   ['os', (row) => [row.os, row.os?.split('+')[0] ?? null]],
-  ['status', (row) => [row.status, statusGroup(row)]],
+  ['status', (row) => [row.status, ...groupsOf(row)]],
 ]);
 
 function matcher(word: string): (row: ListedInstance) => boolean {

@@ -17,7 +17,7 @@ function createRig(answer: (signal: AbortSignal | undefined, attempt: number) =>
   const env = createTestEnv();
   const state = createState();
   assert.ok(state.apply(1, init).ok);
-  const rig = { env, calls: [] as unknown[], evidence: null as Evidence | null };
+  const rig = { env, calls: [] as unknown[], evidence: null as Evidence | null, live: undefined };
   const ports = createOpsPorts({
     placement: direct_placement,
     env,
@@ -30,14 +30,14 @@ function createRig(answer: (signal: AbortSignal | undefined, attempt: number) =>
       },
     },
     term: 3,
-    live: () => undefined,
+    live: () => rig.live,
     evidence: () => rig.evidence,
     barLease: () => quiet,
     memberRemoved: () => Promise.resolve(),
   });
   const abort = new AbortController();
   const call = (node = 'node-1') => ports.call(node, key, 5, 'os.create', {}, quiet, abort.signal);
-  return Object.assign(rig, { call, abort });
+  return Object.assign(rig, { call, abort, ports });
 }
 
 const frozen = (signal: AbortSignal | undefined) =>
@@ -110,4 +110,17 @@ test('a refusal of the state is an error with its code', async () => {
     (error: Error) =>
       error instanceof CommandRefused && error.code === 'stale' && error.message === 'too late',
   );
+});
+
+test('cluster verify stops waiting for a silent node that is never declared lost', async () => {
+  const rig = createRig(frozen);
+  const verify = () => rig.ports.verifyNode('node-1', rig.abort.signal);
+  const hung = assert.rejects(verify(), { code: 'failed', message: 'no answer within 300 s' });
+  await rig.env.advance(302_000);
+  await hung;
+  rig.live = { age_ms: 11_000 };
+  const silent = assert.rejects(verify(), { code: 'failed', message: 'no recent heartbeat' });
+  await rig.env.advance(2_000);
+  await silent;
+  assert.equal(rig.env.timers, 0);
 });

@@ -6,6 +6,7 @@
 import type { State } from '../../config/api.ts';
 import type { ApplyResult, Command } from '../../config/commands.ts';
 import { answersOfOldHost } from '../../config/copies/questions.ts';
+import { haParams } from '../../config/ha/ha-settings.ts';
 import type { Evidence } from '../../config/model.ts';
 import { encodeCommand } from '../../config/store/codec.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
@@ -16,6 +17,7 @@ import {
   supposedPlacement,
 } from '../../ops/planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts } from '../../ops/types.ts';
+import type { NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
 import { type VerbName, verbTraits } from '../../ops/verbs/node-verbs.ts';
 import { backoffDelay } from '../../runtime/backoff.ts';
 import type { Env } from '../../runtime/env.ts';
@@ -61,6 +63,9 @@ const default_attempt_minutes = 2;
 const retry_codes = new Set(['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed']);
 /** How often a waiting call checks whether there is evidence (proof) that its node is lost. */
 const evidence_every_ms = 1_000;
+
+/** A host with several directories that hang needs half a minute for each. */
+const verify_timeout_ms = 300_000;
 
 export interface OpsPortsDeps {
   readonly env: Env;
@@ -150,6 +155,37 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     }
   }
 
+  /**
+   * A node is not declared lost while HA is disarmed or failovers are held, so this does not wait for that.
+   * @throws NodeCallError
+   */
+  async function verifyNode(node_uuid: string, signal: AbortSignal): Promise<NodeVerifyReport> {
+    const given_up = new AbortController();
+    const began_ms = env.now_ms();
+    const watch = startTask(env, null, {
+      every_ms: evidence_every_ms,
+      run() {
+        if ((deps.live(node_uuid)?.age_ms ?? 0) > haParams(state).lease_ms)
+          given_up.abort('no recent heartbeat');
+        if (env.now_ms() - began_ms > verify_timeout_ms)
+          given_up.abort(`no answer within ${verify_timeout_ms / 1000} s`);
+      },
+    });
+    try {
+      return await untilAnswered(
+        node_uuid,
+        'node.verify',
+        AbortSignal.any([signal, given_up.signal]),
+        (member, options) => mesh.call(member, 'node.verify', { index: state.index }, options),
+      );
+    } catch (error) {
+      if (signal.aborted || !given_up.signal.aborted) throw error;
+      throw new NodeCallError('failed', String(given_up.signal.reason));
+    } finally {
+      watch.stop();
+    }
+  }
+
   return {
     state,
     propose: (command) => proposeCommand(replica, command),
@@ -157,10 +193,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       untilAnswered(node_uuid, verb, signal, (member, options) =>
         mesh.call(member, 'node.call', { key, term: deps.term, index, verb, args }, { ...options, onNote }),
       ),
-    verifyNode: (node_uuid, signal) =>
-      untilAnswered(node_uuid, 'node.verify', signal, (member, options) =>
-        mesh.call(member, 'node.verify', { index: state.index }, options),
-      ),
+    verifyNode,
     observe: (node_uuid, question, signal) =>
       untilAnswered(node_uuid, 'ping', signal, (member, options) =>
         mesh

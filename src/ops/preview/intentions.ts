@@ -46,9 +46,16 @@ export const toMove =
       reassign: `move the stopped instance ${name} from ${source} to ${target}`,
     }[kind];
     const disks = isLocal(disk_template) && to !== owner.node ? disksOf(state, uuid) : [];
-    const copies = disks.length > 0 ? `, with a copy of its ${sizeText(disks)}` : '';
-    preview.add({ kind, instance: name, to, text: text + copies, needs: spaceOf(state, [to], disks) });
+    const snapshots = disks.length > 0 ? snapshotsOf(state, uuid) : [];
+    const also = snapshots.length > 0 ? ` and ${counted(snapshots.length, 'snapshot')}` : '';
+    const copies = disks.length > 0 ? `, with a copy of its ${sizeText(disks)}${also}` : '';
+    const volumes = [...disks, ...snapshots.flatMap((each) => each.volumes)];
+    preview.add({ kind, instance: name, to, text: text + copies, needs: spaceOf(state, [to], volumes) });
     if (disks.length > 0) deleteFormer(preview, name, disks, [owner.node]);
+    for (const snapshot of snapshots) {
+      const text = `delete the old copy of snapshot ${snapshot.name} of instance ${name} on ${source}`;
+      preview.add({ kind: 'delete', instance: name, text });
+    }
     preview.cluster.assign(uuid, to);
   };
 

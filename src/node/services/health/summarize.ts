@@ -3,7 +3,14 @@
 import { isAmong } from '../../../config/access/api-token.ts';
 import type { Node } from '../../../config/model.ts';
 import { startChecksAge } from '../../../ops/planning/obstacles.ts';
-import { type Facts, instanceState, isReachable, neededVoters, reportOf } from '../problems/facts.ts';
+import {
+  type Facts,
+  instanceState,
+  isReachable,
+  neededVoters,
+  reportOf,
+  shouldRun,
+} from '../problems/facts.ts';
 import { findProblems, toProblem } from '../problems/find-problems.ts';
 import { groupProblems } from '../problems/group-problems.ts';
 import { essentialVoters } from '../problems/kinds/cluster/redundancy.ts';
@@ -50,9 +57,16 @@ function capacityOf(facts: Facts, nodes: readonly Node[]): Health['capacity'] {
 function redundancyOf(facts: Facts, mayRead: (subject: Subject) => boolean): Health['redundancy'] {
   if (facts.leader === null || facts.state.count('nodes') < 2) return unknown_redundancy;
   const guests = guestsWithoutFailover(facts);
-  const unprotected = guests.map(({ name }) => name).filter((name) => mayRead({ type: 'instance', name }));
+  const essential = essentialVoters(facts);
+  // Without a quorum, no guest of the failed node is restarted.
+  const without_quorum = essential.flatMap(({ node }) =>
+    facts.state.find('instances', `owner ${node.uuid}`).filter(shouldRun),
+  );
+  const unprotected = [...new Set([...guests, ...without_quorum].map(({ name }) => name))].filter((name) =>
+    mayRead({ type: 'instance', name }),
+  );
   const failing = new Set([
-    ...[...essentialVoters(facts), ...guests].map(({ node }) => node.name),
+    ...[...essential, ...guests].map(({ node }) => node.name),
     ...(facts.stranded?.nodes ?? []).map(({ node_name }) => node_name),
   ]);
   const is_checked = facts.state

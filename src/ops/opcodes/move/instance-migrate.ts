@@ -78,7 +78,7 @@ import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { awaitOldCopies, dropOldCopies, needMovableSnapshots, sendSnapshots } from './local-snapshots.ts';
 import { cleanUp } from './migration-cleanup.ts';
 import { migrationMemory, shrinkForMigration } from './migration-memory.ts';
-import { fillNewReplica, type NewReplica, planNewReplica } from './new-replica.ts';
+import { fillNewReplica, type NewReplica, planNewReplica, toMigrateWithNewReplica } from './new-replica.ts';
 import { claimVolumes, shareVolumes } from './provider-access.ts';
 import { type RepairCause, repair_cause, unfitNodes } from './repair-cause.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
@@ -246,6 +246,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
 /** Checks the target as for the migration, so that nothing is copied in vain, and then fills its replica. */
 async function addReplica(ctx: RunContext, plan: Plan, new_replica: NewReplica): Promise<void> {
   const { facts, target } = plan;
+  ctx.intend(toMigrateWithNewReplica(facts.uuid, target, new_replica));
   const named = { instance: facts.uuid, name: facts.name, hypervisor: facts.hypervisor };
   const described = await ctx.step('describe', facts.owner.node, 'instance.describe', named);
   const problems = await problemsOn(ctx, 'check', target.uuid, needsOf(plan, described));

@@ -8,6 +8,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { JobCommand } from '../../../config/copies/permitted.ts';
 import { levelHas } from '../../../config/levels.ts';
 import { movesSnapshots, snapshotsOf } from '../../../config/snapshots/snapshots.ts';
+import { isDryRun } from '../../engine/dry-run.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
 import { awaitDeletion, copyIfMissing, setCopy } from '../snapshot/snapshot-copies.ts';
@@ -49,7 +50,7 @@ export async function sendSnapshots(
     })),
   );
   for (const { uuid, name } of all) {
-    await ctx.log(`copying snapshot ${name} to node ${target.name}`);
+    if (!isDryRun(ctx)) await ctx.log(`copying snapshot ${name} to node ${target.name}`);
     await copyIfMissing(ctx, uuid, target.uuid, { undo: true });
   }
   return all.flatMap(({ uuid, nodes }) =>

@@ -34,9 +34,11 @@ test('a dry run names the new replica, the deletion and the migration, and chang
   assert.deepEqual(
     world.job(1).ops[0]!.log.map((line) => line[3]),
     [
-      `a new replica of instance web would be filled on node n3; it needs ${before.size} MiB there, and as much on node n1 during the copy`,
-      'the replica on node n2 would be deleted when the new one is in sync',
-      'instance web would then migrate from node n1 to node n3, and node n1 would be its secondary',
+      'would fill a new replica of instance web on node n3, beside its present replicas',
+      'would delete the replica of instance web on node n2 when the new one is in sync',
+      'would migrate instance web from node n1 to node n3',
+      `would need ${before.size} MiB in storage pool default-dir on node n1`,
+      `would need ${before.size} MiB in storage pool default-dir on node n3`,
     ],
   );
   assert.deepEqual([disk(), hasCopied()], [before, false]);

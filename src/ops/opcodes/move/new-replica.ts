@@ -17,8 +17,11 @@ import type { RunContext } from '../../engine/op-context.ts';
 import type { PoolClaim } from '../../placement-types.ts';
 import { claimPoolSpace } from '../../planning/pool-claims.ts';
 import { wayByReplacement } from '../../planning/way-to-node.ts';
+import { holdersOf, spaceOf, toMove } from '../../preview/intentions.ts';
+import type { Intention } from '../../preview/preview-types.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
+import { needInstance } from '../common/lookup.ts';
 import { checkPrimaryReplicas } from '../disk/check-primary.ts';
 import { checkNodes, copyAndSwitch, liveMoveProblem, type Move } from '../disk/instance-move-disk.ts';
 import { settleAndRemove } from '../disk/live-convert.ts';
@@ -99,17 +102,35 @@ function describePlan(
   { name, node_name }: InstanceFacts,
   target: Named,
   { disks, replaces }: NewReplica,
-  will: 'will' | 'would',
 ): readonly string[] {
   const size_mib = disks.reduce((sum, { size }) => sum + size, 0);
   return [
-    `a new replica of instance ${name} ${will} be filled on node ${target.name}; it needs ${size_mib} MiB there, and as much on node ${node_name} during the copy`,
+    `a new replica of instance ${name} will be filled on node ${target.name}; it needs ${size_mib} MiB there, and as much on node ${node_name} during the copy`,
     ...(replaces === null
       ? []
-      : [`the replica on node ${replaces} ${will} be deleted when the new one is in sync`]),
-    `instance ${name} ${will} then migrate from node ${node_name} to node ${target.name}, and node ${node_name} ${will} be its secondary`,
+      : [`the replica on node ${replaces} will be deleted when the new one is in sync`]),
+    `instance ${name} will then migrate from node ${node_name} to node ${target.name}, and node ${node_name} will be its secondary`,
   ];
 }
+
+export const toMigrateWithNewReplica =
+  (uuid: string, target: Named, { disks }: NewReplica): Intention =>
+  (preview) => {
+    const { state } = preview.cluster;
+    const { name, owner } = needInstance(state, uuid);
+    const text = `fill a new replica of instance ${name} on node ${target.name}, beside its present replicas`;
+    const needs = spaceOf(state, [owner.node, target.uuid], disks);
+    preview.add({ kind: 'create', instance: name, to: target.uuid, text, needs });
+    for (const node of holdersOf(state, uuid).filter((each) => each !== owner.node))
+      preview.add({
+        kind: 'delete',
+        instance: name,
+        text: `delete the replica of instance ${name} on node ${nodeName(state, node)} when the new one is in sync`,
+        frees: spaceOf(state, [node], disks),
+      });
+    preview.cluster.setSecondary(uuid, target.uuid);
+    return toMove(uuid, target.uuid, true)(preview);
+  };
 
 /** Makes the target the secondary node of the running instance. */
 export async function fillNewReplica(
@@ -119,8 +140,8 @@ export async function fillNewReplica(
   new_replica: NewReplica,
 ): Promise<void> {
   const move = await checkCopy(ctx, facts, target, new_replica);
-  for (const line of describePlan(facts, target, new_replica, isDryRun(ctx) ? 'would' : 'will'))
-    await ctx.log(line);
+  // A dry run prints its intention instead.
+  for (const line of isDryRun(ctx) ? [] : describePlan(facts, target, new_replica)) await ctx.log(line);
   const settle = await copyAndSwitch(ctx, move);
   await ctx.log(`node ${target.name} is now the secondary of instance ${facts.name}, and is in sync`);
   if (await settleAndRemove(ctx, facts, settle, move.former, move.others)) return;

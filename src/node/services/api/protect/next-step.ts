@@ -51,7 +51,7 @@ export function nextStep(guest: Guest, wishes: Wishes): Step | Verdict {
       if (wishes.all && guest.ctime > wishes.second_host_s)
         return {
           result: 'skipped',
-          reason: `It got local disks although there was a second host. To mirror them: skein ha protect ${name}`,
+          reason: `Its local disks seem to be a choice, because another host existed when it was created. To mirror them: skein ha protect ${name}`,
         };
       return guest.can_migrate ? 'convert-live' : withRestart(guest, wishes, 'convert');
     default:

@@ -3,6 +3,7 @@ import { tooFewHosts, tooSmallPool } from '../../../../../config/ha/protected.ts
 import type { Node } from '../../../../../config/model.ts';
 import { isLost } from '../../../../../ops/opcodes/common/lookup.ts';
 import type { Stranded } from '../../../../../placement/redundancy/stranded.ts';
+import { named } from '../../../../../text/names.ts';
 import { counted } from '../../../../../text/quantities.ts';
 import { quorumOutlooks } from '../../../../cluster/ha/quorum-outlook.ts';
 import { clusterSubject, type Facts, isInMaintenance, isReachable, predictionViewOf } from '../../facts.ts';
@@ -85,7 +86,8 @@ function redundancyLost(facts: Facts): readonly Found<'redundancy-lost'>[] {
       subject: clusterSubject(facts),
       text: `The cluster is not N+1 redundant: if one more host fails, ${loses_quorum ? 'it can lose its quorum' : 'some instances cannot be restarted'}.`,
       detail: [
-        essential?.reason && `The quorum depends on ${essential.node.name}, because ${essential.reason}.`,
+        essential?.reason &&
+          `The quorum depends on ${named(voters.map(({ node }) => node))}, because ${essential.reason}.`,
         first && `If ${first.node_name} failed: ${first.reasons[0]}.${more}`,
       ]
         .filter(Boolean)
