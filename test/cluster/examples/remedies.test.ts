@@ -1,4 +1,6 @@
-/** Causes the catalogue's problems under a real cluster's defaults, follows their remedies, and sees them end. */
+/**
+ * Causes the catalogue's problems under a real cluster's defaults, follows their remedies, and sees them end.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

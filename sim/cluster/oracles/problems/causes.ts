@@ -186,7 +186,7 @@ const causes: Readonly<Partial<Record<ProblemKind, Cause>>> = {
   'instance-paused': ofInstance(isInTrouble),
   'instance-disk-full': ofInstance(isInTrouble),
   'instance-unprotected': ofInstance(
-    ({ guests }, instance) => guests.running(instance)?.process.spec.protected !== true,
+    ({ guests }, instance) => guests.running(instance)?.qemu.spec.protected !== true,
   ),
   'replica-out-of-sync': ofInstance(hasBadReplica),
   'instance-failover': pastEvent(isInTrouble),

@@ -12,7 +12,7 @@ import type { SimHost } from '../../host/sim-host.ts';
 
 export interface Running {
   readonly host: SimHost;
-  readonly process: SimGuest;
+  readonly qemu: SimGuest;
   /** Whether its writes are acknowledged. */
   readonly works: boolean;
 }
@@ -47,25 +47,25 @@ export class TrueGuests {
     this.#running = new Map();
     this.#hosts = new Map(this.#cluster.hosts.map((host) => [host.name, host]));
     for (const host of this.#cluster.hosts)
-      for (const process of host.kernel?.guests.values() ?? []) {
-        if (!process.running) continue;
+      for (const qemu of host.kernel?.guests.values() ?? []) {
+        if (!qemu.running) continue;
         // A new process does not work yet, so that no restart goes unnoticed between two looks.
-        const is_known = this.#written.has(process);
-        const works = this.#writes(host, process) && is_known;
-        this.#running.set(process.guest.uuid, { host, process, works });
+        const is_known = this.#written.has(qemu);
+        const works = this.#writes(host, qemu) && is_known;
+        this.#running.set(qemu.guest.uuid, { host, qemu, works });
       }
   }
 
   /** A guest writes to its mirrored disks several times a second. */
-  #writes(host: SimHost, process: SimGuest): boolean {
+  #writes(host: SimHost, qemu: SimGuest): boolean {
     const { data, ceph_paths, stalled_storage } = this.#cluster;
-    const { disks } = process.guest;
+    const { disks } = qemu.guest;
     const mirrored = disks.find(({ mirror }) => mirror !== undefined);
-    const before = this.#written.get(process);
-    this.#written.set(process, mirrored ? data.historyOf(mirrored.uuid).acknowledged : 0);
-    if (stalled_storage.hangs(process)) return false;
+    const before = this.#written.get(qemu);
+    this.#written.set(qemu, mirrored ? data.historyOf(mirrored.uuid).acknowledged : 0);
+    if (stalled_storage.hangs(qemu)) return false;
     if (disks.some(({ path }) => path.startsWith('rbd:'))) return ceph_paths.works(host.name);
-    return mirrored ? this.#written.get(process) !== before : !this.#cluster.stalls(process);
+    return mirrored ? this.#written.get(qemu) !== before : !this.#cluster.stalls(qemu);
   }
 
   /** Returns the process of the guest, if its CPUs run. */
@@ -88,7 +88,7 @@ export class TrueGuests {
    * Returns why a running guest that is configured to fail over would not. It is empty if no reason is
    * certain, so a lack of memory and faults that only a start reveals do not count.
    */
-  exposures(moment: Moment, instance: Instance, { host, process }: Running): readonly Exposure[] {
+  exposures(moment: Moment, instance: Instance, { host, qemu }: Running): readonly Exposure[] {
     const { state, voters } = moment;
     if (!isMeantToFailOver(moment, instance)) return [];
     const others = state.list('nodes').flatMap((node) => {
@@ -107,7 +107,7 @@ export class TrueGuests {
     const votes = others.filter(({ node }) => voters.includes(node.member)).length;
     const lacks_replica = mirrored.length > 0 && holders.length === 0;
     const found: Readonly<Record<Exposure, boolean>> = {
-      'not-managed': !process.spec.protected,
+      'not-managed': !qemu.spec.protected,
       'no-secondary': lacks_replica,
       'no-target': !lacks_replica && !has_bridge,
       disarmed: Boolean(state.get('meta', meta_key)?.disarmed),

@@ -28,6 +28,7 @@ import { disksOf, secondariesOf } from '../../../ops/hooks/hook-environment.ts';
 import { leastMemory } from '../../../ops/planning/ballooning.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
+import { missingDiskRemedy } from '../../../text/missing-disk.ts';
 import { isSecretName } from '../../../text/redact.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import { startRefused } from '../../base/steps/start-refused.ts';
@@ -61,7 +62,10 @@ export async function diskPaths(world: ActionWorld, instance: Instance): Promise
   for (const spec of diskSpecs(world.state, instance)) {
     const storage = storageOf(world.drivers, instance.disk_template);
     const info = await storage.info(spec);
-    if (!info.exists) throw new Error(`disk ${spec.index} of ${instance.name} is missing: ${info.path}`);
+    if (!info.exists)
+      throw new Error(
+        `disk ${spec.index} of ${instance.name} is missing: ${info.path}; ${missingDiskRemedy(instance.name)}`,
+      );
     paths.push(await activateDisk(world, { template: instance.disk_template, spec }));
     // Complete a resize that this host has missed while it was down, or that was interrupted.
     if (info.size < spec.size || info.unfinished) await storage.grow(spec, ownerFence(world, instance));

@@ -5,6 +5,8 @@ import { identityOf, otherInstanceRefusal } from '../../../config/backups/backup
 import type { Instance } from '../../../config/model.ts';
 import { remembersRemovals } from '../../../config/sites/removals.ts';
 import { inactiveReason } from '../../../config/sites/standby.ts';
+import { missingDiskRemedy } from '../../../text/missing-disk.ts';
+import { isDryRun } from '../../engine/dry-run.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { commitIfAny } from '../../engine/optional-steps.ts';
@@ -12,6 +14,8 @@ import { flag, name, nullable, optional, parser, text, wrongInput } from '../../
 import { toDelete } from '../../preview/intentions.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
+import { OpError } from '../../types.ts';
+import type { InstanceFacts } from '../common/lookup.ts';
 import { diskLocks, findInstance, instanceFacts, needInstance } from '../common/lookup.ts';
 import { overwriteDisks } from '../disk/overwrite.ts';
 import type { CreateParams } from '../instance/create/create-params.ts';
@@ -63,6 +67,15 @@ function refuseOtherInstance({ backup, owner, settings }: LocatedBackup, instanc
     );
 }
 
+/** The real run learns this from the node when it opens the disks, after it has verified the whole backup. */
+async function needVolumes(ctx: RunContext, { name, owner, disks }: InstanceFacts): Promise<void> {
+  for (const [index, { spec }] of disks.entries()) {
+    const { exists, path } = await ctx.step(`volume-${index}`, owner.node, 'disk.info', { disk: spec.uuid });
+    const text = `disk ${index} of ${name} is missing: ${path}; ${missingDiskRemedy(name)}`;
+    if (!exists) throw new OpError('OpPrereqError', text, 'environment_error');
+  }
+}
+
 async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: RestoreParams): Promise<void> {
   const { backup, node } = located;
   const facts = await ctx.learn('facts', () => {
@@ -83,6 +96,7 @@ async function restoreInPlace(ctx: RunContext, located: LocatedBackup, given: Re
       `overwrite the disks of instance ${facts.name} with backup ${backup.id}, and discard the changes made since`,
     ),
   );
+  if (isDryRun(ctx)) await needVolumes(ctx, facts);
   await awaitDown(ctx, facts);
   // The backup is verified first, so that a damaged backup does not destroy the data that is still on the
   // disks.

@@ -1,4 +1,6 @@
-/** The rows of the table of remedies, and how one of them is tried in a lab with a real cluster's defaults. */
+/**
+ * The rows of the table of remedies, and how one of them is tried in a lab with a real cluster's defaults.
+ */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { LabOptions } from '../../../../cli/lab/lab.ts';
@@ -42,7 +44,8 @@ async function perform(lab: Lab, steps: readonly Step[]): Promise<void> {
 async function follow(lab: Lab, [program, ...args]: Words): Promise<string> {
   assert.equal(program, 'skein', "Ganeti's programs are not on the PATH of a host");
   const { code, stdout, stderr } = await type(lab, args);
-  const is_diagnosis = code === 1 && diagnoses.test(args.join(' ')) && (stdout !== '' || / differ/.test(stderr));
+  const is_diagnosis =
+    code === 1 && diagnoses.test(args.join(' ')) && (stdout !== '' || / differ/.test(stderr));
   assert.ok(code === 0 || is_diagnosis, `skein ${args.join(' ')} exits with ${code}: ${stdout}${stderr}`);
   return stdout + stderr;
 }

@@ -1,5 +1,6 @@
 /** Disks whose volumes are missing, and volumes that belong to no disk. */
 import { configuredPools } from '../../../../../config/storage/pools.ts';
+import { missingDiskRemedy } from '../../../../../text/missing-disk.ts';
 import { causesOn } from '../../causes.ts';
 import { type Facts, instanceSubject, nodeSubject } from '../../facts.ts';
 import { storageFaultIds } from '../../ids.ts';
@@ -25,7 +26,7 @@ function* missing(facts: Facts, host: Inspected<'storage'>): Iterable<Found<'dis
       ...saying(
         ...disks.map(({ disk, path }) => ({ object, what: `is missing disk ${name} ${disk}: ${path}` })),
       ),
-      next: `Mount its storage. If the data is lost, restore a backup, or re-create the disk empty with "skein instance recreate-disks ${name}".`,
+      next: `To repair it, ${missingDiskRemedy(name)}.`,
       command: `skein instance why ${name}`,
     };
     if (!disks.every(({ is_unknown }) => is_unknown)) yield finding;
@@ -87,7 +88,7 @@ export const entry = defineProblems({
     'disk-missing': {
       meaning:
         'The file or volume of a disk does not exist. That includes stopped instances and detached disks.',
-      remedy: 'Mount the storage, restore a backup, or run `skein instance recreate-disks`.',
+      remedy: 'Mount the storage, or run `skein instance recreate-disks` and restore a backup.',
       severity: 'critical',
       alert_after_s: inspection_delay_s,
       code: 'EINSTANCEMISSINGDISK',
