@@ -171,6 +171,10 @@ describe('storage that fails', { timeout: 600_000 }, () => {
     );
     await fails('cluster verify', /orphaned file .*filler/);
     on(home, 'umount', '--lazy', poolDir('fast'));
+    // The host remembers the mount on which it last saw the pool, so it must be told that the pool is back.
+    await shows('storage pool list', advice);
+    await skein(`storage pool mark -f fast ${home}`);
+    await shows('storage pool list', /^(?!.*lacks the marker)/s);
     await skein('instance remove -f kept');
     await skein('instance remove -f --shutdown-timeout 0 pair');
     await skein('storage pool remove fast');

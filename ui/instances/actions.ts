@@ -27,7 +27,7 @@ const power = {
     verb: 'Power off',
     words: ['stop', '--timeout', '0'],
     op: { OP_ID: 'OP_INSTANCE_SHUTDOWN', timeout: 0 },
-    text: 'The guest is stopped at once, as if its power were cut.',
+    text: 'The guest is stopped at once, as if its power were cut. If a job is already shutting it down, this waits for that job.',
   },
 } as const;
 

@@ -52,7 +52,11 @@ const rows: Readonly<Record<ProtectionCause, Row>> = {
   disarmed: ['no: HA disarmed', 'HA is disarmed', () => 'skein ha arm'],
   'watcher-paused': ['no: watcher paused', 'The watcher is paused', () => 'skein repair resume'],
   held: ['no: failover held', 'Automatic failover is on hold', () => 'skein ha status'],
-  quorum: ['no: quorum at risk', 'The cluster would have no quorum without its host', whatIf],
+  quorum: [
+    'no: quorum at risk',
+    'The cluster would have no quorum without its host, so bring back any voter that is down',
+    whatIf,
+  ],
   capacity: ['no: no capacity', 'No other host is available with enough capacity for it', whatIf],
   'no-target': ['no: no suitable host', 'No other host could start it', whatIf],
 };
