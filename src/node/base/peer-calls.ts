@@ -351,7 +351,7 @@ export interface PeerMethods {
   'rapi.authority': { params: None; result: PemPair | null };
   /** Asks the leader to create or renew the CA. */
   'rapi.tend': { params: None; result: null };
-  /** The certificate that the node serves; null if it serves none. */
+  /** The certificate that the node serves, or null. Only releases up to 0.3.0 ask for it. */
   'rapi.certificate': { params: None; result: CertificateReport | null };
 }
 

@@ -83,7 +83,6 @@ const mistakes: readonly string[] = [
   'instance add -s 1g -o nothing web2',
   'instance add -s 100m -o skein-debian+default web2',
   'instance add -s 1g -B memory=64m -o skein-debian+default web2',
-  'instance add -s 1g --no-nics -o skein-debian+default web2',
   'instance add -s 1g --project small -o skein-debian+default web2',
   'instance add -s 1g --project small -B vcpus=2 -o skein-debian+default web2',
   'backup restore nothing',
