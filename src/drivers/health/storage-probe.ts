@@ -126,6 +126,11 @@ export const storage_probe: StorageProbe = {
     }
   },
   withMarker,
+  async removeTestFile(directory, path) {
+    if (!basename(path).startsWith(probe_file_prefix))
+      throw new DriverError('invalid', `${JSON.stringify(path)}: expected the path of a test file`);
+    await filesIn(directory).rm(path, { force: true });
+  },
   async hasMarker(directory, name) {
     if (!name.startsWith(probe_file_prefix) || name.includes('/'))
       throw new DriverError('invalid', `${JSON.stringify(name)}: expected the name of a marker file`);

@@ -21,6 +21,8 @@ export interface StorageProblem {
 export const probe_file_prefix = '.skein-probe-';
 
 export interface StorageProbe {
+  /** Deletes a test file below this directory. It refuses any other file. */
+  removeTestFile?(directory: string, path: string): Promise<void>;
   /**
    * Writes and syncs a small file in the directory. Resolves with the problem, or with null if the write
    * worked. It ends within 30 s, and never rejects.

@@ -5,6 +5,7 @@
 
 import { constants } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { probe_file_prefix } from '../../health/types.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import type { DiskSpec, Snapshots } from '../types.ts';
@@ -26,7 +27,10 @@ async function reflink(from: string, to: string): Promise<void> {
  * because reflinks can be switched off.
  */
 async function hasReflinks({ directory, files }: ImagePath): Promise<boolean> {
-  const [from, to] = [join(directory, '.reflink-test'), join(directory, '.reflink-test-copy')];
+  const [from, to] = [
+    join(directory, `${probe_file_prefix}reflink`),
+    join(directory, `${probe_file_prefix}reflink-copy`),
+  ];
   const clear = () => Promise.all([from, to].map((path) => files.rm(path, { force: true })));
   try {
     await clear();

@@ -1,4 +1,4 @@
-/** Inspects this host's storage and setup, for `cluster verify` and in the background. It changes nothing. */
+/** Inspects this host's storage and setup, for `cluster verify` and in the background. */
 
 import { join } from 'node:path';
 import { poolKey, sharedPoolKey } from '../../../config/cluster/storage-dirs.ts';

@@ -21,6 +21,7 @@ import type { ActionWorld } from '../../base/steps/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
 import { measurePool } from '../pools/measure-pool.ts';
+import { sweepTestFiles } from './test-files.ts';
 import { lookAtVolumeGroups } from './volume-groups.ts';
 
 /**
@@ -166,6 +167,7 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
       free_mib[path] = (await spaceOfPool(world, path)).free_mib;
       const files = (await driverOfPool(world, path)?.list(path)) ?? [];
       for (const file of files) if (!isKnown(file)) orphan_files.push(file);
+      await sweepTestFiles(world, path, files);
       if (!shared || measures.storage === undefined) continue;
       const not_shared_with = await notSharedWith(world, path);
       const unseen = await unseenInstances(world, path, files);
