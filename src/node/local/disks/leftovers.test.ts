@@ -47,13 +47,14 @@ async function rig() {
   };
   const removed: string[] = [];
   const forgotten: string[] = [];
-  const trouble = { of: '', duringLookup: (): unknown => null };
+  const trouble = { of: '', fate: 'in-place', duringLookup: (): unknown => null };
   const current = { now: true, is_alone: false };
   const driver = {
     async info(disk: DiskSpec) {
       trouble.duringLookup();
-      return { exists: true, size: disk.size, path: String(disk.logical_id[1]) };
+      return { exists: trouble.fate === 'in-place', size: disk.size, path: String(disk.logical_id[1]) };
     },
+    generations: { fateOf: async () => trouble.fate },
     async remove(disk: DiskSpec) {
       if (trouble.of !== '') throw new Error(trouble.of);
       removed.push(disk.uuid);
@@ -427,8 +428,9 @@ test('a replica that a later job begins to create during the lookup stays', asyn
   assert.deepEqual(await tidy(), { removed: [], pending: 0 });
 });
 
-test('the source of a move keeps its disk while the target does not answer, and deletes it afterwards', async () => {
-  const { env, removed, current, state, start, endJob } = await rig();
+async function movedToSilentTarget(fate) {
+  const { env, removed, trouble, current, state, start, endJob } = await rig();
+  trouble.fate = fate;
   const [known] = state.list('disks');
   const spec = { ...specOf(known.uuid), logical_id: known.logical_id };
   const args = { instance: known.instance, epoch: 1, disks: [{ template: 'file', spec }] };
@@ -444,6 +446,20 @@ test('the source of a move keeps its disk while the target does not answer, and 
   current.is_alone = true;
   leftovers.tidy();
   await settled();
+  return { env, removed, trouble, current, state, known };
+}
+
+test('a former disk stays listed while its storage is unmounted, and is forgotten once it is deleted', async () => {
+  const { env, trouble, state } = await movedToSilentTarget('unmounted');
+  assert.equal(state.count('former_disks'), 1);
+  trouble.fate = 'displaced';
+  await env.advance(5_000);
+  await settled();
+  assert.equal(state.count('former_disks'), 0);
+});
+
+test('the source of a move keeps its disk while the target does not answer, and deletes it afterwards', async () => {
+  const { env, removed, current, state, known } = await movedToSilentTarget('in-place');
   assert.deepEqual([removed, state.count('former_disks')], [[], 1]);
   current.is_alone = false;
   await env.advance(5_000);

@@ -15,6 +15,7 @@ import * as z from 'zod';
 import type { StateView } from '../../../config/api.ts';
 import { formerRecordOf } from '../../../config/copies/former-disks.ts';
 import { isBeingCreated, isInUse, isKnownDisk, lossOfVolume } from '../../../config/copies/volumes.ts';
+import { volumeTemplate } from '../../../config/disk-templates.ts';
 import { volume as disk_spec } from '../../../config/disks/disk-schemas.ts';
 import type { PendingRemoval } from '../../../config/disks/tables.ts';
 import { cluster_key, jobKey, meta_key } from '../../../config/keys.ts';
@@ -126,6 +127,15 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     }
   }
 
+  /**
+   * Whether a replica's file is absent only because its file system is not mounted. It may then be the last
+   * copy of the data. For a logical volume, this cannot be told from a deletion.
+   */
+  async function isUnmounted(template: string, spec: DiskSpec): Promise<boolean> {
+    if (volumeTemplate(template, spec.logical_id) !== template) return false;
+    return (await storageOf(drivers, template).generations?.fateOf(spec)) === 'unmounted';
+  }
+
   async function remove(template: string, spec: DiskSpec): Promise<void> {
     const { uuid: disk } = spec;
     const node = deps.node_uuid;
@@ -146,7 +156,8 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     // halfway.
     const kept = await deleteVolume(deps, { template, spec }, 'unused', isDecided);
     if (kept !== null && isStillUsed()) return;
-    if (kept !== null && exists) throw new Unproven(kept.message);
+    if (kept !== null && (exists || (isFormer() && (await isUnmounted(template, spec)))))
+      throw new Unproven(kept.message);
     await reportGone(deps, disk);
     if (kept === null && exists)
       env.log('warn', 'removing a leftover disk of a job: it belongs to no instance on this node', {
