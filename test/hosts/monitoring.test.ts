@@ -57,7 +57,7 @@ describe('monitoring', { timeout: 900_000 }, () => {
 
   async function startPrometheus(): Promise<void> {
     const [token] = /skein_prometheus_\w+/.exec(
-      await skein('token add prometheus node:read instance:read job:read'),
+      await skein('token add prometheus cluster:read node:read instance:read job:read'),
     )!;
     writeFileSync(join(dir, 'skein-token'), token);
     writeFileSync(join(dir, 'header'), `Authorization: Bearer ${token}`);
