@@ -193,11 +193,17 @@ describe('the cluster pages', { skip: no_browser }, () => {
   step('an image is downloaded with progress, and removed', async (t) => {
     const { client } = theLab();
     if (!client) return t.skip('needs network namespaces');
-    // The server sends the second half when its standard input ends.
+    // The server sends the second half slowly, and the rest of it when its standard input ends. A page that
+    // begins to watch a job gets only the progress that is reported from then on.
     const program = `const half = Buffer.alloc(4 << 20, 1);
       require('node:http').createServer((_, response) => {
         response.writeHead(200, { 'content-length': 2 * half.length }).write(half);
-        process.stdin.resume().on('end', () => response.end(half));
+        let sent = 0;
+        const timer = setInterval(() => response.write(half.subarray(sent, (sent += 8192))), 500);
+        process.stdin.resume().on('end', () => {
+          clearInterval(timer);
+          response.end(half.subarray(sent));
+        });
       }).listen(8080, '${client.address}', () => console.log('ready'));`;
     const server = spawn('nsenter', [
       `--net=${namespaceFile(client.namespace)}`,
