@@ -108,6 +108,7 @@ const since = {
   'a failover to a released replica': 7,
   'a failure that outlasts a replacement': 7,
   'a migration to a node without a replica': 7,
+  'the record of a machine': 7,
 };
 
 type Feature = keyof typeof since;

@@ -13,7 +13,9 @@ import {
 } from './defaults.ts';
 import { disk_roles } from './disks/state-disks.ts';
 import { default_hvparams } from './hypervisors/index.ts';
+import { withChipset } from './hypervisors/kvm-buses.ts';
 import { hasProfile, profile_defaults, withPinnedMachine } from './hypervisors/kvm-profile.ts';
+import type { Machine } from './instances/machine/schemas.ts';
 import { cluster_key } from './keys.ts';
 import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
 import { bmcUrl } from './nodes/bmc.ts';
@@ -30,7 +32,8 @@ export function osBase(os: string): string {
 
 /**
  * Returns an instance's hypervisor parameters. The layers are: built-in defaults, hardware profile, cluster,
- * OS, OS variant, instance.
+ * OS, OS variant, instance. An inherited machine type gives its version, but does not change the chipset that
+ * the guest already has.
  */
 export function fillHvParams(cluster: HvDefaults, instance: HvUser): Params {
   const layers = hvLayers(cluster, instance);
@@ -38,7 +41,10 @@ export function fillHvParams(cluster: HvDefaults, instance: HvUser): Params {
   // The firmware parameters are only inherited when the instance is created, because an installed guest might
   // not boot with another firmware.
   for (const name of disk_roles) if (!(name in instance.hvparams)) delete filled[name];
-  return hasProfile(filled) ? withPinnedMachine(filled, layers) : filled;
+  const params = hasProfile(filled) ? withPinnedMachine(filled, layers) : filled;
+  const { chipset, is_chipset_named } = instance.machine ?? {};
+  const is_asked_for = is_chipset_named || 'machine_version' in instance.hvparams;
+  return chipset && !is_asked_for ? withChipset(params, chipset) : params;
 }
 
 /** Returns the hypervisor parameters that the instance would inherit if it were created now. */
@@ -55,7 +61,9 @@ export function fillHvParam(cluster: HvDefaults, instance: HvUser, name: string)
 }
 
 type HvDefaults = Pick<Cluster, 'hvparams' | 'os_hvp'>;
-type HvUser = Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>;
+type HvUser = Pick<Instance, 'hypervisor' | 'os' | 'hvparams'> & {
+  readonly machine?: Pick<Machine, 'chipset' | 'is_chipset_named'>;
+};
 
 function hvLayers(
   cluster: HvDefaults,

@@ -2,6 +2,8 @@
  * Formats `skein instance info`. The most important facts come first, and the rest is grouped under headings.
  */
 
+import { usesCloudInit } from '../../../src/config/instances/os-parameters.ts';
+import type { Params } from '../../../src/config/model.ts';
 import { mirrorText } from '../../../src/errors/released-messages.ts';
 import { formatTime, type Row } from '../../output/fields.ts';
 import {
@@ -187,12 +189,43 @@ function nics(row: Row): readonly Fact[] {
   });
 }
 
+const slot_names: Readonly<Record<string, string>> = {
+  pci: 'PCI slot',
+  pcie: 'PCI slot',
+  bridge: 'PCI bridge slot',
+  scsi: 'SCSI ID',
+  sata: 'SATA port',
+  ahci: 'SATA port',
+  ide: 'IDE position',
+};
+
+function machine(row: Row): readonly Fact[] {
+  const { system_uuid, chipset, cloud_init_id, disks, nics } = record(row.machine);
+  const has_seed = usesCloudInit(record(row.osparams) as Params);
+  const slotOf = ({ bus, slot }: Row): string =>
+    bus ? `${slot_names[String(bus)] ?? bus} ${slot ?? 'not known yet'}` : '';
+  return [
+    ['System UUID', system_uuid],
+    ['Chipset', chipset],
+    ['cloud-init ID', has_seed ? cloud_init_id : null],
+    ...list(disks)
+      .map(record)
+      .map(
+        (disk, at): Fact => [`Disk ${at}`, joined([labelled('serial number', disk.serial), slotOf(disk)])],
+      ),
+    ...list(nics)
+      .map(record)
+      .map((nic, at): Fact => [`NIC ${at}`, joined([nic.mac, has_seed ? nic.name : '', slotOf(nic)])]),
+  ];
+}
+
 export function instanceInfoLines(row: Row): readonly string[] {
   const { maxmem: _max, minmem: _min, vcpus: _vcpus, ...backend } = record(row.beparams);
   return [
     ...section(`Instance ${row.name}`, summary(row)),
     ...section('Storage', disks(row)),
     ...section('Network', nics(row)),
+    ...section('Machine that the guest sees', machine(row)),
     ...section('Hypervisor', [
       ['Type', row.hypervisor],
       ['Accelerator', row.accelerator],

@@ -12,7 +12,7 @@ import {
   templateOf,
   usesDiskGate,
 } from '../../../src/config/disk-templates.ts';
-import { diskSerial } from '../../../src/config/sites/standby.ts';
+import { diskSerial } from '../../../src/config/hypervisors/disk-serial.ts';
 import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';
 import type { DiskSpec, StorageDriver, StorageHost } from '../../../src/drivers/storage/types.ts';
 import { accessPath } from '../../../src/drivers/storage/types.ts';

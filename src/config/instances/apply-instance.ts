@@ -42,6 +42,7 @@ import { hasLargeCloudInitData, osParams, privateOsParams } from './cloud-init-v
 import { checkEpoch } from './epoch.ts';
 import { renewGenerationId } from './generation-id.ts';
 import * as schemas from './instance-schemas.ts';
+import { refuseTakenIdentity } from './machine/apply-machine.ts';
 
 export const instance_commands = {
   /**
@@ -86,6 +87,10 @@ export const instance_commands = {
       if (instance.description !== undefined)
         checkLevel('the description of an instance', cluster.feature_level);
       if (instance.original_uuid) checkLevel('the original UUID of an instance', cluster.feature_level);
+      if (instance.machine) {
+        checkLevel('the record of a machine', cluster.feature_level);
+        refuseTakenIdentity(draft, instance, instance.machine);
+      }
       if (instance.burnin) checkLevel('a burn-in', cluster.feature_level);
       if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
       // A reservation (`forthcoming`) uses the node's current boot number instead of the given one. This is

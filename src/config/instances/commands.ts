@@ -12,10 +12,16 @@ import { mergeUnique } from '../store/merge-unique.ts';
 import { instance_commands } from './apply-instance.ts';
 import { retired_commands } from './apply-retired.ts';
 import { hasLargeCloudInitData } from './cloud-init-values.ts';
+import { machine_commands } from './machine/apply-machine.ts';
 import { cloud_init_params, os_iso2_param } from './os-parameters.ts';
 import { unsettled_move_commands } from './unsettled-move.ts';
 
-export const commands = mergeUnique([instance_commands, retired_commands, unsettled_move_commands]);
+export const commands = mergeUnique([
+  instance_commands,
+  machine_commands,
+  retired_commands,
+  unsettled_move_commands,
+]);
 
 export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle> {
   for (const instance of draft.values('instances')) {
@@ -55,8 +61,8 @@ export function forgetAbove(draft: Draft, level: number): void {
     if (hvparams !== instance.hvparams) draft.put('instances', instance.uuid, { ...instance, hvparams });
   }
   if (levelHas(level, 'an unsettled move between clusters')) return;
-  for (const { unsettled_move, ...instance } of [...draft.values('instances')])
-    if (unsettled_move !== undefined) draft.put('instances', instance.uuid, instance);
+  for (const { unsettled_move, machine, ...instance } of [...draft.values('instances')])
+    if (unsettled_move || machine) draft.put('instances', instance.uuid, instance);
   if (levelHas(level, 'a VM generation ID')) return;
   for (const { rewound_at, ...instance } of [...draft.values('instances')])
     if (rewound_at !== undefined) draft.put('instances', instance.uuid, instance);

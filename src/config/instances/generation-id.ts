@@ -13,9 +13,11 @@ import type { Draft } from '../store/draft.ts';
  * The instance's UUID alone is not enough, because a standby and a re-created instance can have the same one.
  */
 export function generationId(cluster: Pick<Cluster, 'uuid'>, { uuid, ctime, rewound_at }: Instance): string {
-  const digest = hash('sha256', JSON.stringify([cluster.uuid, uuid, ctime, rewound_at ?? null]));
-  return digest.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
+  return uuidFrom([cluster.uuid, uuid, ctime, rewound_at ?? null]);
 }
+
+export const uuidFrom = (values: readonly unknown[]): string =>
+  hash('sha256', JSON.stringify(values)).replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
 
 /**
  * Gives the instance a new ID. Call it in the very command that permits the older data, so that no guest can

@@ -6,6 +6,7 @@ import { limits } from '../limits.ts';
 import { address_wishes } from '../networks/addresses.ts';
 import { checkMac } from '../validate.ts';
 import { osParams, privateOsParams } from './cloud-init-values.ts';
+import { machine } from './machine/schemas.ts';
 
 /**
  * The node that may run an instance, and the value of that node's boot counter for which the permission
@@ -41,8 +42,8 @@ export const nic = z.strictObject({
    */
   nicparams: is.params,
   /**
-   * The PCI slot that it had in Ganeti, because guests name NICs by it (`ens13`). If absent, the hypervisor
-   * chooses.
+   * The PCI slot that it had in Ganeti, because guests name NICs by it (`ens13`). An address in the record
+   * of the machine takes precedence.
    */
   slot: z.exactOptional(z.int().min(0).max(31)),
 });
@@ -97,4 +98,6 @@ export const newInstance = z.strictObject({
   /** The UUIDs of the instance's disks, in order. */
   disks: z.array(is.id).max(limits.disks_per_instance),
   nics,
+  /** What its guest sees. From feature level 7, every stored instance has it. */
+  machine: z.exactOptional(machine),
 });

@@ -102,8 +102,5 @@ export function secondsToExpiry(state: Reader, replica: SiteReplica): number | n
   return Math.max(0, Math.max(keep_removed_s, min_keep_s) - (replica.removed_s ?? 0));
 }
 
-/** The part of a disk's UUID that a guest sees as its serial number. It is the same at both sites. */
-export const diskSerial = (uuid: string): string => /^[\da-f]{8}-(?:[\da-f]{4}-){3}/.exec(uuid)?.[0] ?? '';
-
 export const isRehearsalCopy = ({ rehearsal }: Pick<Instance, 'rehearsal'>): boolean =>
   rehearsal !== undefined;

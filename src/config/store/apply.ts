@@ -12,6 +12,7 @@
 
 import { type Command, checkCommand, declarations } from '../commands.ts';
 import { attachMissingGroups } from '../firewall/missing-groups.ts';
+import { keepMachines } from '../instances/machine/apply-machine.ts';
 import { requireLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import { enforceProjects, hasSeparateParts } from '../projects/enforce.ts';
@@ -35,6 +36,7 @@ export function applyCommand(draft: Draft, command: Command, depth = 0): unknown
   enforcePools({ before, after: draft });
   enforceProjects({ before, after: draft }, command);
   enforceSites({ before, after: draft }, command.time);
+  keepMachines({ before, after: draft });
   return value;
 }
 

@@ -2,6 +2,7 @@
 
 import type { DiskLimits } from '../../config/disks/disk-limits.ts';
 import type { DiskRole } from '../../config/hypervisors/kvm-firmware.ts';
+import type { Observation, Place } from '../../config/instances/machine/schemas.ts';
 import type { CpuSupport } from '../../config/model.ts';
 import type { SeedContents } from '../image/types.ts';
 import type { MirrorJob } from '../mirror/types.ts';
@@ -43,6 +44,10 @@ export interface GuestDisk {
   readonly replicated?: true;
   /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
   readonly slot?: number;
+  /** Where the record of the machine has the disk. Undefined below feature level 7. */
+  readonly place?: Place;
+  /** The serial number in that record. Without one, it is the beginning of the disk's UUID. */
+  readonly serial?: string;
   readonly limits?: DiskLimits;
   /**
    * Set by the hypervisor if the hardware profile bypasses this host's page cache for the volume. With
@@ -133,6 +138,8 @@ export interface GuestSpec {
   readonly group_cpus?: readonly CpuSupport[];
   /** The VM generation ID, which the guest sees if it has the device. A migration must keep it. */
   readonly generation_id?: string;
+  /** The UUID in the record of the machine. Undefined if the guest was started without a record. */
+  readonly system_uuid?: string;
   readonly helper?: Helper;
   /**
    * The contents of the cloud-init volume. They are included only when the specification is sent to the
@@ -165,6 +172,13 @@ export interface Helper {
   readonly id: string;
   /** A raw disk image, which is never written. */
   readonly image: string;
+}
+
+export interface DeviceAddresses {
+  /** Resolves with the running guest and its devices, or with null if it has booted a helper image. */
+  observe(name: string): Promise<{ guest: GuestSpec; devices: Observation['devices'] } | null>;
+  /** Resolves with the addresses that a start would give, as far as they can be known. */
+  predict(guest: GuestSpec): Promise<Observation['devices']>;
 }
 
 export interface Accelerator {
@@ -862,6 +876,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * check.
    */
   dryStart?(guest: GuestSpec): Promise<readonly string[]>;
+  /** Finds out where a guest sees its devices, for the record of its machine. */
+  readonly addresses?: DeviceAddresses;
   /**
    * Returns whether a killed process of this guest still exists, because it waits for its storage, although
    * the keeper that started it has since been replaced.

@@ -1,5 +1,6 @@
 /** The driver interface for guests' NICs. */
 
+import type { Place } from '../../config/instances/machine/schemas.ts';
 import type { NicRates } from '../../config/networks/nic-rates.ts';
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import type { Capabilities } from '../types.ts';
@@ -41,8 +42,10 @@ export interface NicSpec {
   readonly rates?: NicRates;
   /** The NIC's slot on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed slot. */
   readonly slot?: number;
-  /** The slot that the NIC should get at the next start, if the guest's bus has slots. */
+  /** The slot that the NIC had in Ganeti. It gets that slot if its `place` has no address. */
   readonly wanted_slot?: number;
+  /** Where the record of the machine has the NIC. Undefined below feature level 7. */
+  readonly place?: Place;
   /** The number of queues of the NIC's tap. The default is 1. */
   readonly queues?: number;
   /** The ID of the group that may open the NIC's tap. If it is undefined, only root may. */

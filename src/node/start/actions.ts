@@ -198,6 +198,7 @@ export const real_actions: Actions = {
   'lvm.allocatable': setAllocatable,
   'lvm.repair': repairGroup,
   'node.verify': verifyNode,
+  'node.report-machines': async ({ machines }) => ({ failed: (await machines?.reportRunning()) ?? [] }),
   'node.flush': async (world) => {
     await world.flush();
     await removeUnusedMarkers(world);

@@ -31,6 +31,7 @@ import { createOpenCaptures } from '../local/disks/open-captures.ts';
 import { createDrbdLoop } from '../local/drbd/loop.ts';
 import { createCpuRecord } from '../local/guests/cpu-record.ts';
 import { createEndedGuests } from '../local/guests/ended-guests.ts';
+import { MachineReports } from '../local/guests/machine-report.ts';
 import { type NodeReporter, startNodeReport } from '../local/guests/node-report.ts';
 import { createRemainsLoop } from '../local/guests/remains.ts';
 import { createHookRecord } from '../local/hooks/hook-record.ts';
@@ -202,6 +203,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
   const recordReturn = createReturnRecord({ ...node, activity, isCurrent, propose });
   const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
+  const machines = new MachineReports({ ...node, isCurrent, propose });
   const markPools = createDefaultMarking({ ...node, measures: host.measures, isCurrent, propose });
   const remains = createRemainsLoop({ ...node, isCurrent });
   const stale_snapshots = createStaleCopyRemover({ ...node, ask, isCurrent, propose });
@@ -217,6 +219,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const world: ActionWorld = {
     ...node,
     generations,
+    machines,
     captures: createOpenCaptures(env.after),
     state_dirs: [options.data_dir, options.run_dir, options.log_dir],
     log_dir: options.log_dir,
@@ -305,6 +308,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     secrets.wake();
     recordHooks();
     recordCpus();
+    machines.wake();
     markPools();
     recordReturn();
     networks?.leaseChanged();

@@ -61,6 +61,8 @@ export interface StoredBackup extends Pick<BackupEntry, 'doubt'> {
   readonly same_cluster: boolean;
   /** The identity of its instance. Agents of earlier releases do not report it. */
   readonly owner?: string;
+  /** The UUID that its instance had. Release 0.3.0 and older do not report it. */
+  readonly instance_uuid?: string;
   /** The UUID of the project that its instance belonged to. */
   readonly project?: string;
   /** True if the instance has a later backup that does not belong to `project`. */

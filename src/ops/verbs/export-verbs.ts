@@ -5,6 +5,7 @@
 
 import type { Doubt } from '../../config/copies/doubt-marks.ts';
 import type { DiskRole } from '../../config/disks/state-disks.ts';
+import type { SavedMachine } from '../../config/instances/machine/schemas.ts';
 import type { Params } from '../../config/model.ts';
 import { verb } from './verb.ts';
 
@@ -61,6 +62,8 @@ export interface InstanceBackup {
   readonly osparams_private?: Params;
   readonly tags: readonly string[];
   readonly description?: string;
+  /** What its guest saw. Release 0.3.0 and older neither write nor read it. */
+  readonly machine?: SavedMachine;
   /** In each NIC, `network` is the name of the network. */
   readonly nics: readonly {
     readonly name: string | null;
@@ -169,9 +172,9 @@ export const export_verbs = {
   'backup.remove': verb<{ name: string }, { was_there: boolean }>({ lease: false }),
   /**
    * Creates a key on the instance's node for sending its disks to another cluster. The result has Ganeti's
-   * format.
+   * format. `note` is appended to the salt of the handshake.
    */
-  'transfer.prepare': verb<Record<string, never>, ExportOffer>({ lease: false }),
+  'transfer.prepare': verb<{ note?: string }, ExportOffer>({ lease: false }),
   /** Fails if it is already clear that the disks cannot be sent to this destination. */
   'transfer.check': verb<ExportTarget>({ lease: false, read_only: true }),
   /**

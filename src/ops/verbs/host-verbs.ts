@@ -197,6 +197,11 @@ export const host_verbs = {
   /** Checks that a server could use this encrypted certificate and key. `problem` is '' if it could. */
   'node.check-certificate': verb<{ sealed: string }, { problem: string }>({ lease: false, read_only: true }),
   /**
+   * Records what the node's running guests see of their machines (feature level 7). It returns the names of
+   * those for which that has failed.
+   */
+  'node.report-machines': verb<Record<string, never>, { failed: readonly string[] }>({ lease: false }),
+  /**
    * Prepares the node for a downgrade. It saves the applied state, so that the next start reads no earlier
    * entry of the Raft log. It returns the names of the guests whose mirrored disks use features that an older
    * release lacks: they forward their flushes, or pause at disk errors. Older releases return `true`.

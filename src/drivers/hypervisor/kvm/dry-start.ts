@@ -15,15 +15,15 @@ import { outputTail, runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
 import { guestFiles } from './guest-directory.ts';
+import { type PciBuses, withAddresses } from './hardware/addresses.ts';
 import { str } from './hardware/guest-devices.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 import { kvmArguments } from './hardware/kvm-arguments.ts';
-import { withSlots } from './hardware/pci-slots.ts';
 import type { QemuChoice } from './host/qemu-choice.ts';
 import { validateKvmParameters } from './validate.ts';
 
 const timeout_ms = 20_000;
-const quit = '{"execute":"qmp_capabilities"}\n{"execute":"quit"}\n';
+const questions = [{ execute: 'qmp_capabilities' }, { execute: 'query-pci', id: 'pci' }, { execute: 'quit' }];
 
 const words = (text: string): readonly string[] => text.split(' ');
 /** Options that use a resource of the host, and that no device depends on. The dry start omits them. */
@@ -71,11 +71,20 @@ function harmless(option: ExtraOption, image: string): readonly ExtraOption[] | 
   }
 }
 
-/**
- * Runs the check, and resolves with sentences that describe what could not be checked.
- * @throws DriverError with QEMU's own message if QEMU rejects the command line
- */
-export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<readonly string[]> {
+export interface Trial {
+  /** Sentences that describe what could not be checked. */
+  readonly unchecked: readonly string[];
+  /** Where QEMU has put the PCI devices. Empty if a device was left out, so that the others may have moved. */
+  readonly pci: PciBuses;
+}
+
+function pciIn(output: string): PciBuses {
+  const answer = output.split('\n').find((line) => line.startsWith('{"return": [') && line.includes('"pci"'));
+  return answer === undefined ? [] : JSON.parse(answer).return;
+}
+
+/** @throws DriverError with QEMU's own message if QEMU rejects the command line */
+export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<Trial> {
   validateKvmParameters(given.hvparams);
   const dir = await mkdtemp(join(tmpdir(), 'skein-dry-'));
   try {
@@ -112,7 +121,7 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
     const buffered = { ...hvparams, disk_cache: 'default', disk_aio: 'threads' };
     // Drop `exclusive_memory`, because QEMU would allocate all of that memory.
     const { exclusive_memory: _allocated, ...shared } = given;
-    const guest = withSlots(withHardware({ ...shared, hvparams: buffered, disks, nics }));
+    const guest = withAddresses(withHardware({ ...shared, hvparams: buffered, disks, nics }));
     const qemu = await choice.qemu(guest.hvparams);
     const { accel } = await choice.accelerator(qemu, guest.hvparams);
     const files = guestFiles(dir, 'guest');
@@ -120,16 +129,19 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
     // SPICE's devices need a SPICE server. With port 0 the server does not listen.
     const spice = guest.hvparams['spice_bind'] ? ['-spice', 'port=0,disable-ticketing=on'] : [];
     const argv = kvmArguments({ qemu, accel, guest, files, taps: nics.map(() => null) });
-    const { code, stderr } = await runCommand([...argv, ...spice, '-qmp', 'stdio'], {
-      input: quit,
+    const { code, stdout, stderr } = await runCommand([...argv, ...spice, '-qmp', 'stdio'], {
+      input: questions.map((each) => `${JSON.stringify(each)}\n`).join(''),
       timeout_ms,
       allow_failure: true,
     });
     if (code !== 0)
       throw new DriverError('invalid', `QEMU rejected the command line: ${outputTail(stderr, 2)}`);
-    return blocker
-      ? [`kvm_extra was not checked, because the running guest may be using its ${blocker.name}`]
-      : [];
+    if (blocker) {
+      const text = `kvm_extra was not checked, because the running guest may be using its ${blocker.name}`;
+      return { unchecked: [text], pci: [] };
+    }
+    const lacks_usb = Boolean(given.hvparams['usb_devices']) && hvparams.usb_devices === '';
+    return { unchecked: [], pci: lacks_usb ? [] : pciIn(stdout) };
   } finally {
     await rm(dir, { recursive: true, force: true });
   }

@@ -14,6 +14,7 @@ import type { ConsoleInfo, HypervisorDriver } from '../types.ts';
 import { ChangeCarrier } from './capture/change-carrier.ts';
 import { KvmCapture } from './capture/disk-capture.ts';
 import { Destinations } from './destinations/destinations.ts';
+import { createDeviceAddresses } from './device-addresses.ts';
 import { createDiskMoves } from './disks/disk-moves.ts';
 import { growDisk } from './disks/grow-disk.ts';
 import { createMirroring } from './disks/mirroring.ts';
@@ -170,7 +171,7 @@ function hostChecks(
     async dryStart(guest) {
       await checkFiles({ ...withHardware(guest), disks: [] });
       screenAddress(guest.hvparams);
-      return await dryStart(choice, await models.decide(await hardware.forBoot(guest)));
+      return (await dryStart(choice, await models.decide(await hardware.forBoot(guest)))).unchecked;
     },
   };
 }
@@ -312,6 +313,9 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
         }),
       );
     },
+    addresses: createDeviceAddresses(guests, async (guest) =>
+      dryStart(choice, await models.decide(await hardware.forBoot(guest))),
+    ),
     describe: (name) => agents.thawForMigration(name).then(() => describeGuest(guests, name)),
     details: () => agents.details(),
     usage: () => usage.read(),

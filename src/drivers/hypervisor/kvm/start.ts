@@ -35,12 +35,12 @@ import {
 } from './guest-directory.ts';
 import { command_timeout_ms, firstContact, queryStatus } from './guest-monitor.ts';
 import { type GuestProcesses, guestIdentity } from './guest-processes.ts';
+import { withAddresses } from './hardware/addresses.ts';
 import { hasRemoteCdrom } from './hardware/cdrom-drives.ts';
 import { type Networks, networkOf, nicsDown, nicsUp } from './hardware/guest-nics.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 import { asBooted } from './hardware/helper-guest.ts';
 import { kvmArguments } from './hardware/kvm-arguments.ts';
-import { withSlots } from './hardware/pci-slots.ts';
 import { prepareScreen } from './hardware/screen.ts';
 import type { CpuModels } from './host/cpu-support.ts';
 import type { QemuChoice } from './host/qemu-choice.ts';
@@ -102,7 +102,7 @@ export class GuestStarter {
     return guests.turns.take(given.name, async () => {
       await this.#endAbandoned(given);
       if (here && !(await guests.exists(given.name))) throw stoppedMeanwhile(given.name);
-      const guest = withSlots(withHardware(await models.decide(await hardware.forBoot(asBooted(given)))));
+      const guest = withAddresses(withHardware(await models.decide(await hardware.forBoot(asBooted(given)))));
       await this.#start({ guest, paused: paused && !trial }, async (client, files) => {
         await opened?.();
         await this.#run(client, files, guest, paused);

@@ -25,6 +25,8 @@ export interface ActionWorld {
   readonly volumes: VolumeGuard;
   readonly captures: OpenCaptures;
   readonly generations: Pick<GenerationLoop, 'advance' | 'aroundStop'>;
+  /** Reports what guests see of their machines (local/guests/machine-report.ts). */
+  readonly machines?: { noteChange(instance: string): void; reportRunning(): Promise<readonly string[]> };
   readonly measures: Measures;
   readonly memory: HostMemory;
   readonly node_uuid: string;

@@ -10,6 +10,7 @@ import { doubtKind } from '../../../config/copies/doubt-marks.ts';
 import { disk_roles } from '../../../config/disks/state-disks.ts';
 import * as is from '../../../config/field-schemas.ts';
 import { osParams, privateOsParams } from '../../../config/instances/cloud-init-values.ts';
+import { storedMachine } from '../../../config/instances/machine/schemas.ts';
 import { type GuestSettings, guest_settings } from '../../../config/sites/guest-settings.ts';
 import { file_suffixes } from '../../../drivers/backup-store/encoding/types.ts';
 import type { Layer, Verification } from '../../../drivers/backup-store/types.ts';
@@ -60,6 +61,7 @@ const settings = z.object({
   osparams_private: z.exactOptional(privateOsParams),
   tags: is.tags,
   description: z.exactOptional(is.text),
+  machine: z.exactOptional(storedMachine),
   nics: z
     .array(
       z.object({

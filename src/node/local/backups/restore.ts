@@ -39,6 +39,7 @@ export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {
     ...(manifest.guest && { guest: manifest.guest }),
     same_cluster: cluster_uuid === world.state.get('cluster', cluster_key)?.uuid,
     owner: ownerOf(manifest),
+    instance_uuid: manifest.instance_uuid,
     ...(project && { project }),
     ...(project && newest?.project !== project && { left_project: true }),
     ...(pending_disks && { pending_disks }),

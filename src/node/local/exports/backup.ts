@@ -6,6 +6,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
+import { saveMachine } from '../../../config/instances/machine/saved.ts';
 import type { Instance } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
@@ -38,6 +39,7 @@ export function backupOf(state: StateView, instance: Instance, wall_s: number): 
     tags,
     ...(osparams_private === undefined ? {} : { osparams_private }),
     ...(instance.description && { description: instance.description }),
+    machine: saveMachine(state, instance),
     nics: instance.nics.map((nic) => ({
       name: nic.name,
       mac: nic.mac,

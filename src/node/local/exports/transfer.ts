@@ -57,11 +57,11 @@ function optionsOf(
   return { compress, signal: ctx.signal, progress };
 }
 
-export const prepareExport: Actions['transfer.prepare'] = async (world) => {
+export const prepareExport: Actions['transfer.prepare'] = async (world, { note }) => {
   const secret = domainSecret(world);
   const { name, cert } = await world.drivers.transfer.addKey();
   return {
-    handshake: makeHandshake(secret),
+    handshake: makeHandshake(secret, note),
     x509_key_name: signName(secret, name),
     x509_ca: signCertificate(secret, cert),
   };

@@ -4,12 +4,18 @@
  */
 
 import { isIPv6 } from 'node:net';
+import { nicName } from '../../../config/instances/machine/record.ts';
 import { cloud_init_params, wordsIn } from '../../../config/instances/os-parameters.ts';
 import type { Network, Params } from '../../../config/model.ts';
 import { addressValue, contains, prefixRange } from '../../../config/networks/addresses.ts';
 import { default_dns_domain } from '../../../config/networks/network-schemas.ts';
 import { communication_link, type NicSpec } from '../../../drivers/network/types.ts';
-import { type GuestNic, guestNetwork, withoutDeadEnds } from '../../../ops/opcodes/image/guest-network.ts';
+import {
+  type GuestNic,
+  guestNetwork,
+  inGuestOrder,
+  withoutDeadEnds,
+} from '../../../ops/opcodes/image/guest-network.ts';
 import { networkConfigText, subnetDns } from '../images/network-config.ts';
 import { nameServersOf } from '../networks/name-servers.ts';
 
@@ -69,7 +75,7 @@ function level3NetworkConfig(nics: readonly SeedNic[], dns: readonly string[]): 
     const fallback = index === 0 ? [{ type: 'dhcp4' }] : [];
     return {
       type: 'physical',
-      name: `eth${index}`,
+      name: nicName(nic.place?.ordinal ?? index),
       mac_address: nic.mac,
       mtu: nic.network_mtu,
       subnets: own.length > 0 ? subnets : fallback,
@@ -102,7 +108,7 @@ export function seedFiles(
     'user-data': String(osparams[cloud_init_params.user_data] || '#cloud-config\n{}\n'),
     'network-config': when
       ? networkConfigText(guestNetwork(nics), dns)
-      : JSON.stringify(level3NetworkConfig(withoutDeadEnds(nics), dns)),
+      : JSON.stringify(level3NetworkConfig(withoutDeadEnds(inGuestOrder(nics)), dns)),
     ...(when && { 'vendor-data': when === 'every-boot' ? update_at_boot : '#cloud-config\n{}\n' }),
   };
 }

@@ -10,6 +10,7 @@ import { pausesOnError } from '../../../config/disks/switched.ts';
 import { volumeSpec } from '../../../config/disks/volume.ts';
 import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import { generationId } from '../../../config/instances/generation-id.ts';
+import { placeIn, serialOf } from '../../../config/instances/machine/record.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { CpuSupport, Instance, Network } from '../../../config/model.ts';
 import { ratesIn } from '../../../config/networks/nic-rates.ts';
@@ -52,7 +53,7 @@ export function limitsOfDisk(
  */
 export function nicSpecs(
   state: Pick<StateView, 'get'>,
-  instance: Pick<Instance, 'nics'>,
+  instance: Pick<Instance, 'nics' | 'machine'>,
   node: string,
 ): readonly NicSpec[] {
   const cluster = state.get('cluster', 'cluster');
@@ -69,6 +70,7 @@ export function nicSpecs(
       ...(rates && { rates }),
       ...(more_ips === undefined ? {} : { more_ips }),
       ...(slot === undefined ? {} : { wanted_slot: slot }),
+      ...placeIn(instance.machine?.nics, uuid),
       ...(network === undefined ? {} : { network: networkOf(network) }),
     };
   });
@@ -95,6 +97,7 @@ export function guestSpec(
   const cluster = state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
   const backend = fillBeParams(cluster, instance);
+  const { machine } = instance;
   const pauses_on_error = pausesOnError(state, instance, instance.owner.node);
   return {
     uuid: instance.uuid,
@@ -112,6 +115,8 @@ export function guestSpec(
         path: disk_paths[index]!,
         mode: disk.mode,
         uuid: disk.uuid,
+        ...placeIn(machine?.disks, disk.uuid),
+        ...(machine?.serials && { serial: serialOf(machine, disk.uuid) }),
         ...(role ? { role } : limits && { limits }),
       };
       if (usesDrbd(instance.disk_template)) return { ...own, shared: true, replicated: true };
@@ -124,6 +129,7 @@ export function guestSpec(
     ...(levelHas(cluster.feature_level, 'a VM generation ID') && {
       generation_id: generationId(cluster, instance),
     }),
+    ...(machine && { system_uuid: machine.system_uuid }),
     ...(cluster.uid_pool && { uid_pool: cluster.uid_pool }),
     ...exclusiveOn(state, instance, instance.owner.node),
   };

@@ -60,6 +60,7 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
     { disks: spec.disks, nics: spec.nics.filter(wanted) },
     opened,
   );
+  world.machines?.noteChange(uuid);
   return null;
 };
 

@@ -230,6 +230,7 @@ async function launch(
       });
     return world.starting?.(instance.uuid, start) ?? start();
   });
+  world.machines?.noteChange(instance.uuid);
   if (mirrors?.size) await world.generations.advance(instance.uuid, true);
 }
 

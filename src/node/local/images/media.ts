@@ -72,6 +72,25 @@ export function hasMedia({ osparams }: Instance): boolean {
   return os_iso_params.some((name) => osparams[name]) || usesCloudInit(osparams);
 }
 
+/**
+ * Returns the guest with the drives that its instance is configured with, but without their files.
+ * @param missing The ISOs that this host cannot get.
+ */
+export function withDrives(instance: Instance, guest: GuestSpec, missing: readonly string[] = []): GuestSpec {
+  const { hvparams } = guest;
+  const isoIn = (param: string, drive: string): string => {
+    // If a hypervisor parameter already gives a path for this drive, that path takes precedence over the ISO.
+    const name = hvparams[drive] ? '' : String(instance.osparams[param] ?? '');
+    return missing.includes(name) ? '' : name;
+  };
+  const seed = usesCloudInit(instance.osparams) && !hvparams['cdrom2_image_path'];
+  const iso = isoIn(os_iso_param, 'cdrom_image_path');
+  const iso2 = seed ? '' : isoIn(os_iso2_param, 'cdrom2_image_path');
+  const media = { ...(iso !== '' && { iso }), ...(iso2 !== '' && { iso2 }), ...(seed && { seed }) };
+  const more = { ...(seed && seedBus(hvparams, iso !== '')), ...(iso !== '' && isoBootOrder(hvparams)) };
+  return { ...guest, media, hvparams: { ...hvparams, ...more } };
+}
+
 /** Adds the media that an instance is configured with to a guest that is about to boot. */
 export async function withMedia(
   world: ActionWorld,
@@ -79,28 +98,18 @@ export async function withMedia(
   guest: GuestSpec,
   signal?: AbortSignal,
 ): Promise<GuestSpec> {
-  const { hvparams } = guest;
-  const availableIso = async (param: string, drive: string): Promise<string> => {
-    // If a hypervisor parameter already gives a path for this drive, that path takes precedence over the ISO.
-    const name = hvparams[drive] ? '' : String(instance.osparams[param] ?? '');
-    try {
-      if (name !== '') await isoPath(world, name, signal);
-      return name;
-    } catch (error) {
+  const { iso, iso2 } = withDrives(instance, guest).media ?? {};
+  const missing: string[] = [];
+  for (const name of [iso ?? [], iso2 ?? []].flat())
+    await isoPath(world, name, signal).catch((error: Error) => {
       // Start without the ISO, because a missing ISO that was never ejected must not prevent a failover.
       world.env.log('warn', 'starting a guest without its ISO', {
         instance: guest.name,
-        error: (error as Error).message,
+        error: error.message,
       });
-      return '';
-    }
-  };
-  const seed = usesCloudInit(instance.osparams) && !hvparams['cdrom2_image_path'];
-  const iso = await availableIso(os_iso_param, 'cdrom_image_path');
-  const iso2 = seed ? '' : await availableIso(os_iso2_param, 'cdrom2_image_path');
-  const media = { ...(iso !== '' && { iso }), ...(iso2 !== '' && { iso2 }), ...(seed && { seed }) };
-  const more = { ...(seed && seedBus(hvparams, iso !== '')), ...(iso !== '' && isoBootOrder(hvparams)) };
-  return withOwnMedia(world, instance, { ...guest, media, hvparams: { ...hvparams, ...more } }, signal);
+      missing.push(name);
+    });
+  return withOwnMedia(world, instance, withDrives(instance, guest, missing), signal);
 }
 
 export const ejectMedium: Actions['instance.eject'] = async ({ drivers }, { instance, name, hypervisor }) => {

@@ -3,6 +3,7 @@
  */
 
 import { isIPv6 } from 'node:net';
+import { nicName, ordinalIn } from '../../../config/instances/machine/record.ts';
 import {
   type GuestAddress,
   type GuestInterface,
@@ -30,9 +31,9 @@ export function subnetDns(dns: readonly string[], resolver: Resolver | undefined
 }
 
 function version1(interfaces: readonly GuestInterface[], dns: readonly string[]): object {
-  const config = interfaces.map(({ mac, mtu, addresses, resolver }, index) => ({
+  const config = interfaces.map(({ ordinal, mac, mtu, addresses, resolver }) => ({
     type: 'physical',
-    name: `eth${index}`,
+    name: nicName(ordinal),
     mac_address: mac,
     mtu,
     subnets: addresses.map((address) => ({
@@ -77,11 +78,11 @@ function staticSettings(addresses: readonly GuestAddress[]): object {
 }
 
 function version2(interfaces: readonly GuestInterface[], dns: readonly string[]): object {
-  const ethernets = interfaces.map(({ mac, mtu, dhcp, addresses, resolver }, index) => [
-    `eth${index}`,
+  const ethernets = interfaces.map(({ ordinal, mac, mtu, dhcp, addresses, resolver }, index) => [
+    nicName(ordinal),
     {
       match: { macaddress: mac },
-      'set-name': `eth${index}`,
+      'set-name': nicName(ordinal),
       mtu,
       ...(dhcp && dhcpSettings(index, dns)),
       ...(addresses.length > 0 && staticSettings(addresses)),
@@ -102,4 +103,18 @@ function version2(interfaces: readonly GuestInterface[], dns: readonly string[])
 export function networkConfigText(interfaces: readonly GuestInterface[], dns: readonly string[]): string {
   const write = interfaces.some(({ dhcp }) => dhcp) ? version2 : version1;
   return JSON.stringify(write(interfaces, dns));
+}
+
+interface NetworkConfig {
+  readonly config?: readonly { readonly name: string; readonly mac_address: string }[];
+  readonly ethernets?: Readonly<Record<string, { readonly match: { readonly macaddress: string } }>>;
+}
+
+/** Returns the ordinal of each NIC, by its MAC address, in a file that any release has written. */
+export function ordinalsIn(text: string): ReadonlyMap<string, number> {
+  const { config = [], ethernets = {} }: NetworkConfig = JSON.parse(text);
+  return new Map([
+    ...config.map(({ name, mac_address }) => [mac_address, ordinalIn(name)] as const),
+    ...Object.entries(ethernets).map(([name, { match }]) => [match.macaddress, ordinalIn(name)] as const),
+  ]);
 }

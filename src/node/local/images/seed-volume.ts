@@ -4,7 +4,7 @@
  * configuration or the link's MTU may have changed since.
  */
 
-import { identityOf } from '../../../config/backups/backup-owner.ts';
+import { derivedIdentity } from '../../../config/instances/machine/record.ts';
 import { cloud_init_params, user_data_params } from '../../../config/instances/os-parameters.ts';
 import type { Instance } from '../../../config/model.ts';
 import { fillOsParams, fillPrivateOsParams } from '../../../config/params.ts';
@@ -45,7 +45,7 @@ async function newContents(world: ActionWorld, instance: Instance, guest: GuestS
   const files = seedFiles(
     {
       name: instance.rehearsal?.name ?? guest.name,
-      uuid: instance.rehearsal?.identity ?? identityOf(instance),
+      uuid: (instance.machine ?? derivedIdentity(instance)).cloud_init_id,
       nics,
     },
     fillOsParams(cluster, instance),

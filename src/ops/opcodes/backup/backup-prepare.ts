@@ -2,11 +2,13 @@
  * The first step of moving an instance to another cluster. It returns the handshake data that the client
  * passes on to the destination cluster.
  */
+
 import type { RunContext } from '../../engine/op-context.ts';
 import { oneOf, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
-import { instance_ref, instanceFacts, instanceLocks, refOf } from '../common/lookup.ts';
+import { instance_ref, instanceFacts, instanceLocks, needInstance, refOf } from '../common/lookup.ts';
+import { machineNote } from '../instance/machine/sent-machine.ts';
 
 const parse = parser({ ...instance_ref, mode: oneOf('local', 'remote') });
 
@@ -29,6 +31,8 @@ export const backupPrepare: Opcode<PrepareParams> = {
   async run(ctx: RunContext, given) {
     const node = await ctx.learn('node', () => instanceFacts(ctx.state, given.instance).owner.node);
     // Backups within the cluster need no keys.
-    return given.mode === 'local' ? null : await ctx.step('prepare', node, 'transfer.prepare', {});
+    if (given.mode === 'local') return null;
+    const note = machineNote(ctx.state, needInstance(ctx.state, given.instance));
+    return await ctx.step('prepare', node, 'transfer.prepare', { note });
   },
 };

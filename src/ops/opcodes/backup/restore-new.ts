@@ -7,11 +7,12 @@ import type { StateView } from '../../../config/api.ts';
 import { findByIdentity } from '../../../config/backups/backup-owner.ts';
 import { isReplicated, template_names } from '../../../config/disk-templates.ts';
 import { missingGroups } from '../../../config/firewall/nic-filter.ts';
+import { diskSerial } from '../../../config/hypervisors/disk-serial.ts';
 import { os_iso_params } from '../../../config/instances/os-parameters.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Instance, OpInput } from '../../../config/model.ts';
 import { recordToContinue } from '../../../config/sites/removals.ts';
-import { diskSerial, inactiveReason } from '../../../config/sites/standby.ts';
+import { inactiveReason } from '../../../config/sites/standby.ts';
 import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { droppedTagWarnings, memberCopy } from '../../members/member-copy.ts';
@@ -33,6 +34,7 @@ import {
   warnOfNewer,
   withBackupDefaults,
 } from '../instance/create/instance-create.ts';
+import { machineIn } from '../instance/machine/new-machine.ts';
 import { withFreeAddresses } from './restore-addresses.ts';
 import { hostSettings } from './restore-checks.ts';
 import { withoutLocalVnc } from './restore-console.ts';
@@ -198,7 +200,10 @@ function planRestore(
   };
   const inherits =
     is_recreation && levelHas(clusterOf(state).feature_level, 'the original UUID of an instance');
-  const as_saved = withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved });
+  const origin =
+    owner === undefined ? {} : { system_uuid: located.instance_uuid ?? owner, cloud_init_id: owner };
+  const machine = machineIn(settings, origin);
+  const as_saved = withBackupDefaults(ctx, { ...request, disks }, { node, backup: saved }, machine);
   return memberCopy(
     ctx,
     {

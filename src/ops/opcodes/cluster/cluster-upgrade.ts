@@ -6,7 +6,8 @@
  */
 
 import { switch_level } from '../../../config/disks/switched.ts';
-import { first_level, mirror_flushes_level } from '../../../config/levels.ts';
+import { hypervisorHas } from '../../../config/hypervisors/index.ts';
+import { first_level, levelHas, mirror_flushes_level } from '../../../config/levels.ts';
 import type { Node } from '../../../config/model.ts';
 import { tooOldNodes, unreported_version } from '../../../config/nodes/node-versions.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -14,6 +15,8 @@ import { flag, integer, nullable, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_params, cluster_shared, clusterOf, isLost } from '../common/lookup.ts';
+import { downgradeChanges } from '../instance/machine/machine-changes.ts';
+import { hasMachineRecords } from '../instance/machine/new-machine.ts';
 
 const parse = parser({ level: nullable(integer(1, 1_000_000)), force: optional(flag, false) });
 
@@ -92,6 +95,39 @@ async function prepareDowngrade(ctx: RunContext, { level, here, away }: Choice):
     await ctx.log(`you can now install a version that supports only feature level ${level}`);
 }
 
+/**
+ * Has the nodes report what their running guests see, before a restart or a failover could change it. A node
+ * that misses this step reports by itself as soon as it can.
+ */
+async function recordMachines(ctx: RunContext, nodes: Choice['here']): Promise<void> {
+  const missed = await Promise.all(
+    nodes.map(({ name, uuid }) =>
+      ctx.step(`machines-${name}`, uuid, 'node.report-machines', {}, { tolerate_lost: true }).then(
+        (answer) => answer?.failed ?? [`those on ${name}`],
+        (error: unknown) => (error instanceof OpError ? [`those on ${name}`] : Promise.reject(error)),
+      ),
+    ),
+  );
+  if (missed.flat().length > 0)
+    await ctx.log(
+      `the slots of these running guests are not recorded yet, so do not restart them until skein instance info shows their slots: ${missed.flat().join(', ')}`,
+      'warning',
+    );
+}
+
+/** What the change of the level means for the records of machines. */
+function planMachines({ state }: RunContext, { level, here }: Choice) {
+  const will_have = levelHas(level, 'the record of a machine');
+  const runsGuests = ({ uuid }: Choice['here'][number]): boolean =>
+    state
+      .find('instances', `owner ${uuid}`)
+      .some(({ admin_state, hypervisor }) => admin_state === 'up' && hypervisorHas(hypervisor, 'qemu'));
+  return {
+    reporting: will_have && !hasMachineRecords(state) ? here.filter(runsGuests) : [],
+    forgotten: will_have ? [] : downgradeChanges(state),
+  };
+}
+
 export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_UPGRADE',
   version: 1,
@@ -100,16 +136,20 @@ export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
   summary: ({ level }) => summary('OP_CLUSTER_UPGRADE', level === null ? null : `${level}`),
   locks: () => [cluster_shared, cluster_params],
   async run(ctx: RunContext, given) {
-    const { level, before, here, away } = await ctx.learn('level', () => ({
-      ...choose(ctx, given),
-      before: clusterOf(ctx.state).feature_level,
-    }));
+    const plan = await ctx.learn('level', () => {
+      const choice = choose(ctx, given);
+      return { ...choice, ...planMachines(ctx, choice), before: clusterOf(ctx.state).feature_level };
+    });
+    // The plans of earlier releases lack the last two fields.
+    const { level, before, here, away, reporting = [], forgotten = [] } = plan;
+    for (const text of forgotten) await ctx.log(text, 'warning');
     if (level === before) await ctx.log(`the cluster is already at feature level ${level}`);
     else {
       const changes = { feature_level: level };
       await ctx.commit('level', [{ type: 'cluster-set', time: ctx.wall(), changes }]);
       await ctx.log(`changed the feature level from ${before} to ${level}`);
     }
+    await recordMachines(ctx, reporting);
     if (level > before && away.length > 0)
       await ctx.log(
         `these nodes cannot rejoin until their version supports feature level ${level}: ${away.join(', ')}`,

@@ -14,6 +14,7 @@ import { stateWithChanged } from '../../planning/admit-change.ts';
 import { OpError } from '../../types.ts';
 import type { NodeVerbs } from '../../verbs/node-verbs.ts';
 import { clusterOf, isLost } from '../common/lookup.ts';
+import { defaultChanges } from '../instance/machine/machine-changes.ts';
 import { exceedsHost } from '../instance/start-check.ts';
 import { samplesOf, trySample } from './default-samples.ts';
 
@@ -73,14 +74,17 @@ export async function checkDefaults(
     nodes,
     questions,
     samples = [],
+    machines = [],
   } = await ctx.learn('questions', () => ({
     questions: questionsOf(clusterOf(ctx.state), { ...clusterOf(ctx.state), ...changes }),
     samples: samplesOf(ctx, { ...clusterOf(ctx.state), ...changes }),
+    machines: defaultChanges(ctx.state, { ...clusterOf(ctx.state), ...changes }),
     nodes: ctx.state
       .list('nodes')
       .filter((node) => node.vm_capable && !node.offline && !isLost(node))
       .map(({ uuid, name }) => ({ uuid, name })),
   }));
+  for (const text of machines) await ctx.log(text, 'warning');
   for (const [at, question] of questions.entries()) {
     const answers = await Promise.all(nodes.map((node) => askNode(ctx, at, node, question)));
     const problems = answers.flatMap((answer) => answer.problems);

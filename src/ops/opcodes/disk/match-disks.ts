@@ -4,8 +4,8 @@
  * conversion by release 0.3.0. The functions have no side effects.
  */
 
+import { diskSerial } from '../../../config/hypervisors/disk-serial.ts';
 import type { Disk } from '../../../config/model.ts';
-import { diskSerial } from '../../../config/sites/standby.ts';
 import { invalidParameter } from '../../../errors/error-info.ts';
 import { counted } from '../../../text/quantities.ts';
 import { shorten, wrongInput } from '../../params.ts';

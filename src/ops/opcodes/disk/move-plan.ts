@@ -3,9 +3,9 @@
 import { usesDrbd } from '../../../config/disk-templates.ts';
 import { type DiskCopy, isSuspect } from '../../../config/disks/apply-move.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
+import { diskSerial } from '../../../config/hypervisors/disk-serial.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { Disk } from '../../../config/model.ts';
-import { diskSerial } from '../../../config/sites/standby.ts';
 import { isSamePlace, type Pool, paramsInPool, poolOnNode } from '../../../config/storage/pools.ts';
 import { because } from '../../../errors/error-info.ts';
 import { followsDryShutdown } from '../../engine/dry-run.ts';

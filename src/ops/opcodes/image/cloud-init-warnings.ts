@@ -4,6 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { placeIn, placeNics } from '../../../config/instances/machine/record.ts';
 import {
   cloud_init_params,
   user_data_params,
@@ -13,9 +14,9 @@ import type { Instance, Network, Params } from '../../../config/model.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { communication_link } from '../../../drivers/network/types.ts';
 import { clusterOf, groupOfNode } from '../common/lookup.ts';
-import { type GuestInterface, type GuestNic, guestNetwork } from './guest-network.ts';
+import { type GuestInterface, type GuestNic, guestNetwork, inGuestOrder } from './guest-network.ts';
 
-type Guest = Pick<Instance, 'name' | 'nics' | 'primary_node' | 'osparams' | 'osparams_private'>;
+type Guest = Pick<Instance, 'name' | 'nics' | 'machine' | 'primary_node' | 'osparams' | 'osparams_private'>;
 type LinkedNic = GuestNic & { readonly vlan: string };
 
 const { enabled, dns, network: when, ssh_keys } = cloud_init_params;
@@ -35,7 +36,10 @@ function sampleAddress(ip: string, network: Network | undefined): string {
   return prefix?.split('/')[0] ?? ip;
 }
 
-function linkedNics(state: StateView, { nics, primary_node }: Guest): readonly LinkedNic[] {
+function linkedNics(state: StateView, { nics, machine, primary_node }: Guest): readonly LinkedNic[] {
+  // The record does not have the NICs of a planned change yet.
+  const uuids = nics.map(({ uuid }) => uuid);
+  const placed = machine && placeNics(uuids, machine.nics);
   return nics.map((nic) => {
     const { mode, link, vlan } = fillNicParams(clusterOf(state), nic, groupOfNode(state, primary_node));
     const network = nic.network === null ? undefined : state.get('networks', nic.network);
@@ -44,6 +48,7 @@ function linkedNics(state: StateView, { nics, primary_node }: Guest): readonly L
       .map((each) => sampleAddress(each, network));
     return {
       mac: nic.mac,
+      ...placeIn(placed, nic.uuid),
       ip,
       more_ips,
       mode,
@@ -73,7 +78,7 @@ function* networkWarnings(state: StateView, guest: Guest): Iterable<string> {
   const nics = linkedNics(state, guest);
   const interfaces = guestNetwork(nics);
   for (const [index, nic] of nics.entries()) {
-    const problem = nicProblem(nic, interfaces[index]!);
+    const problem = nicProblem(nic, interfaces[inGuestOrder(nics).indexOf(nic)]!);
     if (problem !== null) yield `NIC ${index}: ${problem}`;
   }
   const has_dns = Boolean(guest.osparams[dns]);
@@ -120,7 +125,7 @@ export function* copyWarnings(state: StateView, guest: Guest): Iterable<string> 
   if (guest.nics.every(({ ip, network }) => ip !== null && state.get('networks', network ?? '')?.dhcp))
     return;
   const { osparams } = guest;
-  const nics = linkedNics(state, guest);
+  const nics = inGuestOrder(linkedNics(state, guest));
   // In the mode `user`, each guest has a DHCP server of its own.
   const shares_server = guestNetwork(nics).some(({ dhcp }, index) => dhcp && nics[index]!.mode !== 'user');
   if (nics.length > 0 && !(usesCloudInit(osparams) && osparams[when]))

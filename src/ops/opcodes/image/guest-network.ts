@@ -15,7 +15,7 @@ export interface Resolver {
   readonly domain?: string;
 }
 
-export type GuestNic = Pick<NicSpec, 'mac' | 'ip' | 'more_ips' | 'mode' | 'link' | 'network'> & {
+export type GuestNic = Pick<NicSpec, 'mac' | 'ip' | 'more_ips' | 'mode' | 'link' | 'network' | 'place'> & {
   readonly mtu?: number | undefined;
   /** The NIC's network as it is stored in the configuration, with all its settings. */
   readonly stored_network?: Network;
@@ -31,6 +31,8 @@ export interface GuestAddress {
 }
 
 export interface GuestInterface {
+  /** The number in the NIC's name. */
+  readonly ordinal: number;
   readonly mac: string;
   readonly mtu: number | undefined;
   readonly dhcp: boolean;
@@ -131,8 +133,13 @@ function withSiteResolver(nic: GuestNic): GuestNic {
   return !dhcp && servers && nic.ip !== null ? { ...nic, resolver: { servers } } : nic;
 }
 
+/** Sorts NICs by their names, so that a NIC that is inserted takes neither DHCP nor the default route. */
+export const inGuestOrder = <T extends GuestNic>(nics: readonly T[]): readonly T[] =>
+  nics.toSorted((a, b) => (a.place?.ordinal ?? 0) - (b.place?.ordinal ?? 0));
+
+/** Returns the interfaces in the order of {@link inGuestOrder}. */
 export function guestNetwork(given: readonly GuestNic[]): readonly GuestInterface[] {
-  const nics = withoutDeadEnds(given.map(withSiteResolver));
+  const nics = withoutDeadEnds(inGuestOrder(given).map(withSiteResolver));
   const has_gateway = nics.some(({ ip, network }) => ip !== null && network?.gateway);
   const routed_versions = new Set<number>();
   let has_lease = false;
@@ -161,6 +168,7 @@ export function guestNetwork(given: readonly GuestNic[]): readonly GuestInterfac
       addresses[0] = { ...first, routes: [...first.routes, { to: `${server}/32`, via: on_link }] };
     const dhcp = addresses.length === 0 && mayUseDhcp(nic, index);
     has_lease ||= dhcp;
-    return { mac: nic.mac, mtu: nic.mtu, dhcp, addresses, ...(nic.resolver && { resolver: nic.resolver }) };
+    const { mac, mtu, resolver } = nic;
+    return { ordinal: nic.place?.ordinal ?? index, mac, mtu, dhcp, addresses, ...(resolver && { resolver }) };
   });
 }

@@ -36,6 +36,7 @@ import { diskHomeOf } from '../disk/sub-directory.ts';
 import { communicates } from './communication.ts';
 import type { CreateParams } from './create/create-params.ts';
 import { descriptionOf, type Plan } from './create/create-plan.ts';
+import { grantMachine, machineField } from './machine/new-machine.ts';
 import { osParamTexts } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 
@@ -78,12 +79,19 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
     osparams,
     ...(Object.keys(osparams_private).length > 0 && { osparams_private }),
     disks: disks.map(({ uuid }) => uuid),
+    ...machineField(
+      state,
+      given.machine && grantMachine(state, given.machine, found.uuid),
+      found,
+      disks,
+      found.nics,
+    ),
   };
   return {
     instance,
     disks,
     reserved: {
-      instance: { ...entered, forthcoming: true },
+      instance: { ...entered, ...(found.machine && { machine: found.machine }), forthcoming: true },
       disks: had.map((disk, at) => ({ ...disks[at]!, uuid: disk.uuid, logical_id: disk.logical_id })),
     },
     node_name: node.name,

@@ -18,6 +18,7 @@ import {
   withoutTraffic,
 } from '../../../config/firewall/filter-params.ts';
 import { nicLink } from '../../../config/firewall/nic-link.ts';
+import { diskSerial } from '../../../config/hypervisors/disk-serial.ts';
 import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import { fillNicParams } from '../../../config/params.ts';
@@ -323,7 +324,7 @@ function changeDisks(
     const { storage: _former, ...carried } = carriedParams(from, template);
     const original = { ...from, pool: namedPoolOf(ctx.state, from, instance.owner.node) };
     const params = paramsOfCopy(ctx.state, original, template, {}, carried);
-    const copy = plan(template, { size_mib: size, mode, name, params });
+    const copy = plan(template, { size_mib: size, mode, name, params, serial: diskSerial(from.uuid) });
     sources[copy.uuid] = placed(instance.name, [from])[0]!;
     return copy;
   };

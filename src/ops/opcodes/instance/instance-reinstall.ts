@@ -3,6 +3,10 @@
  * The data on its disks is lost. The given OS parameters apply only to this installation, and are not stored.
  */
 
+import type { StateView } from '../../../config/api.ts';
+import { saveMachine } from '../../../config/instances/machine/saved.ts';
+import type { Place, SavedMachine } from '../../../config/instances/machine/schemas.ts';
+import type { Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
@@ -44,6 +48,16 @@ interface ReinstallParams {
   readonly sealed: ReturnType<typeof sealedOsParams>;
 }
 
+/** A new system is installed on disk 0, and expects that to be the first disk that it finds. */
+function withDisksInOrder(state: StateView, instance: Instance): { reordered?: SavedMachine } {
+  const machine = saveMachine(state, instance);
+  const isBefore = (a: Place, b: Place): boolean =>
+    a.address && b.address ? a.address.slot < b.address.slot : a.ordinal < b.ordinal;
+  if (machine.disks.slice(1).every((disk, at) => isBefore(machine.disks[at]!, disk))) return {};
+  const disks = machine.disks.map(({ serial }, ordinal) => ({ ordinal, ...(serial && { serial }) }));
+  return { reordered: { ...machine, disks } };
+}
+
 export const instanceReinstall: Opcode<ReinstallParams> = {
   id: 'OP_INSTANCE_REINSTALL',
   version: 2,
@@ -73,6 +87,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
       image,
       incomplete,
       cloud_init = [],
+      reordered,
       ...facts
     } = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
@@ -113,6 +128,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
         changes_os: wanted !== had,
         image,
         incomplete,
+        ...withDisksInOrder(ctx.state, instance),
         ...(cloud_init.length > 0 && { cloud_init }),
       };
     });
@@ -121,6 +137,8 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
     for (const warning of cloud_init) await ctx.log(warning, 'warning');
     await checkOs(ctx, facts, neededOs(os, given.force_variant));
     const { uuid, owner } = facts;
+    if (reordered)
+      await ctx.commit('machine', [{ type: 'machine-set', time: ctx.wall(), uuid, machine: reordered }]);
     await writeOsImage(ctx, owner.node, { instance: uuid, image });
     if (os === '') {
       if (incomplete) await endOverwrite(ctx, facts);

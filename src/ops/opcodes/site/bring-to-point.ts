@@ -37,7 +37,7 @@ import { creationOf, standbyTemplate } from './standby/create.ts';
 import { changeDisks, type DiskPlan, keepsLayout, planStandbyDisks } from './standby/disks.ts';
 import { poolWarnings, standbyPools } from './standby/pools.ts';
 import { isHostDown, leaveDeadHost } from './standby/relocate.ts';
-import { settingChanges } from './standby/setting-changes.ts';
+import { machineChange, settingChanges } from './standby/setting-changes.ts';
 import { type Point, standbySettings } from './standby/settings.ts';
 
 export interface PointPlace {
@@ -51,6 +51,8 @@ interface Update {
   readonly name: string;
   readonly warnings: readonly string[];
   readonly changes: readonly JobCommand[];
+  /** Undefined in the plans of earlier releases. */
+  readonly machine?: readonly JobCommand[];
   readonly disks: DiskPlan;
   readonly from: string | null;
   /**
@@ -165,6 +167,7 @@ function planUpdate(
       max_warnings,
     ),
     changes: settingChanges(ctx, instance, wanted),
+    machine: machineChange(ctx, instance, wanted),
     disks,
     from: is_forward && keepsLayout(instance, disks) ? from : null,
     // Disks without a recorded point may be complete too, such as those of a former primary.
@@ -215,6 +218,7 @@ async function write(ctx: RunContext, id: string, update: Update, created: boole
     { type: 'replica-load-end', time: ctx.wall(), instance: uuid, id, warnings },
     withoutData({ type: 'instance-overwrite', ...subject(), by: null }),
     ...renaming(ctx, update),
+    ...(update.machine ?? []),
   ]);
 }
 

@@ -9,6 +9,7 @@ import type { StateView } from '../../../config/api.ts';
 import { doubtOf } from '../../../config/copies/doubt.ts';
 import { template_names } from '../../../config/disk-templates.ts';
 import { withoutSmbiosUuid } from '../../../config/hypervisors/smbios-uuid.ts';
+import { saveMachine, withoutIdentity } from '../../../config/instances/machine/saved.ts';
 import type { Disk, Nic, Params } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
 import { findNamedInstance } from '../../engine/full-names.ts';
@@ -113,6 +114,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
     const original = { ...disk, pool: namedPoolOf(state, disk, instance.owner.node) };
     return paramsOfCopy(state, original, disk_template, given, carriedParams(disk, disk_template));
   };
+  const copied = sized.map(({ disk }) => disk);
   const create = recordedSettings({
     ...given.create,
     hypervisor,
@@ -126,6 +128,7 @@ function describeSource(ctx: RunContext, given: CloneParams): Source {
     skein_description: instance.description ?? null,
     os_type: os === '' ? null : os,
     file_storage_dir: diskHomeOf(state, instance).sub_directory,
+    machine: withoutIdentity(saveMachine(state, { ...instance, disks: copied })),
     nics: instance.nics.map(nicLike),
     disks: sized.map(({ disk, size }) => diskLike(state.get('disks', disk), size, paramsFor)),
   });

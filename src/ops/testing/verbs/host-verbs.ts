@@ -42,6 +42,7 @@ function switchPower({
 export const host_verbs = {
   'node.check-certificate': () => ({ problem: '' }),
   'node.certificate': () => ({ given: '' }),
+  'node.report-machines': () => ({ failed: [] }),
   'node.flush'({ state, node }) {
     node.flushed = state.get('cluster', 'cluster')?.feature_level ?? 0;
     return node.forwarding === undefined ? true : { forwarding: node.forwarding };

@@ -74,11 +74,14 @@ function problemOf(
  */
 function targetFor(old: GuestDisk, volume: GuestDisk): GuestDisk {
   const { times = 0, first_uuid = old.uuid } = old.moved ?? {};
-  const slot = old.slot === undefined ? {} : { slot: old.slot };
+  const { slot, place, serial } = old;
+  const { place: _place, serial: _serial, ...storage } = volume;
   return {
-    ...volume,
+    ...storage,
     mode: old.mode,
-    ...slot,
+    ...(slot !== undefined && { slot }),
+    ...(place && { place }),
+    ...(serial && { serial }),
     ...(old.pauses_on_error && { pauses_on_error: true }),
     moved: { times: times + 1, first_uuid },
   };

@@ -4,6 +4,7 @@
  * the running guest. This module does no I/O.
  */
 
+import { usualSerial } from '../../../../config/hypervisors/disk-serial.ts';
 import type { NicSpec } from '../../../network/types.ts';
 import { isDiskUri, uriBlockOptions } from '../../../storage/uri/disk-uri.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
@@ -155,6 +156,9 @@ export function sasAddress(params: Params, drive_type: string, serial: string): 
   return on_sas ? { wwn: Number(`0x5${serial.slice(0, 12).padStart(12, '0')}000`) } : {};
 }
 
+export const serialSeen = ({ serial, moved, uuid }: GuestDisk): string =>
+  serial ?? usualSerial(moved?.first_uuid ?? uuid);
+
 /**
  * Returns the QEMU options of one disk: its file node, the raw node on top of that, and the device that the
  * guest sees.
@@ -168,7 +172,7 @@ export function diskParts(
   const type = str(hvparams, 'disk_type', 'paravirtual');
   const boot = bootIndex(hvparams, 'disk', index);
   const name = diskName(guest.disks, index);
-  const serial = (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20);
+  const serial = serialSeen(disk);
   const local = {
     'node-name': fileName(disk, index),
     driver: isBlockDevice(disk.path) ? 'host_device' : 'file',

@@ -29,8 +29,16 @@ const withoutFirmware = ({ uefi: _uefi, secure_boot: _secure, tpm: _tpm, ...rest
  * Returns the guest as QEMU must start it. A helper guest gets the helper's parameters, and any other guest
  * is unchanged.
  */
-export const asBooted = (guest: GuestSpec): GuestSpec =>
-  guest.helper ? { ...guest, hvparams: { ...withoutFirmware(guest.hvparams), ...helper_params } } : guest;
+export function asBooted(guest: GuestSpec): GuestSpec {
+  if (!guest.helper) return guest;
+  return {
+    ...guest,
+    hvparams: { ...withoutFirmware(guest.hvparams), ...helper_params },
+    // The helper expects the devices in the order of the configuration.
+    disks: guest.disks.map(({ place: _place, ...disk }) => disk),
+    nics: guest.nics.map(({ place: _place, ...nic }) => nic),
+  };
+}
 
 /**
  * Returns the arguments for the helper's image. With `snapshot=on`, the helper's writes go to a temporary

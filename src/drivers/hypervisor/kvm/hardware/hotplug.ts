@@ -19,7 +19,7 @@ import { withAccessIn } from '../profile/disk-access.ts';
 import type { QmpClient } from '../qmp.ts';
 import { deviceId, diskName, diskParts, netName, nicParts } from './guest-devices.ts';
 import { forTap, type Networks, networkOf } from './guest-nics.ts';
-import { freeSlots, plugProblem } from './pci-slots.ts';
+import { hotplugSlot, plugProblem } from './pci-slots.ts';
 import { disksOnScsi, freeScsiId, withScsiIds } from './scsi-ids.ts';
 
 const poll_ms = 100;
@@ -170,9 +170,8 @@ function readyFor(guest: GuestSpec, kind: Kind, more: number): GuestSpec {
 /** Returns the record with a new device added in a free slot. */
 function placed(record: GuestRecord, kind: Kind, device: GuestDisk | NicSpec): GuestRecord {
   const guest = readyFor(record.guest, kind, 1);
-  const free = kind === 'disks' && disksOnScsi(guest.hvparams) ? [freeScsiId(guest)] : freeSlots(guest);
-  const wanted = 'wanted_slot' in device ? device.wanted_slot : undefined;
-  const slot = free.find((each) => each === wanted) ?? free.at(kind === 'disks' ? 0 : -1)!;
+  const on_scsi = kind === 'disks' && disksOnScsi(guest.hvparams);
+  const slot = on_scsi ? freeScsiId(guest, device) : hotplugSlot(guest, device);
   const { mirror, ...rest } = { mirror: undefined, ...device };
   const plain = mirror === undefined ? rest : { ...rest, awaits_mirror: true };
   return { ...record, guest: { ...guest, [kind]: [...guest[kind], { ...plain, slot }] } };

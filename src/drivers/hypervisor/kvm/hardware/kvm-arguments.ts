@@ -6,6 +6,7 @@
  */
 
 import { dirname } from 'node:path';
+import { diskBus, isPci, nicBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import {
   type ExtraOption,
   extraOptions,
@@ -16,13 +17,15 @@ import {
 } from '../../../../config/hypervisors/kvm-extra.ts';
 import { hasGenerationId } from '../../../../config/hypervisors/kvm-generation-id.ts';
 import { isUrl } from '../../../../config/hypervisors/kvm-values.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { NicSpec } from '../../../network/types.ts';
+import type { GuestDisk, GuestSpec } from '../../types.ts';
 import { openingNode } from '../disks/emulated-fua.ts';
 import { firmwareArguments } from '../firmware/firmware-arguments.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { cdromDrives } from './cdrom-drives.ts';
 import { cpuOption } from './cpu-option.ts';
 import { watchdogArguments } from './crash-devices.ts';
+import { idePorts, type Port, sataControllers, sataPorts } from './drive-ports.ts';
 import {
   bootIndex,
   diskParts,
@@ -39,10 +42,8 @@ import {
 } from './guest-devices.ts';
 import { sizeArguments } from './guest-size.ts';
 import { helperDisk } from './helper-guest.ts';
-import { type IdePosition, idePositions } from './ide-positions.ts';
-import { hotplugBridge } from './pci-slots.ts';
+import { hotplugBridge, pciAddress, pinnedSlot } from './pci-slots.ts';
 import { chipsetUsb, floppy, hostUsb, peripherals, separateAgents, sound } from './peripherals.ts';
-import { sataControllers, sataPorts } from './sata-ports.ts';
 
 /** QEMU's block driver for a CD-ROM image, which is a file or a URL. */
 const imageSource = (image: string): object =>
@@ -107,11 +108,34 @@ function scsi({ hvparams, disks }: GuestSpec): readonly string[] {
   return ['-device', likeGaneti(hvparams) ? `${driver},id=${id}` : JSON.stringify({ driver, id })];
 }
 
+/** The recorded slot of a PCI device that has no slot for hotplug. */
+function pinOf(params: Params, device: GuestDisk | NicSpec): number | undefined {
+  const is_pci = isPci('mac' in device ? nicBus(params) : diskBus(params));
+  return is_pci && device.slot === undefined ? pinnedSlot(params, device) : undefined;
+}
+
 /**
- * @param positions The positions of the IDE or SATA disks, in order. QEMU itself places a disk that has no
- * position.
+ * The pinned devices must take their slots before QEMU gives them away. So they come first, and are not
+ * written as JSON, because QEMU creates those devices last.
  */
-function disks(input: KvmArguments, positions: readonly IdePosition[] = []): readonly string[] {
+function pinnedDevices({ accel, guest, taps }: KvmArguments): readonly string[] {
+  const { hvparams } = guest;
+  const devices = [
+    ...guest.disks.map((disk, at) => [disk, diskParts(guest, at).device] as const),
+    ...guest.nics.map((spec, at) => [spec, nicParts(guest, at, taps[at] ?? null, accel).device] as const),
+  ];
+  return devices.flatMap(([spec, { driver, ...options }]) => {
+    const slot = pinOf(hvparams, spec);
+    if (slot === undefined) return [];
+    const words = Object.entries({ ...options, ...pciAddress(hvparams, slot) }).map(
+      ([key, value]) => `${key}=${escaped(String(value))}`,
+    );
+    return ['-device', [driver, ...words].join(',')];
+  });
+}
+
+/** @param ports The ports of the IDE or SATA disks, in order. QEMU itself places a disk that has none. */
+function disks(input: KvmArguments, ports: readonly Port[] = []): readonly string[] {
   const { guest, incoming, emulates_fua = false } = input;
   return guest.disks.flatMap((disk, index) => {
     const { file, device } = diskParts(guest, index);
@@ -120,7 +144,8 @@ function disks(input: KvmArguments, positions: readonly IdePosition[] = []): rea
     // still decides whether the guest can discard.
     const volume = incoming === true && keepsHoles(disk) ? { ...file, discard: 'unmap' } : file;
     const nodes = [volume, node].flatMap((each) => ['-blockdev', JSON.stringify(each)]);
-    return [...nodes, '-device', JSON.stringify({ ...device, ...positions[index] })];
+    if (pinOf(guest.hvparams, disk) !== undefined) return nodes;
+    return [...nodes, '-device', JSON.stringify({ ...device, ...ports[index]?.position })];
   });
 }
 
@@ -162,7 +187,9 @@ function nic({ accel, guest, taps }: KvmArguments, index: number): readonly stri
   const words = Object.entries(options).map(
     ([key, value]) => `${key}=${value === true ? 'on' : value || 'off'}`,
   );
-  return ['-netdev', [type, ...words].join(','), '-device', JSON.stringify(device)];
+  const back_end = ['-netdev', [type, ...words].join(',')];
+  const is_pinned = pinOf(guest.hvparams, guest.nics[index]!) !== undefined;
+  return is_pinned ? back_end : [...back_end, '-device', JSON.stringify(device)];
 }
 
 function kernel({ guest }: KvmArguments): readonly string[] {
@@ -295,12 +322,8 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
   const { guest } = input;
   const { hvparams } = guest;
   const cdroms = cdromsOf(guest);
-  const cdrom_bus = str(hvparams, 'cdrom_disk_type', 'ide');
-  const sata_disks = str(hvparams, 'disk_type') === 'sata' ? guest.disks.length : 0;
-  const ports = sataPorts(sata_disks + (cdrom_bus === 'sata' ? cdroms.length : 0));
-  const on_ide = cdrom_bus === 'ide' ? cdroms : [];
-  const ide_disks = str(hvparams, 'disk_type') === 'ide' ? guest.disks.length : 0;
-  const positions = idePositions(hvparams, on_ide.length + ide_disks);
+  const bridge = hotplugBridge(hvparams);
+  const [sata, ide] = [sataPorts(guest), idePorts(guest)];
   const onScsi = ({ driver }: Cdrom, at: number) =>
     driver.startsWith('scsi') && guest.first_cdrom_id !== undefined
       ? scsiAddress(hvparams, guest.first_cdrom_id + at)
@@ -315,11 +338,12 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
     ...separateAgents(hvparams, input.files.guest_agent),
     ...extra(input).flatMap(wordsOf),
     ...helperDisk(guest),
-    ...hotplugBridge(hvparams),
-    ...sataControllers(ports.length),
-    ...disks(input, sata_disks > 0 ? ports : positions.slice(on_ide.length)),
+    ...bridge,
+    ...(bridge.length > 0 ? pinnedDevices(input) : []),
+    ...sataControllers(sata),
+    ...disks(input, [...sata.disks, ...ide.disks]),
     ...cdroms.flatMap((each, at) =>
-      cdrom(hvparams, each, onScsi(each, at) ?? ports[sata_disks + at] ?? positions[on_ide.indexOf(each)]),
+      cdrom(hvparams, each, onScsi(each, at) ?? (sata.cdroms[at] ?? ide.cdroms[at])?.position),
     ),
     ...hostUsb(hvparams),
     ...(guest.nics.length === 0 ? ['-nic', 'none'] : nics(input)),
@@ -331,8 +355,10 @@ const generationDevice = ({ hvparams, generation_id = 'auto' }: GuestSpec): read
   hasGenerationId(hvparams) ? ['-device', `vmgenid,guid=${generation_id}`] : [];
 
 /** This overrides `-uuid` for the guest. That option stays, because it identifies the instance's process. */
-const systemUuid = (params: Params): readonly string[] =>
-  params['smbios_uuid'] ? ['-smbios', `type=1,uuid=${escaped(str(params, 'smbios_uuid'))}`] : [];
+function systemUuid({ hvparams, uuid, system_uuid = uuid }: GuestSpec): readonly string[] {
+  const seen = str(hvparams, 'smbios_uuid', system_uuid);
+  return seen === uuid ? [] : ['-smbios', `type=1,uuid=${escaped(seen)}`];
+}
 
 /** QEMU's argument list for a guest whose parameters were validated. */
 export function kvmArguments(input: KvmArguments): readonly string[] {
@@ -344,7 +370,7 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     `guest=${escaped(guest.name)},debug-threads=on`,
     '-uuid',
     guest.uuid,
-    ...systemUuid(guest.hvparams),
+    ...systemUuid(guest),
     '-no-user-config',
     '-S',
     '-msg',
@@ -358,6 +384,7 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...generationDevice(guest),
     ...channels(input),
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
+    ...(hotplugBridge(guest.hvparams).length === 0 ? pinnedDevices(attached) : []),
     ...(likeGaneti(guest.hvparams) ? ganetiDevices(attached) : namedDevices(attached)),
     ...firmwareArguments(guest, dirname(input.files.qmp), input.emulates_fua),
     ...watchdogArguments(guest.hvparams),

@@ -2,16 +2,18 @@
  * Assigns PCI slots to the disks and NICs of a guest. Each has a fixed slot from the start, so that devices
  * can be added and removed while the guest runs, and so that the target of a migration has each device in the
  * same slot. Disks are assigned upwards from the first unreserved slot, and NICs downwards from the last
- * slot. A NIC therefore keeps its slot, and with it its name in the guest, when disks are added or removed.
- * NICs that were imported from Ganeti keep the slots that they had there. The root bus of q35 has no hotplug,
- * so on q35 the slots are those of a PCI bridge. This module does no I/O.
+ * slot (assign-slots.ts). NICs that were imported from Ganeti keep the slots that they had there. The root
+ * bus of q35 has no hotplug, so on q35 the slots are those of a PCI bridge. This module does no I/O.
  */
 
+import { pciBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import { claimedPciSlots, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
 import { isQ35 } from '../../../../config/hypervisors/kvm-hotplug.ts';
 import { isConfined, soundCards } from '../../../../config/hypervisors/kvm-values.ts';
-import type { GuestSpec, PlugChange } from '../../types.ts';
-import { most_sata_controllers } from './sata-ports.ts';
+import type { NicSpec } from '../../../network/types.ts';
+import type { GuestDisk, GuestSpec, PlugChange } from '../../types.ts';
+import { assignSlots, keptSlots, recordedSlot, type SlotWish, slotForNew } from './assign-slots.ts';
+import { most_sata_controllers } from './drive-ports.ts';
 import { disksOnScsi, scsiProblem } from './scsi-ids.ts';
 
 type Params = GuestSpec['hvparams'];
@@ -27,13 +29,12 @@ const min_reserved = 4;
 const kindOf = (params: Params, name: string): unknown => params[name] || 'paravirtual';
 const disksHaveSlots = (params: Params): boolean => kindOf(params, 'disk_type') === 'paravirtual';
 const nicsHaveSlots = (params: Params): boolean => kindOf(params, 'nic_type') !== 'ne2k_isa';
-const hasBridge = (params: Params): boolean => isQ35(params) && params['q35_hotplug'] === true;
+const hasBridge = (params: Params): boolean => pciBus(params) === 'bridge';
 /**
  * Returns whether Skein assigns slots on this machine type. The other types have no PCI bus, or none that
  * supports hotplug.
  */
-const busHasSlots = (params: Params): boolean =>
-  hasBridge(params) || /^pc(-i440fx-.*|-\d.*)?$/.test(String(params['machine_version'] || 'pc'));
+const busHasSlots = (params: Params): boolean => hasBridge(params) || pciBus(params) === 'pci';
 
 const claimedSlots = (params: Params): readonly number[] =>
   claimedPciSlots(extraOptions(String(params['kvm_extra'] ?? '')));
@@ -92,13 +93,16 @@ function ownSlots(params: Params): number {
   return chipset_and_balloon + sata + others.filter(Boolean).length;
 }
 
-/** Returns whether one more device fits into the reserved slots, so that no disk or NIC has to move. */
-export function hasReservedSlot(params: Params): boolean {
+/** Like {@link ownSlots}, with the devices of `kvm_extra`. */
+function slotsInUse(params: Params): number {
   const extra = extraOptions(String(params['kvm_extra'] ?? '')).filter(({ name }) => name === '-device');
   // Ganeti's set of devices takes the most slots.
-  const taken = ownSlots({ ...params, hardware_revision: 2 }) + extra.length;
-  return taken < Number(params['kvm_pci_reservations'] ?? 12);
+  return ownSlots({ ...params, hardware_revision: 2 }) + extra.length;
 }
+
+/** Returns whether one more device fits into the reserved slots, so that no disk or NIC has to move. */
+export const hasReservedSlot = (params: Params): boolean =>
+  slotsInUse(params) < Number(params['kvm_pci_reservations'] ?? 12);
 
 function firstSlot(params: Params): number {
   return Math.max(min_reserved, ownSlots(params), Number(params['kvm_pci_reservations'] ?? 12));
@@ -119,39 +123,70 @@ export function numberOf(device: { readonly slot?: number }, index: number): num
   return device.slot ?? index;
 }
 
+const slottedDisks = ({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disks'>): readonly GuestDisk[] =>
+  disksHaveSlots(hvparams) ? disks.filter(({ role }) => !role) : [];
+const slottedNics = ({ hvparams, nics }: Pick<GuestSpec, 'hvparams' | 'nics'>): readonly NicSpec[] =>
+  nicsHaveSlots(hvparams) ? nics : [];
+
 /**
- * Assigns slots to the disks and NICs of a guest that is about to boot. The guest is returned unchanged if
- * there are too few slots, or if its machine type has none.
+ * Returns the slot that the record of the machine has for a device, unless `kvm_extra` now claims it. A
+ * device without a `slot` of its own is pinned there (kvm-arguments.ts).
  */
-export function withSlots(guest: GuestSpec): GuestSpec {
-  const { hvparams } = guest;
-  const disks = disksHaveSlots(hvparams) ? guest.disks.filter(({ role }) => !role).length : 0;
-  const nics = nicsHaveSlots(hvparams) ? guest.nics.length : 0;
-  const usable = usableSlots(hvparams);
-  if (!busHasSlots(hvparams) || disks + nics > usable.length) return guest;
-  const wanted = guest.nics.map(({ wanted_slot = 0 }, index, all) =>
-    !usable.includes(wanted_slot) || all.findIndex((nic) => nic.wanted_slot === wanted_slot) < index
-      ? null
-      : wanted_slot,
-  );
-  const free = usable.filter((slot) => nics === 0 || !wanted.includes(slot));
+export function pinnedSlot(params: Params, device: GuestDisk | NicSpec): number | undefined {
+  const slot = recordedSlot(device, pciBus(params));
+  return slot === undefined || claimedSlots(params).includes(slot) ? undefined : slot;
+}
+
+function wishOf(params: Params, device: GuestDisk | NicSpec, at: number): SlotWish {
+  const from_ganeti = 'wanted_slot' in device ? device.wanted_slot : undefined;
+  const is_usable = from_ganeti !== undefined && usableSlots(params).includes(from_ganeti);
   return {
-    ...guest,
-    disks:
-      disks === 0
-        ? guest.disks
-        : guest.disks.map((disk) => (disk.role ? disk : { ...disk, slot: free.shift()! })),
-    nics:
-      nics === 0
-        ? guest.nics
-        : guest.nics.map((nic, index) => ({ ...nic, slot: wanted[index] ?? free.pop()! })),
+    ordinal: device.place?.ordinal ?? at,
+    slot: pinnedSlot(params, device) ?? (is_usable ? from_ganeti : undefined),
   };
 }
 
-/** Returns the unused slots in ascending order. Disks take them from the start, and NICs from the end. */
-export function freeSlots({ hvparams, disks, nics }: Pick<GuestSpec, 'hvparams'> & Devices): number[] {
-  const taken = new Set([...(disksHaveSlots(hvparams) ? disks : []), ...nics].map(({ slot }) => slot));
-  return usableSlots(hvparams).filter((slot) => !taken.has(slot));
+/**
+ * Assigns slots to the disks and NICs of a guest that is about to boot. The guest is returned unchanged if
+ * its machine type has no slots, if there are too few, or if a device is recorded among those that QEMU
+ * assigns. It then has no hotplug, and QEMU places the devices that are not pinned.
+ */
+export function withSlots(guest: GuestSpec): GuestSpec {
+  const { hvparams } = guest;
+  const [disks, nics] = [slottedDisks(guest), slottedNics(guest)];
+  const recorded = [...disks, ...nics].flatMap((device) => pinnedSlot(hvparams, device) ?? []);
+  // A device keeps its slot when `kvm_pci_reservations` is raised above it.
+  const usable = [...new Set([...recorded, ...usableSlots(hvparams)])].sort((a, b) => a - b);
+  const lowest = Math.min(firstSlot(hvparams), Math.max(min_reserved, slotsInUse(hvparams)));
+  if (!busHasSlots(hvparams) || disks.length + nics.length > usable.length || usable[0]! < lowest)
+    return guest;
+  const nic_wishes = nics.map((nic, at) => wishOf(hvparams, nic, at));
+  const of_nics = keptSlots(nic_wishes, usable);
+  const disk_slots = assignSlots(
+    disks.map((disk, at) => wishOf(hvparams, disk, at)),
+    usable.filter((slot) => !of_nics.includes(slot)),
+  );
+  const nic_slots = assignSlots(nic_wishes, usable.filter((slot) => !disk_slots.includes(slot)).reverse());
+  return {
+    ...guest,
+    disks: guest.disks.map((disk) =>
+      disks.includes(disk) ? { ...disk, slot: disk_slots[disks.indexOf(disk)]! } : disk,
+    ),
+    nics: guest.nics.map((nic, at) => (nics.includes(nic) ? { ...nic, slot: nic_slots[at]! } : nic)),
+  };
+}
+
+/** Returns the unused slots in ascending order. */
+export function freeSlots(guest: Pick<GuestSpec, 'hvparams'> & Devices): number[] {
+  const taken = new Set([...slottedDisks(guest), ...guest.nics].map(({ slot }) => slot));
+  return usableSlots(guest.hvparams).filter((slot) => !taken.has(slot));
+}
+
+/** Returns the slot for a device that is plugged into the running guest. One must be free. */
+export function hotplugSlot(guest: GuestSpec, device: GuestDisk | NicSpec): number {
+  const present = 'mac' in device ? guest.nics : slottedDisks(guest);
+  const usable = [...freeSlots(guest), ...present.flatMap(({ slot }) => slot ?? [])].sort((a, b) => a - b);
+  return slotForNew(present, wishOf(guest.hvparams, device, 0), 'mac' in device ? usable.reverse() : usable);
 }
 
 function busProblem(params: Params): string | null {
@@ -162,16 +197,12 @@ function busProblem(params: Params): string | null {
 }
 
 function slotProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugChange): string | null {
-  const { hvparams, disks, nics } = guest;
+  const { hvparams } = guest;
   if (hvparams['acpi'] === false) return 'acpi is off, so the guest would not detect the change';
   if (change.disks && !disksHaveSlots(hvparams) && !disksOnScsi(hvparams))
     return `disk_type is ${String(hvparams['disk_type'])}, but hotplug needs paravirtual or SCSI`;
   if (change.nics && !nicsHaveSlots(hvparams)) return 'nic_type is ne2k_isa, which does not support hotplug';
-  const own = [
-    ...(disksHaveSlots(hvparams) ? disks.filter(({ role }) => !role) : []),
-    ...(nicsHaveSlots(hvparams) ? nics : []),
-  ];
-  if (own.some(({ slot }) => slot === undefined))
+  if ([...slottedDisks(guest), ...slottedNics(guest)].some(({ slot }) => slot === undefined))
     return 'its disks and NICs have no fixed PCI slots, because an older release started it or there were too few slots';
   const free = freeSlots(guest).length;
   if (free < change.more)

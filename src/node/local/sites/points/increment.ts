@@ -6,8 +6,8 @@
 
 import * as z from 'zod';
 import * as is from '../../../../config/field-schemas.ts';
+import { diskSerial } from '../../../../config/hypervisors/disk-serial.ts';
 import { pointId } from '../../../../config/sites/replica.ts';
-import { diskSerial } from '../../../../config/sites/standby.ts';
 import type { Layer } from '../../../../drivers/backup-store/types.ts';
 import { disksOf, type Manifest } from '../../backups/manifest.ts';
 

@@ -4,9 +4,11 @@ import { backupStatusOf } from '../../../../config/backups/lost-targets.ts';
 import { toGanetiTemplate, volumePath } from '../../../../config/disk-templates.ts';
 import { comparisonProblem, lastCompared } from '../../../../config/disks/comparisons.ts';
 import { stateDisks } from '../../../../config/disks/state-disks.ts';
+import { hypervisorHas } from '../../../../config/hypervisors/index.ts';
 import { rolesInUse } from '../../../../config/hypervisors/kvm-firmware.ts';
 import { hasGenerationId } from '../../../../config/hypervisors/kvm-generation-id.ts';
 import { generationId } from '../../../../config/instances/generation-id.ts';
+import { showMachine } from '../../../../config/instances/machine/shown.ts';
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
 import { addressesOf } from '../../../../config/networks/pool.ts';
 import { attachmentOf, preferredAddress } from '../../../../config/networks/way-out.ts';
@@ -475,6 +477,14 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'VM generation ID that the guest gets when it starts (needs vmgenid)',
     ({ context, instance, hvparams }) =>
       hasGenerationId(hvparams) ? generationId(context.cluster, instance) : null,
+  ),
+  field(
+    'machine',
+    'Machine',
+    'other',
+    'System UUID, chipset, ID for cloud-init, and serial numbers, names and slots of the disks and NICs that a KVM guest sees',
+    ({ instance, hvparams }) =>
+      hypervisorHas(instance.hypervisor, 'qemu') ? showMachine(instance, hvparams) : null,
   ),
 ];
 

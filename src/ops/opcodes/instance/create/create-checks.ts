@@ -47,11 +47,14 @@ export type CheckedPlan = Plan & {
   readonly checks_files?: boolean;
 };
 
-function withImageDefaults({ state }: RunContext, { data_source }: CreateParams, plan: Plan): Plan {
+function withImageDefaults({ state }: RunContext, { data_source, machine }: CreateParams, plan: Plan): Plan {
   const { instance } = plan;
   const own = isNewSystem(data_source) ? instance.osparams : withoutNewerParams(state, instance.osparams);
   // An instance that is re-created from its backup keeps its identity, so it has no new first boot.
-  const osparams = instance.original_uuid === undefined ? withNetworkDefault(state, own) : own;
+  const is_continued =
+    instance.original_uuid !== undefined ||
+    (machine?.cloud_init_id !== undefined && machine.cloud_init_id === instance.machine?.cloud_init_id);
+  const osparams = is_continued ? own : withNetworkDefault(state, own);
   const hvparams = isNewSystem(data_source) ? withImageCpu(state, instance) : instance.hvparams;
   return { ...plan, instance: { ...instance, osparams, hvparams } };
 }

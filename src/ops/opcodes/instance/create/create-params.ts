@@ -2,6 +2,7 @@
 
 import { hasDisks, isReplicated, template_names } from '../../../../config/disk-templates.ts';
 import { hypervisor_names } from '../../../../config/hypervisors/index.ts';
+import type { MachineWish } from '../../../../config/instances/machine/saved.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { checkDirectory, checkImageName, checkInstanceName, checkTag } from '../../../../config/validate.ts';
 import {
@@ -158,6 +159,8 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   readonly rehearsal?: Instance['rehearsal'];
   /** The identity of the removed instance that the new instance replaces. */
   readonly original_uuid?: string;
+  /** The machine of the instance that this one is made from. */
+  readonly machine?: MachineWish;
   readonly pnode: string | null;
   readonly snode: string | null;
   readonly group_name: string | null;

@@ -32,6 +32,7 @@ import type { PassedOver } from '../../move/target-check.ts';
 import { nicInProject, nodesOutsideProject } from '../../project/project-limits.ts';
 import { withCommunication } from '../communication.ts';
 import { planDisks, planNics } from '../instance-spec.ts';
+import { grantMachine, hasMachineRecords, machineField, withSerials } from '../machine/new-machine.ts';
 import { checkFilters, checkNics } from '../nic-check.ts';
 import { osParamTexts } from '../os-check.ts';
 import { type CreateParams, checkSecondNode } from './create-params.ts';
@@ -91,13 +92,18 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const os = given.os_type ?? '';
   const named = ownHvParams(cluster, hypervisor, os, disk_template, given);
   refuseBlacklisted(cluster, os);
-  const filled = fillHvParams(cluster, { hypervisor, os, hvparams: named });
+  const inherits = {
+    hypervisor,
+    os,
+    ...(given.machine && hasMachineRecords(state) && { machine: given.machine }),
+  };
+  const filled = fillHvParams(cluster, { ...inherits, hvparams: named });
   const added = hypervisorTraits(hypervisor)?.confineNewInstance?.(filled, cluster.feature_level);
   const hvparams = { ...named, ...added?.params };
   const own = { hypervisor, os, hvparams, beparams: given.beparams };
   const be = fillBeParams(cluster, own);
   checkCpuMask(cluster, own);
-  checkHvConflicts(cluster, { ...own, name: given.name, disk_template });
+  checkHvConflicts(cluster, { ...own, ...inherits, name: given.name, disk_template });
   if (be.minmem > be.maxmem)
     throw wrongInput(`minmem (${be.minmem} MiB) is larger than maxmem (${be.maxmem} MiB)`);
 
@@ -158,7 +164,9 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
 
   const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
   const nodes = second === null ? null : [node.uuid, second.uuid];
-  const disks = planDisks(state, node.uuid, disk_template, made, requests, nodes, () => ctx.draw.uuid());
+  const wish = given.machine && grantMachine(state, given.machine, uuid);
+  const numbered = withSerials(requests, wish);
+  const disks = planDisks(state, node.uuid, disk_template, made, numbered, nodes, () => ctx.draw.uuid());
   if (second !== null) {
     const replicas = { primary: node.uuid, template: disk_template, disks };
     const unlike = unlikeSectors(ctx, replicas);
@@ -182,6 +190,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
       ...descriptionOf(cluster, given),
       ...(given.original_uuid && { original_uuid: given.original_uuid }),
       ...(given.rehearsal && { rehearsal: given.rehearsal }),
+      ...machineField(state, wish, { uuid, ...(given.rehearsal && { rehearsal: given.rehearsal }) }, disks, nics),
       primary_node: node.uuid,
       osparams: given.osparams,
       ...(Object.keys(osparams_private).length === 0 ? {} : { osparams_private }),
@@ -201,7 +210,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     memory_mib: leastMemory(state, { ...own, tags }, node.uuid),
     warning,
     ...(added?.warning && { hypervisor_warning: added.warning }),
-    hvparams: fillHvParams(cluster, own),
+    hvparams: fillHvParams(cluster, { ...own, ...inherits }),
     ignored,
     nics: nics.map((nic) => nicLink(state, nic, group_there)),
   };

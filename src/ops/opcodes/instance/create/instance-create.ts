@@ -8,6 +8,11 @@ import { withoutData } from '../../../../config/copies/permitted.ts';
 import { volumeSpec } from '../../../../config/disks/volume.ts';
 import { newer_note, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
 import { isSmbiosUuidTaken, withoutSmbiosUuid } from '../../../../config/hypervisors/smbios-uuid.ts';
+import {
+  holderOfIdentity,
+  type MachineWish,
+  withoutIdentity,
+} from '../../../../config/instances/machine/saved.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { backupEnv, instanceHooks, paramEnv } from '../../../hooks/declare-hooks.ts';
@@ -39,6 +44,8 @@ import { type HelperPlan, installByHelper, planHelper } from '../helper-install.
 import { intoReserved } from '../instance-commit.ts';
 import { runRenameScript } from '../instance-rename.ts';
 import { setAdminState } from '../instance-steps.ts';
+import { machineIn } from '../machine/new-machine.ts';
+import { sentMachine } from '../machine/sent-machine.ts';
 import { openScreenWarning } from '../open-console.ts';
 import { osParamTexts, sealedOsParams } from '../os-check.ts';
 import { warnOfUnreadParams, writeOsImage } from '../os-image.ts';
@@ -110,7 +117,8 @@ export async function createInstance(ctx: RunContext, asked: CreateParams): Prom
     found === null
       ? await withAdoptedSizes(ctx, asked)
       : await ctx.learn('as-it-was', () => recordedSettings(withBackupDefaults(ctx, asked, found)));
-  const given = { ...settings, data_source: source };
+  const sent = source.kind === 'remote-import' && sentMachine(source.sender, settings);
+  const given = { ...settings, ...(sent && { machine: sent }), data_source: source };
   const { plan, by_helper } = await planAndCheck(ctx, given, found);
   const { instance, disks, epoch = 1 } = plan;
   const node = instance.primary_node;
@@ -226,16 +234,22 @@ export function withBackupDefaults(
   ctx: RunContext,
   asked: CreateParams,
   { backup }: FoundBackup,
+  saved: MachineWish = machineIn(backup),
 ): CreateParams {
-  if (asked.commit) return intoReserved(ctx.state, asked, backup);
+  const machine = asked.name === backup.name ? saved : withoutIdentity(saved);
+  if (asked.commit) return { ...intoReserved(ctx.state, asked, backup), machine };
   const { os, disk_template, hypervisor } = backup;
   const template = asked.disk_template ?? (disk_template || clusterOf(ctx.state).enabled_disk_templates[0]!);
   const choice = { pool: asked.skein_pool, pool_map: asked.skein_pool_map };
   const usable = withoutNewer(hypervisor, backup.hvparams, clusterOf(ctx.state).feature_level);
+  const instances = ctx.state.list('instances');
   const is_copy =
-    asked.name !== backup.name || isSmbiosUuidTaken(usable.hvparams, ctx.state.list('instances'));
+    asked.name !== backup.name ||
+    isSmbiosUuidTaken(usable.hvparams, instances) ||
+    holderOfIdentity(instances, machine) !== undefined;
   return {
     ...asked,
+    machine,
     disk_template: asked.disk_template ?? (disk_template || null),
     hypervisor: asked.hypervisor ?? hypervisor,
     os_type: asked.os_type ?? (os === '' ? null : os),

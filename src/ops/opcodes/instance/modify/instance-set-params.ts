@@ -82,6 +82,7 @@ import {
   planDevices,
   prepareDevices,
 } from '../instance-devices.ts';
+import { instanceChanges } from '../machine/machine-changes.ts';
 import { openScreenWarning } from '../open-console.ts';
 import { neededOs } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
@@ -293,6 +294,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       if (instance.forthcoming) await admitLarger(ctx, instance, changes, devices);
       const after = { ...instance, ...changes, nics: devices?.nics ?? instance.nics };
       const unused = [
+        ...instanceChanges(ctx.state, instance, after),
         ...unusedNicSettings(ctx.state, after.nics, instance.nics),
         ...unusedDiscard(after, instance),
         ...nicWarnings(ctx.state, after, instance.nics),

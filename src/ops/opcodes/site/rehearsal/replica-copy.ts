@@ -8,6 +8,7 @@ import type { StateView } from '../../../../config/api.ts';
 import { isLocal, isReplicated } from '../../../../config/disk-templates.ts';
 import { parametersConcerning } from '../../../../config/hypervisors/host-access.ts';
 import { withoutSmbiosUuid } from '../../../../config/hypervisors/smbios-uuid.ts';
+import { withoutIdentity } from '../../../../config/instances/machine/saved.ts';
 import type { Instance, LockRequest, Params } from '../../../../config/model.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -74,6 +75,7 @@ function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
   const pools = standbyPools(state, site, point.settings, template, pnode ? [pnode] : undefined);
   const settings: CreateSettings = {
     ...creationOf({ ...wanted, name: given.new_name }, point.settings, template, pools),
+    ...(wanted.machine && { machine: withoutIdentity(wanted.machine) }),
     pnode,
     os_type: standby?.os || null,
     hvparams: withoutSmbiosUuid(withoutHostDevices(state, { ...wanted, os: standby?.os ?? '' })),

@@ -4,6 +4,7 @@
  */
 
 import type { JobCommand } from '../../../../config/copies/permitted.ts';
+import { saveMachine } from '../../../../config/instances/machine/saved.ts';
 import type { Instance } from '../../../../config/model.ts';
 import { sameData } from '../../../../config/store/canonical.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -11,6 +12,7 @@ import { checkDevices } from '../../common/device-check.ts';
 import { clusterOf, groupOfNode } from '../../common/lookup.ts';
 import { checkHvConflicts } from '../../common/param-check.ts';
 import { planNics } from '../../instance/instance-spec.ts';
+import { grantMachine, hasMachineRecords } from '../../instance/machine/new-machine.ts';
 import type { StandbySettings } from './settings.ts';
 
 /**
@@ -43,4 +45,19 @@ export function settingChanges(
     commands.push({ type: 'tags', ...on, kind: 'instance', add: tags, remove });
   }
   return commands;
+}
+
+/** Returns the command for the standby's machine, which must come after those for its disks and NICs. */
+export function machineChange(
+  { state, wall }: Pick<RunContext, 'state' | 'wall'>,
+  instance: Instance,
+  { machine: wish }: StandbySettings,
+): readonly JobCommand[] {
+  if (wish === undefined || !hasMachineRecords(state)) return [];
+  const present = saveMachine(state, instance);
+  const { system_uuid, cloud_init_id } = present;
+  const machine = { system_uuid, cloud_init_id, ...grantMachine(state, wish, instance.uuid) };
+  return sameData(machine, present)
+    ? []
+    : [{ type: 'machine-set', time: wall(), uuid: instance.uuid, machine }];
 }

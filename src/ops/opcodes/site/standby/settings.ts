@@ -12,6 +12,7 @@ import { hypervisorTraits } from '../../../../config/hypervisors/index.ts';
 import { keptProfile, profile_defaults } from '../../../../config/hypervisors/kvm-profile.ts';
 import { newerParameters, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
 import { valueProblem } from '../../../../config/hypervisors/parameter.ts';
+import { holderOfIdentity, type MachineWish } from '../../../../config/instances/machine/saved.ts';
 import { cloud_init_params } from '../../../../config/instances/os-parameters.ts';
 import type { Instance, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
@@ -39,6 +40,8 @@ export interface StandbySettings
   readonly description: string;
   readonly project: string | null;
   readonly nics: readonly NicRequest[];
+  /** Undefined if the other site has a release that does not send it. */
+  readonly machine?: MachineWish;
   readonly warnings: readonly string[];
 }
 
@@ -194,28 +197,35 @@ export function standbySettings(state: StateView, replica: SiteReplica, point: P
   };
   if (original && !is_local && original.name !== settings.name)
     scene.warn(`${notes.renamed} ${shorten(settings.name)}`);
-  const nics = settings.nics.flatMap((saved, at) => {
+  const each_nic = settings.nics.map((saved, at): NicRequest | null => {
     const nic = { ...saved, ...guest.nics[at]! };
     if (state.find('instances', `mac ${nic.mac}`).some(({ uuid }) => uuid !== scene.uuid)) {
       scene.warn(`it cannot keep the MAC address ${nic.mac}, because another instance has it`);
       const spare = had?.nics[at];
-      if (leavesOut(scene, nic, spare)) return [];
+      if (leavesOut(scene, nic, spare)) return null;
       const is_unused = spare !== undefined && settings.nics.every(({ mac }) => mac !== spare.mac);
       return { ...mapNic(scene, nic, at, spare), mac: is_unused ? spare.mac : null };
     }
     const present = had?.nics.find(({ mac }) => mac === nic.mac);
     if (present && (original || is_local)) return keepNic(scene, nic, present);
-    return leavesOut(scene, nic, present) ? [] : mapNic(scene, nic, at, present);
+    return leavesOut(scene, nic, present) ? null : mapNic(scene, nic, at, present);
   });
+  const machine = settings.machine && {
+    ...settings.machine,
+    nics: settings.machine.nics.filter((_place, at) => each_nic[at]),
+  };
+  if (machine && holderOfIdentity(state.list('instances'), machine, scene.uuid))
+    scene.warn(`it cannot keep the system UUID ${machine.system_uuid}, because another instance has it`);
   return {
     ...paramsOf(scene, point, had),
+    ...(machine && { machine }),
     name: original?.name ?? nameOf(scene, settings.name, replicaName(state, replica)),
     hypervisor: settings.hypervisor,
     description: settings.description ?? '',
     tags: original?.tags ?? tagsOf(scene, settings.tags, had?.tags ?? []),
     ...identityFor(state, replica, point),
     project,
-    nics,
+    nics: each_nic.filter((nic) => nic !== null),
     warnings,
   };
 }

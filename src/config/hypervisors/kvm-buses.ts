@@ -1,0 +1,50 @@
+/** Determines the chipset of a KVM guest, and the buses of its disks and NICs, from its filled parameters. */
+import type { Params } from '../value-types.ts';
+import { withImpliedMachine } from './kvm-firmware.ts';
+import { machineInVersion } from './kvm-profile.ts';
+
+export const chipsets = ['pc', 'q35'] as const;
+export type Chipset = (typeof chipsets)[number];
+
+/**
+ * `pci` and `pcie` are the root buses of the two chipsets, and `bridge` is the bus that `q35_hotplug` adds.
+ * `ahci` is the controller of q35, which takes the place of `ide`.
+ */
+export const buses = ['pci', 'pcie', 'bridge', 'scsi', 'sata', 'ide', 'ahci'] as const;
+export type Bus = (typeof buses)[number];
+
+const machineType = (params: Params): string => String(withImpliedMachine(params)['machine_version'] || 'pc');
+
+/** Returns undefined for the machine types that have no PCI bus. */
+export function chipsetOf(params: Params): Chipset | undefined {
+  const type = machineType(params);
+  if (/^(pc-)?q35/.test(type)) return 'q35';
+  return /^pc(-i440fx-.*|-\d.*)?$/.test(type) ? 'pc' : undefined;
+}
+
+/** Replaces the chipset in the machine type, and keeps its version. Secure Boot always needs q35. */
+export function withChipset(params: Params, chipset: Chipset): Params {
+  if (chipsetOf(params) === chipset || (chipset === 'pc' && params['secure_boot'] === true)) return params;
+  const version = /^pc-(?:i440fx|q35)-(.+)/.exec(machineType(params))?.[1];
+  return { ...params, machine_version: version ? machineInVersion(chipset, version) : chipset };
+}
+
+export function pciBus(params: Params): Bus | undefined {
+  const chipset = chipsetOf(params);
+  if (chipset === 'q35') return params['q35_hotplug'] === true ? 'bridge' : 'pcie';
+  return chipset && 'pci';
+}
+
+export const isPci = (bus: Bus | undefined): boolean => bus === 'pci' || bus === 'pcie' || bus === 'bridge';
+
+export function diskBus(params: Params): Bus | undefined {
+  const chipset = chipsetOf(params);
+  const type = String(params['disk_type'] || 'paravirtual');
+  if (chipset === undefined || type === 'paravirtual') return pciBus(params);
+  if (type === 'ide') return chipset === 'q35' ? 'ahci' : 'ide';
+  if (type === 'sata') return 'sata';
+  return type.startsWith('scsi') ? 'scsi' : undefined;
+}
+
+export const nicBus = (params: Params): Bus | undefined =>
+  params['nic_type'] === 'ne2k_isa' ? undefined : pciBus(params);
