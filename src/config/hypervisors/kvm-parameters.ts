@@ -354,7 +354,12 @@ export const kvm_parameters: ParameterTable = {
     'Baud rate of the serial console, used with kernel_path',
   ),
   smbios_uuid: {
-    ...parameterSince(6, 'guest', uuid, "System UUID that the guest sees; empty means the instance's UUID"),
+    ...parameterSince(
+      6,
+      'guest',
+      uuid,
+      'System UUID that the guest sees; empty means the one in the record of its machine',
+    ),
     is_individual: true,
   },
   soundhw: parameter('guest', sound, '', 'Sound cards; only SPICE clients can play the sound'),

@@ -31,8 +31,8 @@ const digestOf = (secret: string, text: string, salt: string): string =>
     .update(salt + text)
     .digest('hex');
 
-function sign(secret: string, text: string, note = ''): Signature {
-  const salt = randomBytes(8).toString('hex') + note;
+function sign(secret: string, text: string): Signature {
+  const salt = randomBytes(8).toString('hex');
   return [digestOf(secret, text, salt), salt];
 }
 
@@ -43,16 +43,10 @@ function isSigned(secret: string, text: string, digest: unknown, salt: unknown):
   return given.length === expected.length && timingSafeEqual(given, expected);
 }
 
-/**
- * Creates the handshake with which an exporting cluster authenticates itself to the importing cluster.
- * @param note Text for the importing cluster, which becomes a part of the salt.
- */
-export const makeHandshake = (
-  secret: string,
-  note = '',
-): readonly [version: number, digest: string, salt: string] => [
+/** Creates the handshake with which an exporting cluster authenticates itself to the importing cluster. */
+export const makeHandshake = (secret: string): readonly [version: number, digest: string, salt: string] => [
   protocol,
-  ...sign(secret, `${protocol}:${greeting}`, note),
+  ...sign(secret, `${protocol}:${greeting}`),
 ];
 
 /**

@@ -37,11 +37,12 @@ export const knowsCommitted = (cert: string): boolean =>
   new X509Certificate(cert).subject.split('\n').includes(source_unit);
 
 /** @param more Further parts of the certificate's subject. */
-export async function makeKey(more: readonly string[] = []): Promise<TransferKey> {
+export async function makeKey(more: readonly string[] = [], comment?: string): Promise<TransferKey> {
   const openssl = await requireProgram('openssl');
   const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
   const subject = ['', `O=${organisation}`, ...more, `CN=${common_name}`].join('/');
   const what = ['-config', '/dev/null', '-subj', subject, '-days', '1'];
+  if (comment !== undefined) what.push('-addext', `nsComment=${comment}`);
   const { stdout } = await runCommand(
     [openssl, 'req', '-x509', ...kind, ...what, '-keyout', '-', '-out', '-'],
     { timeout_ms: openssl_timeout_ms },
@@ -60,7 +61,7 @@ function split(text: string): TransferKey {
 
 export interface TransferKeys {
   /** Creates a new key, and deletes the keys that are older than a day. */
-  add(): Promise<{ readonly name: string; readonly cert: string }>;
+  add(comment?: string): Promise<{ readonly name: string; readonly cert: string }>;
   /** @throws DriverError `not-found` */
   get(name: string): Promise<TransferKey>;
   remove(name: string): Promise<void>;
@@ -75,10 +76,10 @@ export function createTransferKeys(dir: string): TransferKeys {
     }
   }
   return {
-    async add() {
+    async add(comment) {
       await mkdir(dir, { recursive: true, mode: 0o700 });
       await removeOld();
-      const { cert, key } = await makeKey([source_unit]);
+      const { cert, key } = await makeKey([source_unit], comment);
       const name = `x509-${Math.floor(Date.now() / 1000)}-${randomBytes(8).toString('hex')}`;
       await writeFile(join(dir, name), cert + key, { mode: 0o600, flag: 'wx' });
       return { name, cert };

@@ -56,8 +56,10 @@ export interface TransferDriver {
   /**
    * Creates a key on this host for one export, and keeps it for a day. Returns its name and its certificate
    * in PEM format.
+   * @param note Text for the destination, which becomes the certificate's comment. It may contain letters,
+   * digits and `-_.`.
    */
-  addKey(): Promise<{ readonly name: string; readonly cert: string }>;
+  addKey(note?: string): Promise<{ readonly name: string; readonly cert: string }>;
   /**
    * Checks that this host has the key.
    * @throws DriverError `not-found`

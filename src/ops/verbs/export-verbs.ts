@@ -172,7 +172,7 @@ export const export_verbs = {
   'backup.remove': verb<{ name: string }, { was_there: boolean }>({ lease: false }),
   /**
    * Creates a key on the instance's node for sending its disks to another cluster. The result has Ganeti's
-   * format. `note` is appended to the salt of the handshake.
+   * format. `note` becomes the comment of the key's certificate.
    */
   'transfer.prepare': verb<{ note?: string }, ExportOffer>({ lease: false }),
   /** Fails if it is already clear that the disks cannot be sent to this destination. */

@@ -26,7 +26,9 @@ export function withoutIdentity({ chipset, disks, nics }: MachineWish): MachineW
   return { ...(chipset && { chipset }), disks: disks.map(({ serial: _own, ...place }) => place), nics };
 }
 
-/** Returns the record for an instance with these devices. The Raft log adds the devices that the wish lacks. */
+/**
+ * Returns the record for an instance with these devices. The Raft log adds the devices that the wish lacks.
+ */
 export function restoreMachine(
   { disks: saved_disks, nics: saved_nics, ...rest }: MachineWish,
   { uuid, rehearsal }: Pick<Instance, 'uuid' | 'rehearsal'>,

@@ -74,7 +74,9 @@ function harmless(option: ExtraOption, image: string): readonly ExtraOption[] | 
 export interface Trial {
   /** Sentences that describe what could not be checked. */
   readonly unchecked: readonly string[];
-  /** Where QEMU has put the PCI devices. Empty if a device was left out, so that the others may have moved. */
+  /**
+   * Where QEMU has put the PCI devices. Empty if a device was left out, so that the others may have moved.
+   */
   readonly pci: PciBuses;
 }
 

@@ -10,6 +10,7 @@ import { tapName } from '../../network/tap.ts';
 import type { NetworkDriver, NicSpec } from '../../network/types.ts';
 import type { GuestSpec } from '../types.ts';
 import { runTool } from './xl.ts';
+import { nicNumber } from './xl-config.ts';
 
 /** The network drivers by NIC mode. */
 export type Networks = ReadonlyMap<string, NetworkDriver>;
@@ -37,7 +38,7 @@ export async function connectNic(
   nic: NicSpec,
   id: number,
 ): Promise<void> {
-  const at = guest.nics.indexOf(nic);
+  const at = nicNumber(guest, nic);
   for (const suffix of suffixes(guest)) {
     const name = tapName(`${nic.uuid}${suffix}`);
     const vif = `vif${id}.${at}${suffix}`;

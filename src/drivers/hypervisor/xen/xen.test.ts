@@ -138,3 +138,10 @@ test('claimed memory is not free', () => {
     topology: { sockets: 2 },
   });
 });
+
+test('disks and NICs keep their names when the first one is gone and another is inserted', () => {
+  const disks = [2, 1].map((ordinal) => ({ uuid, path: '/srv/disk', mode: 'rw', place: { ordinal } }));
+  const nics = [2, 1].map((ordinal) => ({ ...nic, place: { ordinal } }));
+  const text = config('xen-pvm', {}, 'br0', { disks, nics });
+  assert.deepEqual(text.match(/vdev=\w+|devid=\d+/g), ['vdev=sdc', 'vdev=sdb', 'devid=2', 'devid=1']);
+});

@@ -2,10 +2,12 @@
  * Builds the xl.cfg of a Xen guest, without any I/O. All text passes through {@link quote}, so that no value
  * can inject another setting.
  */
+
 import { parseCpuMask, showCpuList } from '../../../config/hypervisors/cpu-mask.ts';
-import { emulatesNics } from '../../../config/hypervisors/xen.ts';
+import { emulatesNics, most_xen_disks } from '../../../config/hypervisors/xen.ts';
 import type { NicSpec } from '../../network/types.ts';
 import { DriverError } from '../../types.ts';
+import { assignSlots, wishesOf } from '../assign-slots.ts';
 import type { GuestSpec } from '../types.ts';
 
 export type XenName = 'xen-pvm' | 'xen-hvm';
@@ -40,12 +42,21 @@ function nicField(key: string, value: string): readonly string[] {
 
 const textOf = ({ hvparams }: GuestSpec, name: string): string => String(hvparams[name] ?? '');
 
+/** The NIC's number for Xen, after which a guest may name it (`enX1`). */
+export const nicNumber = ({ nics }: GuestSpec, nic: NicSpec): number =>
+  nic.place?.ordinal ?? nics.indexOf(nic);
+
 function nicSetting(guest: GuestSpec, nic: NicSpec): string {
   const script = textOf(guest, 'vif_script');
   const bridge = nic.mode === 'routed' ? '' : `${nic.link}${nic.mode === 'openvswitch' ? nic.vlan : ''}`;
   const emulated = emulatesNics(guest.hvparams);
   return [
     ...nicField('mac', nic.mac),
+    // Without this, xl numbers the NICs in order.
+    ...nicField(
+      'devid',
+      guest.nics.every((each, at) => nicNumber(guest, each) === at) ? '' : String(nicNumber(guest, nic)),
+    ),
     ...nicField('type', emulated ? 'ioemu' : 'vif'),
     ...nicField('model', emulated ? textOf(guest, 'nic_type') : ''),
     // If the administrator has configured no script, xl runs one that does nothing, and Skein's monitor
@@ -58,15 +69,19 @@ function nicSetting(guest: GuestSpec, nic: NicSpec): string {
 /** `target` comes last, because it takes the rest of the text, commas included. */
 function diskSettings(guest: GuestSpec, { devices }: HostValues): readonly string[] {
   const prefix = textOf(guest, 'blockdev_prefix');
-  const name = (index: number): string => `${prefix}${String.fromCharCode(97 + index)}`;
+  const image = textOf(guest, 'cdrom_image_path');
+  // Gaps between the disks' names must leave an IDE position for the drive.
+  const most = image === '' || prefix === 'sd' ? (most_xen_disks[prefix] ?? 0) : 3;
+  const usable = [...Array(Math.max(most, guest.disks.length)).keys()];
+  const letters = assignSlots(wishesOf(guest.disks, undefined), usable);
+  const name = (index: number): string => `${prefix}${String.fromCharCode(97 + letters[index]!)}`;
   const disks = guest.disks.map(
     ({ mode }, index) =>
       `format=raw,vdev=${name(index)},access=${mode},backendtype=phy,target=${devices[index]}`,
   );
-  const image = textOf(guest, 'cdrom_image_path');
   if (image === '') return disks;
   // An emulated drive needs one of the four IDE positions. Ganeti uses the third.
-  const drive = prefix !== 'sd' && disks.length > 2 ? 'hdd' : 'hdc';
+  const drive = prefix !== 'sd' && letters.includes(2) ? 'hdd' : 'hdc';
   return [...disks, `format=raw,vdev=${drive},access=ro,devtype=cdrom,target=${image}`];
 }
 

@@ -59,9 +59,9 @@ function optionsOf(
 
 export const prepareExport: Actions['transfer.prepare'] = async (world, { note }) => {
   const secret = domainSecret(world);
-  const { name, cert } = await world.drivers.transfer.addKey();
+  const { name, cert } = await world.drivers.transfer.addKey(note);
   return {
-    handshake: makeHandshake(secret, note),
+    handshake: makeHandshake(secret),
     x509_key_name: signName(secret, name),
     x509_ca: signCertificate(secret, cert),
   };

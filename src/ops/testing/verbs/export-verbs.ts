@@ -3,6 +3,7 @@
  * clusters.
  */
 
+import { saveMachine } from '../../../config/instances/machine/saved.ts';
 import { NodeCallError } from '../../types.ts';
 import { type BackupVerb, fakeBackupAnswer } from '../fake-backups.ts';
 import { type FakeCall, type FakeVerbs, nodeOf } from '../fake-node.ts';
@@ -30,6 +31,7 @@ function storeExport({
     osparams,
     tags,
     disk_template,
+    machine: saveMachine(state, instance!),
     nics: instance!.nics.map(({ mac, ip, nicparams }) => ({
       name: null,
       mac,

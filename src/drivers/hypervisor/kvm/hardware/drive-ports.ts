@@ -7,8 +7,8 @@
 import { chipsetOf, diskBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import { claimedIdePositions, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
 import { DriverError } from '../../../types.ts';
+import { assignSlots, keptSlots, wishesOf } from '../../assign-slots.ts';
 import type { GuestSpec } from '../../types.ts';
-import { assignSlots, keptSlots, wishesOf } from './assign-slots.ts';
 import { cdromDrives } from './cdrom-drives.ts';
 
 const ports_per_controller = 6;

@@ -11,8 +11,8 @@ import { claimedPciSlots, extraOptions } from '../../../../config/hypervisors/kv
 import { isQ35 } from '../../../../config/hypervisors/kvm-hotplug.ts';
 import { isConfined, soundCards } from '../../../../config/hypervisors/kvm-values.ts';
 import type { NicSpec } from '../../../network/types.ts';
+import { assignSlots, keptSlots, recordedSlot, type SlotWish, slotForNew } from '../../assign-slots.ts';
 import type { GuestDisk, GuestSpec, PlugChange } from '../../types.ts';
-import { assignSlots, keptSlots, recordedSlot, type SlotWish, slotForNew } from './assign-slots.ts';
 import { most_sata_controllers } from './drive-ports.ts';
 import { disksOnScsi, scsiProblem } from './scsi-ids.ts';
 

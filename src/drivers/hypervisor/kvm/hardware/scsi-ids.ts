@@ -7,8 +7,8 @@
 
 import { diskBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import { diskController, mostScsiDisks } from '../../../../config/hypervisors/kvm-scsi.ts';
+import { assignSlots, slotForNew, wishesOf } from '../../assign-slots.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
-import { assignSlots, slotForNew, wishesOf } from './assign-slots.ts';
 import { cdromDrives } from './cdrom-drives.ts';
 
 type Params = GuestSpec['hvparams'];
@@ -53,7 +53,9 @@ const usableIds = (params: Params): number[] => [
 export const hasKnownIds = (params: Params): boolean =>
   !/scsi-(hd|cd|disk|block|generic)|if=scsi|-readconfig/.test(String(params['kvm_extra']));
 
-/** Gives the disks of a guest that is about to boot their recorded IDs, unless QEMU's order gives the same. */
+/**
+ * Gives the disks of a guest that is about to boot their recorded IDs, unless QEMU's order gives the same.
+ */
 export function withRecordedIds(guest: GuestSpec): GuestSpec {
   const { hvparams } = guest;
   const attached = guest.disks.filter(({ role }) => role === undefined);

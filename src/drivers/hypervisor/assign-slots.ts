@@ -4,8 +4,8 @@
  * have come or gone. This module does no I/O.
  */
 
-import type { Bus } from '../../../../config/hypervisors/kvm-buses.ts';
-import type { Place } from '../../../../config/instances/machine/schemas.ts';
+import type { Bus } from '../../config/hypervisors/kvm-buses.ts';
+import type { Place } from '../../config/instances/machine/schemas.ts';
 
 export interface SlotWish {
   readonly ordinal: number;
