@@ -1,7 +1,9 @@
 /** Determines the chipset of a KVM guest, and the buses of its disks and NICs, from its filled parameters. */
+
 import type { Params } from '../value-types.ts';
 import { withImpliedMachine } from './kvm-firmware.ts';
 import { machineInVersion } from './kvm-profile.ts';
+import { diskController } from './kvm-scsi.ts';
 
 export const chipsets = ['pc', 'q35'] as const;
 export type Chipset = (typeof chipsets)[number];
@@ -48,3 +50,22 @@ export function diskBus(params: Params): Bus | undefined {
 
 export const nicBus = (params: Params): Bus | undefined =>
   params['nic_type'] === 'ne2k_isa' ? undefined : pciBus(params);
+
+/** Returns the parameters that choose the models and the buses of disks and NICs, as far as they apply. */
+export function deviceModels(params: Params): Params {
+  const controller = diskController(params);
+  return {
+    disk_type: params['disk_type'] || 'paravirtual',
+    nic_type: params['nic_type'] || 'paravirtual',
+    ...(controller && { scsi_controller_type: controller }),
+    ...(chipsetOf(params) === 'q35' && { q35_hotplug: params['q35_hotplug'] === true }),
+  };
+}
+
+/** Returns the saved {@link deviceModels} that a guest with the parameters `here` would not get. */
+export function keptModels(saved: Params, here: Params): Params {
+  // A saved machine is untrusted, so it can set no other parameter.
+  const names = ['disk_type', 'nic_type', 'scsi_controller_type', 'q35_hotplug'];
+  const differing = names.filter((name) => name in saved && (here[name] ?? false) !== saved[name]);
+  return Object.fromEntries(differing.map((name) => [name, saved[name]!]));
+}

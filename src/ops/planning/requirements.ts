@@ -101,7 +101,8 @@ function list(state: StateView, instance: Instance, group: NodeGroup | null): re
   const { hypervisor, disk_template: template, nics, disks } = instance;
   const hvparams = fillHvParams(state.get('cluster', cluster_key)!, instance);
   // Defaults may differ between releases, so the key is derived only from the instance's own settings.
-  const hash = argsHash(hypervisor, instance.os, instance.hvparams).slice(0, 16);
+  const chipset = instance.machine?.chipset === 'q35' && { chipset: 'q35' };
+  const hash = argsHash(hypervisor, instance.os, { ...instance.hvparams, ...chipset }).slice(0, 16);
   const storages = storageKeys(state, instance);
   return [
     { type: 'probed', key: run_directory_key },

@@ -64,6 +64,7 @@ test('the upgrade records the machine that was derived, and a downgrade leaves n
     system_uuid: uuid,
     cloud_init_id: 'first',
     chipset: 'pc',
+    models: { disk_type: 'paravirtual', nic_type: 'paravirtual' },
     disks: [{ ordinal: 0, serial: 'diskweb' }],
     nics: [{ ordinal: 0 }, { ordinal: 1 }],
   });

@@ -1,7 +1,10 @@
 /** Carries a machine from one instance to another, through a backup, an export, a move or a clone. */
 
 import { usualSerial } from '../../hypervisors/disk-serial.ts';
+import { deviceModels } from '../../hypervisors/kvm-buses.ts';
+import { cluster_key } from '../../keys.ts';
 import type { Disk, Instance, Nic } from '../../model.ts';
+import { fillHvParams } from '../../params.ts';
 import type { TableReader } from '../../store/table-reader.ts';
 import { derivedIdentity, type MachineOwner, machineOf, serialOf, withSerial } from './record.ts';
 import type { Machine, SavedMachine } from './schemas.ts';
@@ -12,25 +15,31 @@ export type MachineWish = Omit<SavedMachine, 'system_uuid' | 'cloud_init_id'> & 
 export function saveMachine(state: Pick<TableReader, 'get'>, instance: MachineOwner): SavedMachine {
   const machine = machineOf(state, instance);
   const { system_uuid, cloud_init_id, chipset } = machine;
+  const cluster = state.get('cluster', cluster_key);
   return {
     system_uuid,
     cloud_init_id,
-    ...(chipset && { chipset }),
+    ...(chipset && cluster && { chipset, models: deviceModels(fillHvParams(cluster, instance)) }),
     disks: machine.disks.map(({ uuid, ...place }) => ({ ...place, serial: serialOf(machine, uuid) })),
     nics: machine.nics.map(({ uuid: _uuid, ...place }) => place),
   };
 }
 
 /** A copy has the same devices in the same places, so that its operating system finds them. */
-export function withoutIdentity({ chipset, disks, nics }: MachineWish): MachineWish {
-  return { ...(chipset && { chipset }), disks: disks.map(({ serial: _own, ...place }) => place), nics };
+export function withoutIdentity({
+  system_uuid: _uuid,
+  cloud_init_id: _id,
+  disks,
+  ...layout
+}: MachineWish): MachineWish {
+  return { ...layout, disks: disks.map(({ serial: _own, ...place }) => place) };
 }
 
 /**
  * Returns the record for an instance with these devices. The Raft log adds the devices that the wish lacks.
  */
 export function restoreMachine(
-  { disks: saved_disks, nics: saved_nics, ...rest }: MachineWish,
+  { disks: saved_disks, nics: saved_nics, models: _parameters, ...rest }: MachineWish,
   { uuid, rehearsal }: Pick<Instance, 'uuid' | 'rehearsal'>,
   disks: readonly Pick<Disk, 'uuid' | 'role'>[],
   nics: readonly Pick<Nic, 'uuid'>[],
@@ -73,12 +82,8 @@ export function withFreeSerials(
   except: string,
 ): MachineWish {
   if (wish.disks.every(({ serial }) => serial === undefined)) return wish;
-  const disks_of_others = state.list('disks').filter(({ instance }) => instance !== except);
-  const others = state.list('instances').filter(({ uuid }) => uuid !== except);
-  const taken = new Set([
-    ...disks_of_others.map(({ uuid }) => usualSerial(uuid)),
-    ...others.flatMap(({ machine }) => Object.values(machine?.serials ?? {})),
-  ]);
+  const others = state.list('disks').filter(({ instance }) => instance !== except);
+  const taken = new Set(others.map(({ uuid }) => usualSerial(uuid)));
   const disks = wish.disks.map(({ serial, ...place }) =>
     serial === undefined || taken.has(serial) ? place : { ...place, serial },
   );

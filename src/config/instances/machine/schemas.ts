@@ -45,6 +45,8 @@ export const machine = z.strictObject({
 export const savedMachine = z.strictObject({
   ...identity,
   chipset,
+  /** The parameters that choose the models of its devices, which the instance may have inherited. */
+  models: z.exactOptional(is.params),
   disks: z.array(place.extend({ serial: z.exactOptional(serial) })).max(64),
   nics: z.array(place).max(64),
 });

@@ -13,7 +13,9 @@ const skip = await needsQemu();
 const disks = [{ path: '/not/here/yet', mode: 'rw', uuid: 'disk', shared: true }] as const;
 const nics = [nicSpec({ mode: 'bridged', link: 'nosuch' })];
 const check = (hvparams: GuestSpec['hvparams']) =>
-  dryStart(createQemuChoice(tmpdir(), 'tcg'), guestSpec({ hvparams, disks, nics }));
+  dryStart(createQemuChoice(tmpdir(), 'tcg'), guestSpec({ hvparams, disks, nics })).then(
+    ({ unchecked }) => unchecked,
+  );
 
 describe('a dry start', { skip }, () => {
   test('needs neither disks nor bridges', async () => {

@@ -9,6 +9,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ExtraOption, extraOptions, property, wordsOf } from '../../../config/hypervisors/kvm-extra.ts';
+import { withImpliedMachine } from '../../../config/hypervisors/kvm-firmware.ts';
 import { usbDevices } from '../../../config/hypervisors/kvm-values.ts';
 import { shellWord } from '../../../text/escape.ts';
 import { outputTail, runCommand } from '../../process/run-command.ts';
@@ -101,7 +102,7 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<Tr
     const blocker = options[stand_ins.indexOf(null)];
     const extra = blocker ? [] : stand_ins.flatMap((each) => each ?? []);
     const hvparams = {
-      ...given.hvparams,
+      ...withImpliedMachine(given.hvparams),
       kvm_extra: extra.flatMap(wordsOf).map(shellWord).join(' '),
       mem_path: '',
       // These features are turned off, because they need the disks that hold the guest's UEFI variables and
@@ -116,7 +117,12 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<Tr
     const disks = await Promise.all(
       given.disks
         .filter(({ role }) => !role)
-        .map(async ({ uuid, mode }, at) => ({ uuid, mode, path: await image(`disk${at}`) })),
+        .map(async ({ uuid, mode, place }, at) => ({
+          uuid,
+          mode,
+          ...(place && { place }),
+          path: await image(`disk${at}`),
+        })),
     );
     const nics = given.nics.map((nic) => ({ ...nic, mode: 'user' }));
     // The substitute disks may be on a file system without direct I/O.

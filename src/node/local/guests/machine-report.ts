@@ -32,11 +32,10 @@ export interface MachineReportDeps {
 
 const retry_interval_ms = 30_000;
 
-/** A guest that is not booted needs only to know that its drives are occupied. */
-function withStandIns(guest: GuestSpec): GuestSpec {
+/** Empty drives take the same addresses, and need no files. */
+function withEmptyDrives(guest: GuestSpec): GuestSpec {
   const { iso, iso2, seed } = guest.media ?? {};
-  const paths = { ...(iso && { cdrom_image_path: '-' }), ...((iso2 || seed) && { cdrom2_image_path: '-' }) };
-  return { ...guest, hvparams: { ...guest.hvparams, ...paths } };
+  return { ...guest, media: { ...(iso && { ejected: true }), ...((iso2 || seed) && { ejected2: true }) } };
 }
 
 export class MachineReports {
@@ -132,7 +131,7 @@ export class MachineReports {
       // A guest that should run is reported once it does.
       const has_gaps = [...machine.disks, ...machine.nics].some(({ address }) => address === undefined);
       if (instance.admin_state === 'up' || !has_gaps) return null;
-      const guest = hasMedia(instance) ? withStandIns(withDrives(instance, planned)) : planned;
+      const guest = hasMedia(instance) ? withEmptyDrives(withDrives(instance, planned)) : planned;
       return { is_running: false, devices: await addresses.predict(guest).catch(noneIfInvalid) };
     }
     const found = await addresses.observe(instance.name);

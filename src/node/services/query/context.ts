@@ -110,13 +110,13 @@ export function createContext(world: QueryWorld): QueryContext {
     instanceJobs: once(() => instanceJobs(state)),
     protectionOf: (instance) => (world.stale ? 'unknown' : judge()(instance)),
     hvparamsOf(instance) {
-      const { hypervisor, os, hvparams } = instance;
+      const { hypervisor, os, hvparams, machine } = instance;
       const inputs = Object.entries(hvparams).filter(([name]) => profile_inputs.includes(name));
-      const key = JSON.stringify([hypervisor, os, inputs]);
+      const key = JSON.stringify([hypervisor, os, inputs, machine?.chipset, machine?.is_chipset_named]);
       let filled = inherited.get(key);
       if (filled === undefined) {
         const all: Record<string, Params[string]> = {
-          ...fillHvParams(this.cluster, { hypervisor, os, hvparams: Object.fromEntries(inputs) }),
+          ...fillHvParams(this.cluster, { ...instance, hvparams: Object.fromEntries(inputs) }),
         };
         for (const name of global_hvparams) delete all[name];
         filled = all;

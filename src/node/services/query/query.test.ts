@@ -349,3 +349,18 @@ test('an instance is found by any address of a NIC', () => {
     ],
   ]);
 });
+
+test('the fields show the chipset that each guest keeps, and not the default', () => {
+  const defaults = (changes) => ({ type: 'cluster-set', time: 1, changes });
+  const add = (name) => instanceAdd(name, 'diskless', { hypervisor: 'kvm' });
+  const q35 = defaults({ hvparams: { kvm: { machine_version: 'q35' } } });
+  const world = worldOf([defaults({ enabled_hypervisors: ['kvm'] }), add('older'), q35, add('recent')]);
+  const rows = plainRows(runQuery(world, 'instance', ['hv/machine_version', 'machine'], null));
+  assert.deepEqual(
+    rows.map((row) => [row['hv/machine_version'], row.machine.chipset]),
+    [
+      ['pc', 'pc'],
+      ['q35', 'q35'],
+    ],
+  );
+});

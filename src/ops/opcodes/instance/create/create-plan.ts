@@ -32,7 +32,13 @@ import type { PassedOver } from '../../move/target-check.ts';
 import { nicInProject, nodesOutsideProject } from '../../project/project-limits.ts';
 import { withCommunication } from '../communication.ts';
 import { planDisks, planNics } from '../instance-spec.ts';
-import { grantMachine, hasMachineRecords, machineField, withSerials } from '../machine/new-machine.ts';
+import {
+  grantMachine,
+  hasMachineRecords,
+  machineField,
+  modelsToKeep,
+  withSerials,
+} from '../machine/new-machine.ts';
 import { checkFilters, checkNics } from '../nic-check.ts';
 import { osParamTexts } from '../os-check.ts';
 import { type CreateParams, checkSecondNode } from './create-params.ts';
@@ -90,7 +96,11 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   if (hasDisks(disk_template) && given.disks.length === 0)
     throw wrongInput(`the disk template ${disk_template} needs at least one disk; use -s SIZE or --disk`);
   const os = given.os_type ?? '';
-  const named = ownHvParams(cluster, hypervisor, os, disk_template, given);
+  const models = modelsToKeep(state, given.machine, { hypervisor, os, hvparams: given.hvparams });
+  const named = ownHvParams(cluster, hypervisor, os, disk_template, {
+    ...given,
+    hvparams: { ...models, ...given.hvparams },
+  });
   refuseBlacklisted(cluster, os);
   const inherits = {
     hypervisor,
@@ -164,8 +174,9 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
 
   const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
   const nodes = second === null ? null : [node.uuid, second.uuid];
-  const wish = given.machine && grantMachine(state, given.machine, uuid);
-  const numbered = withSerials(requests, wish);
+  // A test copy only borrows the serial numbers, so that they stay free for a restore.
+  const wish = given.is_test_copy ? given.machine : given.machine && grantMachine(state, given.machine, uuid);
+  const numbered = given.is_test_copy ? requests : withSerials(requests, wish);
   const disks = planDisks(state, node.uuid, disk_template, made, numbered, nodes, () => ctx.draw.uuid());
   if (second !== null) {
     const replicas = { primary: node.uuid, template: disk_template, disks };
@@ -190,7 +201,13 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
       ...descriptionOf(cluster, given),
       ...(given.original_uuid && { original_uuid: given.original_uuid }),
       ...(given.rehearsal && { rehearsal: given.rehearsal }),
-      ...machineField(state, wish, { uuid, ...(given.rehearsal && { rehearsal: given.rehearsal }) }, disks, nics),
+      ...machineField(
+        state,
+        wish,
+        { uuid, ...(given.rehearsal && { rehearsal: given.rehearsal }) },
+        disks,
+        nics,
+      ),
       primary_node: node.uuid,
       osparams: given.osparams,
       ...(Object.keys(osparams_private).length === 0 ? {} : { osparams_private }),

@@ -44,7 +44,7 @@ import { type HelperPlan, installByHelper, planHelper } from '../helper-install.
 import { intoReserved } from '../instance-commit.ts';
 import { runRenameScript } from '../instance-rename.ts';
 import { setAdminState } from '../instance-steps.ts';
-import { machineIn } from '../machine/new-machine.ts';
+import { machineForTest, machineIn } from '../machine/new-machine.ts';
 import { sentMachine } from '../machine/sent-machine.ts';
 import { openScreenWarning } from '../open-console.ts';
 import { osParamTexts, sealedOsParams } from '../os-check.ts';
@@ -236,7 +236,8 @@ export function withBackupDefaults(
   { backup }: FoundBackup,
   saved: MachineWish = machineIn(backup),
 ): CreateParams {
-  const machine = asked.name === backup.name ? saved : withoutIdentity(saved);
+  const of_copy = asked.is_test_copy ? machineForTest(saved) : withoutIdentity(saved);
+  const machine = asked.name === backup.name ? saved : of_copy;
   if (asked.commit) return { ...intoReserved(ctx.state, asked, backup), machine };
   const { os, disk_template, hypervisor } = backup;
   const template = asked.disk_template ?? (disk_template || clusterOf(ctx.state).enabled_disk_templates[0]!);

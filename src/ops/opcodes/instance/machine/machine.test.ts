@@ -90,6 +90,20 @@ test('only an import that replaces the original has its identity', async (t) => 
   assert.deepEqual(machine(), original);
 });
 
+test('an import keeps the chipset and the models of devices that were inherited, unless others are asked for', async (t) => {
+  const { run, machine, importAs, original } = await cluster(t);
+  await run('BACKUP_EXPORT', { target_node: 'n3' });
+  await run('INSTANCE_REMOVE');
+  await run('CLUSTER_SET_PARAMS', {
+    hvparams: { kvm: { machine_version: 'q35', disk_type: 'sata', nic_type: 'e1000' } },
+  });
+  await importAs('web');
+  assert.deepEqual(machine(), original);
+  const asked = { mode: 'import', src_path: 'web', disks: [], nics: [], hvparams: { nic_type: 'rtl8139' } };
+  await run('INSTANCE_CREATE', { ...usual, ...asked, instance_name: 'copy' });
+  assert.deepEqual(machine('copy').models, { disk_type: 'paravirtual', nic_type: 'rtl8139' });
+});
+
 test('an import into a reservation keeps the machine', async (t) => {
   const { run, machine, original } = await cluster(t);
   await run('BACKUP_EXPORT', { target_node: 'n3' });
@@ -105,7 +119,7 @@ test('an imported disk gets another serial number if the original disk still exi
   await run('BACKUP_EXPORT', { target_node: 'n3' });
   await run('INSTANCE_SET_PARAMS', { disks: [['detach', 1, {}]] });
   await run('INSTANCE_REMOVE');
-  await importAs('web');
+  assert.match(await importAs('web'), /disk 1 gets a new serial number/);
   assert.deepEqual(
     identity(machine()).map((value, at) => value === identity(original)[at]),
     [true, true, true, false],

@@ -8,7 +8,9 @@ import type { StateView } from '../../../../config/api.ts';
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
 import { usualSerial, uuidPrefixOf } from '../../../../config/hypervisors/disk-serial.ts';
 import { hypervisorHas } from '../../../../config/hypervisors/index.ts';
+import { keptModels } from '../../../../config/hypervisors/kvm-buses.ts';
 import { uuidFrom } from '../../../../config/instances/generation-id.ts';
+import { serialOf } from '../../../../config/instances/machine/record.ts';
 import {
   holderOfIdentity,
   type MachineWish,
@@ -17,7 +19,8 @@ import {
   withoutIdentity,
 } from '../../../../config/instances/machine/saved.ts';
 import { levelHas } from '../../../../config/levels.ts';
-import type { Disk, Instance, Nic } from '../../../../config/model.ts';
+import type { Disk, Instance, Nic, Params } from '../../../../config/model.ts';
+import { fillHvParams } from '../../../../config/params.ts';
 import type { InstanceBackup } from '../../../verbs/export-verbs.ts';
 import { clusterOf } from '../../common/lookup.ts';
 import type { DiskRequest } from '../instance-spec.ts';
@@ -58,6 +61,24 @@ export function grantMachine(state: StateView, wish: MachineWish, uuid: string):
   return { ...withoutIdentity(wish), system_uuid: own, cloud_init_id: own };
 }
 
+/**
+ * The test of a backup has no NICs, and must find the disks that its guest mounts by their serial numbers.
+ */
+export const machineForTest = (saved: MachineWish): MachineWish => ({
+  ...withoutIdentity(saved),
+  disks: saved.disks,
+});
+
+/** Returns the parameters that a new instance needs so that the defaults here do not change its devices. */
+export function modelsToKeep(
+  state: StateView,
+  wish: MachineWish | undefined,
+  instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>,
+): Params {
+  if (!wish?.models || !hasMachineRecords(state) || !hypervisorHas(instance.hypervisor, 'qemu')) return {};
+  return keptModels(wish.models, fillHvParams(clusterOf(state), instance));
+}
+
 /** Makes the UUIDs of the new disks begin with their serial numbers, so that these need no exception. */
 export function withSerials(requests: readonly DiskRequest[], wish: MachineWish | undefined): DiskRequest[] {
   const data = dataDisks(requests);
@@ -78,15 +99,25 @@ export function machineField(
   return wish && hasMachineRecords(state) ? { machine: restoreMachine(wish, instance, disks, nics) } : {};
 }
 
-/** Returns a warning if an instance was to replace its original, but is another machine for its guest. */
+/** Returns a warning if an instance was to replace its original, but its guest will notice a difference. */
 export function lostIdentity(
   wish: MachineWish | undefined,
   { uuid, hypervisor, hvparams, machine }: Pick<Instance, 'uuid' | 'hypervisor' | 'hvparams' | 'machine'>,
-): string[] {
-  if (wish?.system_uuid === undefined || wish.system_uuid === (machine?.system_uuid ?? uuid)) return [];
-  if (!hypervisorHas(hypervisor, 'qemu') || hvparams['smbios_uuid']) return [];
-  const why = machine
-    ? 'another instance has its identity, so the guest sees a new machine with another system UUID and other serial numbers of its disks'
-    : 'below feature level 7, the guest sees another system UUID than before; to keep it, run skein cluster upgrade first';
-  return [why];
+): readonly string[] {
+  if (wish?.system_uuid === undefined || !hypervisorHas(hypervisor, 'qemu')) return [];
+  if (machine === undefined)
+    return wish.system_uuid === uuid || hvparams['smbios_uuid']
+      ? []
+      : [
+          'below feature level 7, the guest sees another system UUID than before; to keep it, run skein cluster upgrade first',
+        ];
+  if (wish.system_uuid !== machine.system_uuid)
+    return [
+      'another instance has its identity, so the guest sees a new machine, with another system UUID and other serial numbers of its disks',
+    ];
+  return machine.disks.flatMap((disk, at) =>
+    (wish.disks[at]?.serial ?? serialOf(machine, disk.uuid)) === serialOf(machine, disk.uuid)
+      ? []
+      : `disk ${at} gets a new serial number, because another disk has its old one; see skein disk list`,
+  );
 }

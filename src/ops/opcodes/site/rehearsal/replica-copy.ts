@@ -82,7 +82,11 @@ function planCopy(ctx: RunContext, given: Given, point: Point): CopyPlan {
     nics: isolated.map(({ nic }) => nic),
     tags: wanted.tags.filter((tag) => order_tag.test(tag)),
     project: null,
-    rehearsal: { site, name: wanted.name, identity: original_uuid ?? replica.instance },
+    rehearsal: {
+      site,
+      name: wanted.name,
+      identity: wanted.machine?.cloud_init_id ?? original_uuid ?? replica.instance,
+    },
   };
   return { settings, networks: isolated.map(({ network }) => network) };
 }
