@@ -5,8 +5,8 @@
  */
 
 import { isSwitched } from '../../../src/config/disks/switched.ts';
-import type { DiskMirror } from '../../../src/config/model.ts';
 import { diskSerial } from '../../../src/config/hypervisors/disk-serial.ts';
+import type { DiskMirror } from '../../../src/config/model.ts';
 import type { Member } from '../../../src/node/base/member-types.ts';
 
 export interface MirrorOracleDeps {

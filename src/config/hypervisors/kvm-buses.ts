@@ -1,19 +1,12 @@
 /** Determines the chipset of a KVM guest, and the buses of its disks and NICs, from its filled parameters. */
 
 import type { Params } from '../value-types.ts';
+import type { Bus, Chipset } from './bus-names.ts';
 import { withImpliedMachine } from './kvm-firmware.ts';
 import { machineInVersion } from './kvm-profile.ts';
 import { diskController } from './kvm-scsi.ts';
 
-export const chipsets = ['pc', 'q35'] as const;
-export type Chipset = (typeof chipsets)[number];
-
-/**
- * `pci` and `pcie` are the root buses of the two chipsets, and `bridge` is the bus that `q35_hotplug` adds.
- * `ahci` is the controller of q35, which takes the place of `ide`.
- */
-export const buses = ['pci', 'pcie', 'bridge', 'scsi', 'sata', 'ide', 'ahci'] as const;
-export type Bus = (typeof buses)[number];
+export type { Bus, Chipset };
 
 const machineType = (params: Params): string => String(withImpliedMachine(params)['machine_version'] || 'pc');
 

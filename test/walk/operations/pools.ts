@@ -1,7 +1,7 @@
 /** Moving disks between storage pools, and draining, removing and adding a pool. */
 import { usesDrbd } from '../../../src/config/disk-templates.ts';
-import type { OpInput } from '../../../src/config/model.ts';
 import { diskSerial } from '../../../src/config/hypervisors/disk-serial.ts';
+import type { OpInput } from '../../../src/config/model.ts';
 import { eventually } from '../cluster.ts';
 import { chooseFault } from '../faults.ts';
 import type { Site, SitePool } from '../site.ts';

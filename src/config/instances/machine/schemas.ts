@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import * as is from '../../field-schemas.ts';
-import { buses, chipsets } from '../../hypervisors/kvm-buses.ts';
+import { buses, chipsets } from '../../hypervisors/bus-names.ts';
 import { limits } from '../../limits.ts';
 import type { Immutable } from '../../table-schema.ts';
 
