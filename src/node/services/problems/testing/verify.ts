@@ -9,6 +9,8 @@ import { verifyCluster } from '../verify-view.ts';
 export interface Verification {
   /** What the nodes answer, by UUID. The others answer that they have no guests and no faults. */
   readonly answers?: Readonly<Record<string, Partial<NodeVerifyReport>>>;
+  /** The UUIDs of the nodes that are asked. The default is all nodes. */
+  readonly asked?: readonly string[];
   readonly live?: Readonly<Record<string, Partial<LiveNode>>>;
   readonly wall_s?: number;
   readonly stranded?: VerifyAsk['stranded'];
@@ -17,7 +19,7 @@ export interface Verification {
 }
 
 export function verified(state: StateView, given: Verification = {}): readonly Verdict['line'][] {
-  const { answers = {}, wall_s = 0, stranded = null, codes } = given;
+  const { answers = {}, wall_s = 0, stranded = null, codes, asked } = given;
   const nodes = state.list('nodes');
   const healthy: NodeVerifyReport = {
     guests: [],
@@ -30,12 +32,14 @@ export function verified(state: StateView, given: Verification = {}): readonly V
     hypervisors: {},
     free_mib: {},
   };
-  const reports = nodes.map(({ uuid, name }) => ({
-    uuid,
-    name,
-    problem: '',
-    report: { ...healthy, ...answers[uuid] },
-  }));
+  const reports = nodes
+    .filter(({ uuid }) => asked?.includes(uuid) ?? true)
+    .map(({ uuid, name }) => ({
+      uuid,
+      name,
+      problem: '',
+      report: { ...healthy, ...answers[uuid] },
+    }));
   const live = new Map(nodes.map(({ uuid }) => [uuid, aReport(given.live?.[uuid])]));
   const view = { state, live, wall_s, voters: nodes.map(({ member }) => member) };
   return verifyCluster(view, { scope: 'all', reports, stranded })
