@@ -12,9 +12,10 @@ async function dryRun(
   world: FakeWorld,
   ops: readonly OpInput[],
   ports: Partial<OpsPorts> = {},
+  known = opcodes,
 ): Promise<readonly DryRunAnswer[]> {
   let answers: readonly DryRunAnswer[] | undefined;
-  const runner = createJoblessRunner({ ...world.ports(), ...ports }, opcodes);
+  const runner = createJoblessRunner({ ...world.ports(), ...ports }, known);
   void runner(ops.map((op) => ({ op }))).then((found) => (answers = found));
   await settle(world, () => answers !== undefined);
   return answers!;
@@ -70,4 +71,26 @@ test('the verdict is unknown if a node hangs or has an earlier release, or if th
     answers.map(({ verdict }) => verdict),
     ['unknown', 'unknown', 'unknown'],
   );
+});
+
+test('an internal error is logged, and leaves the verdict unknown', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web');
+  const remove = opcodes.get('OP_INSTANCE_REMOVE')!;
+  const broken = (): never => {
+    throw new TypeError('a bug');
+  };
+  const cases = {
+    'in the opcode': [{}, { run: broken }],
+    'in its locks': [{}, { locks: broken }],
+    'while waiting': [{ after: broken }, {}],
+  } as const;
+  for (const [where, [ports, parts]] of Object.entries(cases)) {
+    const errors: string[] = [];
+    const log: OpsPorts['log'] = (level, text) => void (level === 'error' && errors.push(text));
+    const known = new Map([...opcodes, [remove.id, { ...remove, ...parts }]]);
+    const [answer] = await dryRun(world, [onWeb('REMOVE')], { ...ports, log }, known);
+    assert.equal(answer?.verdict, 'unknown', where);
+    assert.match(errors.join(), /TypeError: a bug/, where);
+  }
 });

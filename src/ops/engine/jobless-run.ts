@@ -10,7 +10,7 @@ import { runsWithoutJob } from '../../config/jobs/jobless-opcodes.ts';
 import { jobKey, meta_key } from '../../config/keys.ts';
 import type { Job, LockRequest, OpInput } from '../../config/model.ts';
 import { because } from '../../errors/error-info.ts';
-import { NodeCallError, type Opcode, type OpsPorts } from '../types.ts';
+import { NodeCallError, type Opcode, OpError, type OpsPorts } from '../types.ts';
 import type { DryRunAnswer } from './dry-run-answer.ts';
 import { runJob } from './job-runner.ts';
 import { mergeLocks } from './locks.ts';
@@ -50,10 +50,18 @@ const unknown: DryRunAnswer = {
 function locksOf(opcode: Opcode<unknown>, input: OpInput, state: StateView): readonly LockRequest[] {
   try {
     return mergeLocks(opcode.locks(opcode.parse(input), state));
-  } catch {
+  } catch (error) {
     // The run meets the same mistake, and reports it.
-    return [];
+    if (error instanceof OpError) return [];
+    throw error;
   }
+}
+
+/** Logs an internal error. The dry run then has no verdict, whatever it had found before. */
+function failed(ports: OpsPorts, { op }: JoblessRequest, error: unknown): DryRunAnswer {
+  const text = error instanceof Error ? error.stack : String(error);
+  ports.log('error', `the dry run of ${op.OP_ID} has failed: ${text}`);
+  return unknown;
 }
 
 function jobOf({ op, project }: JoblessRequest, locks: readonly LockRequest[], time: number): Job {
@@ -197,8 +205,13 @@ async function runOp(
     const end_ms = ports.now_ms() + timeout_ms;
     while (ports.now_ms() < end_ms && (await session.pause(poll_ms))) session.changed();
   }
-  await Promise.race([ended, watch(), halted.promise]).catch(() => undefined);
+  // Each has its own handler, so that an error is also logged if it comes after the other has ended.
+  const ends = [ended, watch()].map((work) =>
+    work.catch((error: unknown) => (error instanceof EngineStopped ? null : failed(ports, request, error))),
+  );
+  const failure = await Promise.race([...ends, halted.promise]);
   session.halt(false, 'the dry run is over');
+  if (failure) return failure;
   const outcome = outcomeOf(written);
   const plan = outcome.verdict === 'accepted' ? linesOf(written.slice(checks_end), 'message') : [];
   return { ...outcome, waiting: outcome.verdict === 'unknown' ? waiting : null, target, plan };
@@ -216,7 +229,9 @@ export function createJoblessRunner(ports: OpsPorts, opcodes: Opcodes): JoblessR
         const opcode = opcodes.get(request.op.OP_ID);
         const left_ms = Math.min(op_timeout_ms, end_ms - ports.now_ms() - poll_ms);
         if (opcode && runsWithoutJob(request.op) && left_ms > 0)
-          answers[at] = await runOp(ports, opcodes, opcode, request, left_ms);
+          answers[at] = await runOp(ports, opcodes, opcode, request, left_ms).catch((error: unknown) =>
+            failed(ports, request, error),
+          );
       }
     }
     running += 1;
