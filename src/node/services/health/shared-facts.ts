@@ -7,8 +7,9 @@ import type { Member } from '../../base/member-types.ts';
 import { spaceOfPool } from '../../local/guests/pools.ts';
 import { surveySites } from '../../local/sites/status/survey.ts';
 import type { Facts } from '../problems/facts.ts';
+import type { Unchecked, VerifyView } from '../problems/verify-view.ts';
 
-export type SharedFacts = Required<Pick<Facts, 'sites' | 'shared_directory'>>;
+export type SharedFacts = Required<Pick<VerifyView, 'sites' | 'shared_directory' | 'unchecked'>>;
 
 /** A share that hangs is reported by the hosts, so its space is not worth a long wait. */
 const directory_timeout_ms = 2_000;
@@ -28,15 +29,33 @@ export async function sharedDirectorySpace(
   return { location, total_mib, free_mib };
 }
 
-/** Collects them now, for `cluster verify`. A fact that cannot be determined is null. */
+/** Collects them now, for `cluster verify`. A fact that cannot be determined is null, and is `unchecked`. */
 export async function sharedFacts(
   world: Pick<Member, 'state' | 'drivers'> & Parameters<typeof surveySites>[0],
 ): Promise<SharedFacts> {
-  const orNull = <T>(fact: Promise<T>, timeout_ms: number): Promise<T | null> =>
-    within(world.env.after, fact, timeout_ms, 'the check').catch(() => null);
+  const unchecked: Unchecked[] = [];
+  const attempt = <T>(code: string, what: string, fact: Promise<T>, timeout_ms: number): Promise<T | null> =>
+    within(world.env.after, fact, timeout_ms, 'the check').catch((error: Error) => {
+      unchecked.push({ code, what, why: error.message });
+      return null;
+    });
   const [shared_directory, sites] = await Promise.all([
-    orNull(sharedDirectorySpace(world), directory_timeout_ms),
-    world.state.count('sites') > 0 ? orNull(surveySites(world), sites_timeout_ms) : null,
+    attempt(
+      'EPOOLSPACE',
+      'the space in the shared directory',
+      sharedDirectorySpace(world),
+      directory_timeout_ms,
+    ),
+    world.state.count('sites') > 0
+      ? attempt('ESITE', 'the other sites', surveySites(world), sites_timeout_ms)
+      : null,
   ]);
-  return { shared_directory, sites };
+  for (const [name, { check_error }] of sites ?? [])
+    if (check_error !== undefined)
+      unchecked.push({
+        code: 'ESITE',
+        what: `whether the standbys from site ${name} can start`,
+        why: check_error,
+      });
+  return { shared_directory, sites, unchecked };
 }

@@ -10,6 +10,18 @@ import { rootCauses } from './group-problems.ts';
 import { factsOfLeader, type LeaderView } from './leader-facts.ts';
 import type { Finding } from './problem.ts';
 
+/** A check that has failed or timed out, so that the problems that it would find are unknown. */
+export interface Unchecked {
+  readonly code: string;
+  /** It continues "could not check". */
+  readonly what: string;
+  readonly why: string;
+}
+
+export interface VerifyView extends LeaderView {
+  readonly unchecked?: readonly Unchecked[];
+}
+
 /** Replaces what a node has last reported by what it has just answered. */
 function refreshed(live: LiveNode, report: NodeVerifyReport): LiveNode {
   const { network_problems: _problems, broken_nics: _nics, copies: _copies, guests, ...unchanged } = live;
@@ -85,8 +97,17 @@ function inScope(facts: Facts, { scope, reports, stranded }: VerifyAsk): readonl
   });
 }
 
-export function verifyCluster(view: LeaderView, ask: VerifyAsk): readonly Verdict[] {
-  const findings = inScope(factsOf(view, ask.reports, ask.stranded), ask);
+function uncheckedVerdict({ cluster }: Facts, { code, what, why }: Unchecked): Verdict {
+  const text = redactSecrets(`could not check ${what}: ${why}`);
+  return { line: ['WARNING', code, 'cluster', cluster.cluster_name, text] };
+}
+
+export function verifyCluster(view: VerifyView, ask: VerifyAsk): readonly Verdict[] {
+  const facts = factsOf(view, ask.reports, ask.stranded);
+  const findings = inScope(facts, ask);
   const rootOf = rootCauses(findings, false);
-  return findings.flatMap((finding) => verdictsOf(finding, rootOf(finding)));
+  return [
+    ...findings.flatMap((finding) => verdictsOf(finding, rootOf(finding))),
+    ...(view.unchecked ?? []).map((check) => uncheckedVerdict(facts, check)),
+  ];
 }

@@ -113,6 +113,8 @@ export interface SiteSurvey {
   readonly conflicts?: readonly GuestConflict[];
   /** Why standbys at this site could not start, by UUID. Null if the nodes' reports are not available. */
   readonly obstacles: ReadonlyMap<string, string> | null;
+  /** Why `obstacles` is null. */
+  readonly check_error?: string;
   /**
    * The current warnings of the standbys at this site, by UUID. They replace the stored warnings, whose
    * causes may have been corrected.

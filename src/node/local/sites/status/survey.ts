@@ -82,7 +82,10 @@ export async function surveySites(world: World, max_age_ms = background_age_ms):
   const surveys = paired.map(async (site) => {
     const [peer, own] = await Promise.all([
       askPeer(world, site, max_age_ms),
-      checkAll(world, site.name, max_age_ms).catch(() => ({ obstacles: null })),
+      checkAll(world, site.name, max_age_ms).catch((error: Error) => ({
+        obstacles: null,
+        check_error: error.message,
+      })),
     ]);
     return [site.name, { ...peer, ...own }] as const;
   });
