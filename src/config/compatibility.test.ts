@@ -98,6 +98,7 @@ const plain: Partial<Record<TableName, object>> = {
   api_tokens: { rights: [] },
   users: { rights: ['*:read'] },
   snapshots: { copies: {} },
+  images: { name: '0' },
 };
 
 /** A cluster with one object for each row. The objects have only the fields that a downgrade reads. */
@@ -163,6 +164,7 @@ test('the backup schedules and backup limits of projects block a downgrade', () 
 });
 
 const forgotten: readonly Row[] = [
+  [7, 'images', { former_uuids: ['old'] }],
   [6, 'nodes', { machine: { id: '', boot_id: 'b' } }],
   [5, 'snapshots', { log_index: 7 }],
   [4, 'snapshots', { one_instant: true }],

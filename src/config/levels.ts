@@ -94,6 +94,7 @@ const since = {
   'the reason of a failed job': 6,
   'mirroring the local disks of a running instance': 6,
   'the former disks of an instance': 7,
+  'the former UUIDs of an image': 7,
   'an unsettled move between clusters': 7,
   'a proof that a copy exists': 7,
   'reserved places for repair jobs': 7,

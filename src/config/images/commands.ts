@@ -4,16 +4,25 @@
  */
 
 import * as is from '../field-schemas.ts';
+import { checkLevel, levelHas } from '../levels.ts';
 import { command } from '../store/declare-command.ts';
+import type { Draft } from '../store/draft.ts';
 import { refuse, shown } from '../store/refused.ts';
 import * as schemas from './image-schemas.ts';
+
+export function forgetAbove(draft: Draft, level: number): void {
+  if (levelHas(level, 'the former UUIDs of an image')) return;
+  for (const { former_uuids, ...image } of [...draft.values('images')])
+    if (former_uuids) draft.put('images', image.name, image);
+}
 
 export const commands = {
   'image-add': command({
     level: 3,
     fields: { image: schemas.image },
     apply(draft, { image, time }): void {
-      draft.cluster();
+      const { feature_level } = draft.cluster();
+      if (image.former_uuids) checkLevel('the former UUIDs of an image', feature_level);
       if (draft.get('images', image.name) !== undefined)
         refuse('exists', `image ${image.name} already exists`);
       draft.checkLimit('images');

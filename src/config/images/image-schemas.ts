@@ -4,6 +4,8 @@ import * as z from 'zod';
 import * as is from '../field-schemas.ts';
 import { checkImageName } from '../validate.ts';
 
+export const max_former_uuids = 16;
+
 /** A disk image or an ISO in the catalog. */
 export const image = z.strictObject({
   /**
@@ -11,6 +13,11 @@ export const image = z.strictObject({
    * the same name.
    */
   uuid: is.id,
+  /**
+   * The UUIDs of the builds that a refresh has replaced, the latest first. A saved Terraform plan may still
+   * refer to them.
+   */
+  former_uuids: z.exactOptional(z.array(is.id).max(max_former_uuids)),
   name: is.checked(checkImageName),
   /** The name of the project that owns it. */
   project: z.exactOptional(is.name),

@@ -1,7 +1,9 @@
 /** Adds an image to the catalog: one node fetches and checks it, and others copy it from there. */
 
 import { levelHasCommand } from '../../../config/commands.ts';
+import { max_former_uuids } from '../../../config/images/image-schemas.ts';
 import { isReleaseName } from '../../../config/images/named-images.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Image, Node } from '../../../config/model.ts';
 import { needProject } from '../../../config/projects/lookup.ts';
 import { checkImageName } from '../../../config/validate.ts';
@@ -138,10 +140,12 @@ async function replaceInCatalog(ctx: RunContext, old: Image, image: NewImage): P
       .map(({ uuid }) => uuid),
   );
   const time = ctx.wall();
+  const former_uuids = [old.uuid, ...(old.former_uuids ?? [])].slice(0, max_former_uuids);
+  const remembers = levelHas(clusterOf(ctx.state).feature_level, 'the former UUIDs of an image');
   ctx.pointOfNoReturn();
   await ctx.commit('replace', [
     { type: 'image-remove', time, name: old.name },
-    { type: 'image-add', time, image },
+    { type: 'image-add', time, image: remembers ? { ...image, former_uuids } : image },
   ]);
   await copyToOthers(ctx, image);
   await Promise.all(

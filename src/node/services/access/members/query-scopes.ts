@@ -38,7 +38,17 @@ const network_fields = [
   'overlay',
   'nat',
 ];
-const image_fields = ['name', 'uuid', 'project', 'ctime', 'format', 'size', 'disk_size', 'sha256'];
+const image_fields = [
+  'name',
+  'uuid',
+  'former_uuids',
+  'project',
+  'ctime',
+  'format',
+  'size',
+  'disk_size',
+  'sha256',
+];
 
 export const query_scopes: ReadonlyMap<QueryKind, Scope> = new Map<QueryKind, Scope>([
   ['project', { tables: ['projects'] }],

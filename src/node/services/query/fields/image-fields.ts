@@ -23,6 +23,13 @@ const mib = (bytes: number): number => Math.ceil(bytes / 2 ** 20);
 export const image_fields: readonly Field<ImageRow>[] = [
   field('name', 'Image', 'text', 'Name', ({ name }) => name),
   field('uuid', 'UUID', 'text', 'Image UUID', ({ uuid }) => uuid),
+  field(
+    'former_uuids',
+    'FormerUUIDs',
+    'other',
+    'UUIDs of the builds that a refresh has replaced',
+    ({ former_uuids }) => former_uuids ?? [],
+  ),
   projectField(({ project }) => project),
   field('ctime', 'CTime', 'timestamp', 'When it was added', ({ ctime }) => ctime),
   field('format', 'Format', 'text', 'File format', ({ format }) => format),
