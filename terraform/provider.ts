@@ -5,6 +5,7 @@
 
 import type { Context, Session } from './cluster/session.ts';
 import { applyChange } from './lifecycle/apply.ts';
+import { lineageRecorder, withKeptImage } from './lifecycle/image-lineage.ts';
 import { checkPlan, planChange, refuseIfInactive, refuseIfProtected } from './lifecycle/plan.ts';
 import { lookUp, memoOf, refresh, type Stored } from './lifecycle/read.ts';
 import { resolvingIds } from './lifecycle/references.ts';
@@ -64,7 +65,10 @@ const handlers: Readonly<Record<string, Handler>> = {
   }),
   async ReadResource(request, call) {
     const [resource, prior] = [resourceOf(request), priorOf(request)];
-    return answerOf(resource, prior && (await refresh(connected(call).session, resource, prior)));
+    if (prior === null) return answerOf(resource, null);
+    const { session } = connected(call);
+    const withLineage = await lineageRecorder(session, prior.state);
+    return answerOf(resource, await refresh(session, resource, withLineage(prior)));
   },
   async ReadDataSource(request, call) {
     const resource = resourceOf(request);
@@ -79,7 +83,8 @@ const handlers: Readonly<Record<string, Handler>> = {
     return { imported: [{ type: request.type, ...answerOf(resource, { state, memo }) }] };
   },
   async PlanResourceChange(request, call) {
-    const [prior, config] = [priorOf(request), decode(request.config)];
+    const [prior, given] = [priorOf(request), decode(request.config)];
+    const config = given && (await withKeptImage(call.session, prior, given));
     const resource = await resolvingIds(call.session, resourceOf(request), prior?.state, config);
     const checks = call.session?.is_applying === false;
     if (config === null) {
@@ -98,7 +103,9 @@ const handlers: Readonly<Record<string, Handler>> = {
     const planned = decode(request.planned) as Named | null;
     const resource = await resolvingIds(call.session, resourceOf(request), prior?.state, planned);
     const config = planned && decode(request.config);
-    return answerOf(resource, await applyChange(context, resource, prior, planned, config));
+    const withLineage = await lineageRecorder(context.session, planned);
+    const stored = await applyChange(context, resource, prior, planned, config);
+    return answerOf(resource, stored && withLineage(stored));
   },
 };
 

@@ -436,6 +436,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/alerts.test.ts': { covers: ['alerts'], needs: ['smtp'] },
   'test/terraform/adoption.test.ts': { covers: ['terraform', 'api'], needs: ['tofu'] },
   'test/terraform/example.test.ts': { covers: ['terraform'], needs: ['tofu'] },
+  'test/terraform/images.test.ts': { covers: ['terraform', 'images'], needs: ['tofu'] },
   'test/terraform/instances.test.ts': { covers: ['terraform', 'instances'], needs: ['tofu'] },
   'test/terraform/sites.test.ts': { covers: ['terraform', 'sites'], needs: ['tofu'] },
   'test/terraform/outages.test.ts': { covers: ['terraform', 'remote'], needs: ['tofu'] },

@@ -3,6 +3,7 @@
  * stale.
  */
 
+import { RemoteError } from '../../cli/remote/client.ts';
 import type { Session } from './session.ts';
 
 export interface Key {
@@ -23,6 +24,7 @@ const later_fields: readonly string[] = [
   'backup_limits',
   'pools',
   'disk.pools',
+  'former_uuids',
 ];
 
 export async function queryRows<Row>(
@@ -39,6 +41,13 @@ export async function queryRows<Row>(
   if (unknown) throw new Error(`the node does not know the ${kind} field ${unknown}; upgrade Skein on it`);
   return data.map((cells) => Object.fromEntries(fields.map((name, at) => [name, cells[at]![1]])) as Row);
 }
+
+/** Resolves with no rows if the token may not read them. */
+export const unlessForbidden = <Row>(rows: Promise<readonly Row[]>): Promise<readonly Row[]> =>
+  rows.catch((error: unknown) => {
+    if (error instanceof RemoteError && error.status === 403) return [];
+    throw error;
+  });
 
 /** Resolves with null if the object does not exist, or if the token may not read it. */
 export async function queryRow<Row>(

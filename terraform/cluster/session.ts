@@ -28,6 +28,8 @@ export interface Session {
   readonly managed: Set<string>;
   /** The objects that this plan creates or changes, as `TYPE/NAME`. A dry run cannot rely on them. */
   readonly pending: Set<string>;
+  /** The new names of the objects that this plan replaces only to rename them, by `TYPE/NAME`. */
+  readonly renamed: Map<string, unknown>;
   /** True during the apply. Terraform then plans each resource again, and dry runs would only cost time. */
   is_applying: boolean;
   /** See {@link inTurn}. */
@@ -53,6 +55,7 @@ export async function openSession(
     caller,
     managed: new Set(),
     pending: new Set(),
+    renamed: new Map(),
     is_applying: false,
     checks: createQueue(),
     opened_s: Date.now() / 1000,

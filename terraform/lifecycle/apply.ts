@@ -83,6 +83,7 @@ export async function applyChange(
     if (memo.inactive) return { state, memo };
     const adopted = prior !== null && isAdopted(prior.memo);
     const named = namedPaths(resource.attributes, config ?? planned);
-    return { state, memo: { ...memo, named, ...(adopted && { adopted }) } };
+    const image = prior?.memo.image;
+    return { state, memo: { ...memo, named, ...(adopted && { adopted }), ...(image && { image }) } };
   });
 }

@@ -114,6 +114,7 @@ export async function checkPlan(
   else await checkLosses(context, resource, config);
   session.pending.add(`${type}/${planned['name']}`);
   if (prior) session.pending.add(`${type}/${prior.state.id}`);
+  if (prior && replace.join() === 'name') session.renamed.set(`${type}/${prior.state.name}`, planned['name']);
   const unknown = Object.keys(attributes).filter((key) => hasUnknown(config[key]));
   const fallback = prior?.state ?? complete(attributes, {});
   const wanted = { ...planned, ...Object.fromEntries(unknown.map((key) => [key, fallback[key]])) } as Named;

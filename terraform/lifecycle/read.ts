@@ -6,7 +6,16 @@
 import { mayAll, ownProject, type Session } from '../cluster/session.ts';
 import { complete } from '../model/attributes.ts';
 import { refreshValues } from '../model/compare.ts';
+import type { Content } from '../resources/image-catalog.ts';
 import type { Named, Resource } from '../resources/resource.ts';
+
+/** What identifies an image across its builds (see image-lineage.ts). */
+export interface Lineage {
+  /** The names and UUIDs that mean this image. */
+  readonly aliases: readonly string[];
+  /** The build that the catalog had when the image was last seen there. */
+  readonly content?: Content;
+}
 
 /** The provider's private data, which Terraform stores next to the attributes. */
 export interface Memo {
@@ -25,6 +34,10 @@ export interface Memo {
   readonly inactive?: string;
   /** The state before the changes that were only recorded while the object was inactive. */
   readonly applied?: Named;
+  /** The image from which an instance was created. */
+  readonly image?: Lineage;
+  /** The UUIDs and names of an instance's devices. The next `read` gets them with the state. */
+  readonly slots?: unknown;
 }
 
 export interface Stored {
@@ -33,7 +46,11 @@ export interface Stored {
 }
 
 export function memoOf({ caller }: Session, { attributes }: Resource, found: Named): Memo {
-  return { cluster_name: caller.cluster_name, reported: complete(attributes, found) as Named };
+  return {
+    cluster_name: caller.cluster_name,
+    reported: complete(attributes, found) as Named,
+    slots: found['slots'],
+  };
 }
 
 function confirmDeleted(session: Session, { filtered_by }: Resource, { state, memo }: Stored): null {
@@ -63,12 +80,10 @@ function confirmDeleted(session: Session, { filtered_by }: Resource, { state, me
  * values that `read` returned.
  */
 export async function refresh(session: Session, resource: Resource, stored: Stored): Promise<Stored | null> {
-  const found = await resource.read(
-    session,
-    { field: resource.id_field, value: stored.state.id },
-    false,
-    stored.state,
-  );
+  const found = await resource.read(session, { field: resource.id_field, value: stored.state.id }, false, {
+    ...stored.state,
+    slots: stored.memo.slots,
+  });
   const { inactive: was_inactive, applied, ...kept } = stored.memo;
   // Keep a removed standby in the state. The next transfer brings it back, and a new instance in its place
   // would run at both sites.

@@ -3,13 +3,15 @@
  * names.
  */
 
-import { RemoteError } from '../../cli/remote/client.ts';
-import { queryRows } from '../cluster/query.ts';
+import { queryRows, unlessForbidden } from '../cluster/query.ts';
 import type { Session } from '../cluster/session.ts';
 import { type Attributes, blocksIn, mapValues, type ReferredKind, type Values } from '../model/attributes.ts';
+import { readCatalog, uuidsOf } from '../resources/image-catalog.ts';
 import type { Named, Resource } from '../resources/resource.ts';
 
 const uuid_pattern = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g;
+
+export const isUuid = (text: string): boolean => text.match(uuid_pattern)?.[0] === text;
 
 type Row = Readonly<Record<'uuid' | 'name', string>>;
 type Rename = (text: string) => string;
@@ -26,13 +28,10 @@ function kindsWithIds(attributes: Attributes, values: Values | null | undefined)
  * are passed to the cluster unchanged.
  */
 async function listObjects(session: Session, kind: ReferredKind): Promise<readonly Row[]> {
-  try {
-    if (kind === 'realm') return await session.request('GET', '/skein/v1/realms');
-    return await queryRows<Row>(session, kind, ['uuid', 'name']);
-  } catch (error) {
-    if (error instanceof RemoteError && error.status === 403) return [];
-    throw error;
-  }
+  if (kind === 'realm') return unlessForbidden(session.request<Row[]>('GET', '/skein/v1/realms'));
+  if (kind !== 'image') return unlessForbidden(queryRows<Row>(session, kind, ['uuid', 'name']));
+  const catalog = await readCatalog(session);
+  return catalog.flatMap((image) => uuidsOf(image).map((uuid) => ({ uuid, name: image.name })));
 }
 
 /** Applies `rename` to a string, to the items of a list, or to the keys of a map. */

@@ -203,6 +203,52 @@ for (const { caller, is_member } of callers)
       assert.equal(await field('app', 'name'), 'app');
     });
 
+    test('each device keeps its identity when another one is removed, in the file or by hand', async () => {
+      const network = is_member ? 'home' : null;
+      const nic = (name) => ({ name, network });
+      const disk = (name) => ({ name, size_mib: 16 });
+      const devices = async (name) => {
+        const [disks, macs] = [await field(name, 'disk.uuids'), await field(name, 'nic.macs')];
+        return { disks: disks.split(','), macs: macs.split(',') };
+      };
+      const vm = await manage('three', { disk: ['a', 'b', 'c'].map(disk), nic: ['x', 'y', 'z'].map(nic) });
+      await converge(vm);
+      const all = await devices('three');
+      vm.set({ disk: ['b', 'c'].map(disk), delete_disks: ['a'], nic: ['z', 'y'].map(nic) });
+      await converge(vm);
+      const rest = { disks: all.disks.slice(1), macs: all.macs.slice(1) };
+      assert.deepEqual(await devices('three'), rest);
+      await run('instance modify --net y:modify,name=wan three');
+      await converge(vm);
+      assert.deepEqual(await devices('three'), rest);
+
+      const options = [0, 1, 2].map(
+        (at) => `--disk ${at}:size=16M --net ${at}${network ? `:network=${network}` : ''}`,
+      );
+      await run(`${add.replace(' -s 16M', '')} -B memory=64M --no-install ${options.join(' ')} unnamed`);
+      const before = await devices('unnamed');
+      const other = await manage('unnamed', {
+        os: null,
+        running: false,
+        disk: ['disk0', 'disk1', 'disk2'].map(disk),
+        nic: ['nic0', 'nic1', 'nic2'].map(nic),
+      });
+      await other.tofu('import', 'skein_instance.it', 'unnamed');
+      await run('instance shutdown unnamed');
+      await run('instance modify --force --disk 1:remove --net 0:remove unnamed');
+      other.set({
+        disk: ['disk0', 'disk2'].map(disk),
+        delete_disks: ['disk1'],
+        nic: ['nic1', 'nic2'].map(nic),
+      });
+      await converge(other);
+      assert.deepEqual(await devices('unnamed'), {
+        disks: before.disks.toSpliced(1, 1),
+        macs: before.macs.slice(1),
+      });
+      await assertFields(lab(), 'instance', 'unnamed', { 'disk.names': ['disk0', 'disk2'] });
+    });
+
     test('the plan and the apply show the warnings of their jobs', async () => {
       await run('cluster modify --enabled-hypervisors fake,kvm');
       const hypervisor_parameters = { vnc_bind_address: '0.0.0.0' };

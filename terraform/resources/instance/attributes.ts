@@ -20,10 +20,17 @@ export type Nic = Device &
   Filter &
   Readonly<Record<'network' | 'ip' | 'mac' | 'mode' | 'link' | 'vlan', string | null | undefined>>;
 
-/**
- * A disk or NIC as it exists in the cluster. An unnamed device is identified by its position, as in `disk0`.
- */
-export type Slot = Readonly<{ name: string; uuid: string; is_named: boolean }>;
+/** A disk or NIC as it exists in the cluster. */
+export interface Slot {
+  /** An unnamed device is called after the position at which it was first seen, as in `disk0`. */
+  readonly name: string;
+  readonly uuid: string;
+  readonly is_named: boolean;
+  /** The device is unnamed, and its position no longer gives it this name. */
+  readonly has_shifted: boolean;
+  /** The names that it has had since the last apply, before somebody else renamed it. */
+  readonly former_names: readonly string[];
+}
 
 /** An optional value is undefined if the cluster is to choose it. */
 export type Instance = Readonly<{
@@ -78,7 +85,7 @@ export const attributes: Attributes = {
   name: text('The full name, in lower case. Only a stopped instance can be renamed.', { required: true }),
   project: text(`${owner.about} A change moves the instance.`, { chosen: true, refers: ['project'] }),
   description: text('Free text.', { default: '' }),
-  image: text('The image that is copied to the first disk.', {
+  image: text('The image that is copied to the first disk. A newer build of the same image is no change.', {
     chosen: true,
     origin: true,
     replaces: true,

@@ -35,7 +35,7 @@ function changesOf<T extends Device>(
   changed: (before: T, after: T) => Values,
 ): DeviceChange[] {
   // A removal shifts the positions, so unnamed devices then get their positional name as a permanent name.
-  const shifts = pairs.some(({ after }) => after === undefined);
+  const shifts = pairs.some(({ slot, after }) => after === undefined || slot.has_shifted);
   const changes = pairs.flatMap(({ slot, before, after }): DeviceChange[] => {
     if (after === undefined) return [['remove', slot.uuid, {}]];
     const needs_name = after.name !== slot.name || (shifts && !slot.is_named);
@@ -119,9 +119,25 @@ function changedNic(before: Nic, after: Nic): Values {
   return { ...identity, ...link, network: after.network ?? 'none', ip: addressOf(after) ?? 'none' };
 }
 
+/**
+ * Gives a block the NIC that somebody has renamed by hand, which would otherwise be exchanged for one with
+ * another MAC address. A renamed disk needs no such rule, because a disk without a block is an error.
+ */
+function withRenamedNics({ slots }: Instance, { nic: blocks }: Instance): readonly Nic[] {
+  const claimed = blocks.flatMap(({ name, previous_name }) => [name, previous_name]);
+  return blocks.map((block) => {
+    const renamed = slots.nic.find(
+      ({ name, former_names }) => !claimed.includes(name) && former_names.includes(block.name),
+    );
+    const has_previous = slots.nic.some(({ name }) => name === block.previous_name);
+    return renamed && !has_previous ? { ...block, previous_name: renamed.name } : block;
+  });
+}
+
 export function nicChanges(present: Instance, wanted: Instance): DeviceChange[] {
-  const pairs = pairsOf(present.slots.nic, present.nic, wanted.nic);
-  return changesOf(pairs, wanted.nic, newNic, (before, after) => ({
+  const blocks = withRenamedNics(present, wanted);
+  const pairs = pairsOf(present.slots.nic, present.nic, blocks);
+  return changesOf(pairs, blocks, newNic, (before, after) => ({
     ...changedNic(before, after),
     ...filterChanges(before, after),
   }));

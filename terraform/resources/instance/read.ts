@@ -43,16 +43,31 @@ type Row = Having<typeof fields | typeof live, unknown> &
   Having<typeof lists, unknown[]> &
   Having<typeof params, Params>;
 
-function slotsOf(row: Row, kind: 'disk' | 'nic'): readonly Slot[] {
-  const own = row[`${kind}.names`];
-  return row[`${kind}.uuids`].map((uuid, at) => {
-    const by_position = own.includes(`${kind}${at}`) ? `${kind}-${uuid}` : `${kind}${at}`;
-    return { uuid, name: own[at] || by_position, is_named: Boolean(own[at]) };
+/**
+ * An unnamed device keeps the name that it had in the last read. Otherwise a device that somebody removes by
+ * hand would pass its name, and with it its block, to the next one.
+ */
+function slotsOf(row: Row, kind: 'disk' | 'nic', state: Values = {}): readonly Slot[] {
+  const [own, uuids] = [row[`${kind}.names`], row[`${kind}.uuids`]];
+  const known = (state as Partial<Instance>).slots?.[kind] ?? [];
+  const earlier = uuids.map((uuid) => known.find((slot) => slot.uuid === uuid));
+  const kept = earlier.map((slot, at) => own[at] || (slot && !own.includes(slot.name) ? slot.name : null));
+  return uuids.map((uuid, at) => {
+    const byPosition = (taken: readonly unknown[]): string =>
+      taken.includes(`${kind}${at}`) ? `${kind}-${uuid}` : `${kind}${at}`;
+    const [name, before] = [kept[at] ?? byPosition(kept), earlier[at]];
+    return {
+      uuid,
+      name,
+      is_named: Boolean(own[at]),
+      has_shifted: !own[at] && name !== byPosition(own),
+      former_names: before ? missingFrom([name], [...before.former_names, before.name]) : [],
+    };
   });
 }
 
-function devicesOf(row: Row): Values {
-  const slots = { disk: slotsOf(row, 'disk'), nic: slotsOf(row, 'nic') };
+function devicesOf(row: Row, state?: Values): Values {
+  const slots = { disk: slotsOf(row, 'disk', state), nic: slotsOf(row, 'nic', state) };
   return {
     slots,
     disk: slots.disk.map(({ name }, at) => ({
@@ -110,7 +125,7 @@ export async function readInstance(
   const is_stopped_by_drain = row.tags.includes(drain_tag);
   return {
     ...row,
-    ...devicesOf(row),
+    ...devicesOf(row, state),
     ...systemOf(row),
     id: row.uuid,
     project: row.project ?? '',
