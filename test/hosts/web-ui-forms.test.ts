@@ -134,6 +134,10 @@ describe('forms and limited users', { skip: no_browser }, () => {
     await field('Name').fill('db1');
     for (const refused of [/^unconnected – not possible: .*not connected/, /^n2 – not possible: .*drained/])
       await page.locator('option', { hasText: refused }).waitFor({ state: 'attached' });
+    for (const refused of [/^n2 – not possible/, /^n3 – not possible/])
+      await field('Secondary node').locator('option', { hasText: refused }).waitFor({ state: 'attached' });
+    const possible = (await optionsOf('Secondary node')).filter((text) => !/not possible|^Choose/.test(text));
+    assert.match(possible.join('\n'), /^n1 .+$/);
     await create();
     const row = await instance('db1');
     assert.deepEqual(
