@@ -105,6 +105,7 @@ const since = {
   'the protection of the copies on a node that leaves': 7,
   'a replica that is set aside': 7,
   'a resync from an open file': 7,
+  'resuming the first boot of a guest': 7,
   'leaving a host that has lost its storage': 7,
   'a failover to a released replica': 7,
   'a failure that outlasts a replacement': 7,

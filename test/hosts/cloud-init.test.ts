@@ -5,11 +5,12 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { findProgram } from '../../src/drivers/process/program-path.ts';
 import { allMembers, cliOk, onClient, waitUntil, withLab } from '../cluster/support.ts';
 import { consoleLog } from '../cluster/support-guest.ts';
+import { bootableCloudImage } from './support/cloud-image.ts';
 import { debianRoot } from './support/systemd-container.ts';
 
 const slow_ms = 1_200_000;
@@ -29,25 +30,17 @@ async function cloudImage(): Promise<{ readonly root: string; readonly image: st
   return { root, image };
 }
 
-test('a Debian guest gets its name, address and user data, grows its root, accepts its SSH key, and follows a change of address', {
-  skip,
-}, async (t) => {
-  const { root, image } = await cloudImage();
+/** Starts a node with the image `debian` and the network `lan`, and writes the key and user data for web1. */
+async function labWith(t: TestContext, image: string, user_data_contents: string | Buffer) {
   const lab = await withLab(t, { nodes: 1, hypervisor: 'kvm', lease: 'default' });
   const run = (line: string) => cliOk(lab, 'n1', line.split(/\s+/), { timeout_ms: slow_ms });
   const [key, user_data] = [join(lab.dir, 'key'), join(lab.dir, 'user-data')];
   execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', key]);
-  writeFileSync(
-    user_data,
-    gzipSync('#cloud-config\nssh_genkeytypes: [ed25519]\nwrite_files: [{path: /note, content: grüß}]\n'),
-  );
+  writeFileSync(user_data, user_data_contents);
   await allMembers(lab, 'n1');
   await run('network add --network 10.77.0.0/24 --gateway 10.77.0.1 lan');
   await run('network connect --nic-parameters mode=bridged,link=br0 lan');
-
   await run(`image add debian ${image}`);
-  await run(`instance add -t file --image debian -s 2g --ssh-key ${key}.pub --user-data ${user_data} -B memory=768
-    --net 0:network=lan,ip=10.77.0.150 -H kernel_path=${root}/vmlinuz,initrd_path=${root}/initrd.img,root_path=/dev/vda,kernel_args=rw web1`);
 
   const options = [
     'StrictHostKeyChecking=no',
@@ -56,13 +49,33 @@ test('a Debian guest gets its name, address and user data, grows its root, accep
     'ConnectTimeout=20',
   ];
   const ssh = ['ssh', '-F', 'none', '-i', key, ...options.map((option) => `-o${option}`)];
+  const showConsole = (error: unknown) => {
+    t.diagnostic(consoleLog(lab, 'n1', 'web1').slice(-8_000));
+    throw error;
+  };
   const inGuest = (address: string, command: string) => {
     const logIn = () => onClient(lab, [...ssh, `debian@${address}`, command], 60_000).catch(() => null);
-    return waitUntil(logIn, 'a login by SSH', slow_ms, 5_000).catch((error: unknown) => {
-      t.diagnostic(consoleLog(lab, 'n1', 'web1').slice(-8_000));
-      throw error;
-    });
+    return waitUntil(logIn, 'a login by SSH', slow_ms, 5_000).catch(showConsole);
   };
+  const printed = (text: string) =>
+    waitUntil(async () => consoleLog(lab, 'n1', 'web1').includes(text), text, slow_ms, 200).catch(
+      showConsole,
+    );
+  return { run, key, user_data, inGuest, printed };
+}
+
+test('a Debian guest gets its name, address and user data, grows its root, accepts its SSH key, and follows a change of address', {
+  skip,
+}, async (t) => {
+  const { root, image } = await cloudImage();
+  const { run, key, user_data, inGuest } = await labWith(
+    t,
+    image,
+    gzipSync('#cloud-config\nssh_genkeytypes: [ed25519]\nwrite_files: [{path: /note, content: grüß}]\n'),
+  );
+  await run(`instance add -t file --image debian -s 2g --ssh-key ${key}.pub --user-data ${user_data} -B memory=768
+    --net 0:network=lan,ip=10.77.0.150 -H kernel_path=${root}/vmlinuz,initrd_path=${root}/initrd.img,root_path=/dev/vda,kernel_args=rw web1`);
+
   const said = await inGuest('10.77.0.150', 'hostname; cat /note; echo; df -m --output=size /');
   assert.match(said, /^web1\ngrüß\n/);
   assert.ok(Number(/(\d+)\s*$/.exec(said)![1]) > 1_800, `the root file system has not grown: ${said}`);
@@ -77,4 +90,48 @@ test('a Debian guest gets its name, address and user data, grows its root, accep
     await inGuest('10.77.0.151', 'ip -6 address; ip -6 route'),
     /2001:db8::5\/128.*default via fe80::1 dev eth1/s,
   );
+});
+
+/**
+ * Returns a command that holds the boot once. Syncing one file commits the journal, as ext4 does every five
+ * seconds, so the names of cloud-init's new files are on the disk while their contents are not.
+ */
+const holdOnce = (name: string) =>
+  `[ -e /${name} ] || { touch /${name}; sync /${name}; echo "holding $(ls /${name})" >/dev/console; sleep 1200; }`;
+
+test('a guest that loses power twice in its first boot accepts its SSH key, and a later power cut repeats nothing', {
+  skip,
+}, async (t) => {
+  const config = {
+    cloud_init_modules: ['set_hostname', 'users_groups', 'ssh', 'bootcmd'],
+    cloud_final_modules: ['scripts_user'],
+    bootcmd: [holdOnce('after-keys')],
+    runcmd: ['echo once >>/runs; sync /runs'],
+  };
+  const parts = [
+    { type: 'text/cloud-boothook', content: `#!/bin/sh\n${holdOnce('after-network')}\n` },
+    { type: 'text/cloud-config', content: `#cloud-config\n${JSON.stringify(config)}` },
+  ];
+  const { run, key, user_data, inGuest, printed } = await labWith(
+    t,
+    await bootableCloudImage(),
+    `#cloud-config-archive\n${JSON.stringify(parts)}`,
+  );
+  const cutPower = async () => {
+    await run('instance shutdown --timeout 0 web1');
+    await run('instance startup web1');
+  };
+  await run(`instance add -t file --image debian -s 2g --ssh-key ${key}.pub --user-data ${user_data} -B memory=768
+    --net 0:network=lan,ip=10.77.0.150 -O cloud-init-network=first-boot -H kernel_path=,initrd_path= web1`);
+  for (const moment of ['after-network', 'after-keys']) {
+    await printed(`holding /${moment}`);
+    await cutPower();
+  }
+
+  const report = `until [ -e /run/cloud-init/result.json ]; do sleep 1; done
+    hostname; cat /runs /etc/ssh/ssh_host_ed25519_key.pub`;
+  const said = await inGuest('10.77.0.150', report);
+  assert.match(said, /^web1\nonce\nssh-ed25519 /);
+  await cutPower();
+  assert.equal(await inGuest('10.77.0.150', report), said);
 });

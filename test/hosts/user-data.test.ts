@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { globSync, mkdirSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { namespaceFile } from '../../cli/lab/layout.ts';
@@ -11,11 +11,14 @@ import { allMembers, cliOk, withLab } from '../cluster/support.ts';
 test('the volume survives a clone, a backup, an export, a migration and a failover', async (t) => {
   const lab = await withLab(t, { nodes: 2, hypervisor: 'kvm', lease: 'default' });
   const run = (line: string) => cliOk(lab, 'n1', line.split(/\s+/), { timeout_ms: 120_000 });
-  const fileOf = async (node: string, instance: string, name = 'user-data') => {
+  const volumeOf = async (node: string, instance: string) => {
     const uuid = (await run(`instance list --no-headers -o uuid ${instance}`)).trim();
-    const [volume] = globSync(join(lab.dir, node, '**', `${uuid}.iso`));
-    return execFileSync('isoinfo', ['-R', '-i', volume!, '-x', `/${name}`], { timeout: 30_000 });
+    return globSync(join(lab.dir, node, '**', `${uuid}.iso`))[0]!;
   };
+  const fileOf = async (node: string, instance: string, name = 'user-data') =>
+    execFileSync('isoinfo', ['-R', '-i', await volumeOf(node, instance), '-x', `/${name}`], {
+      timeout: 30_000,
+    });
   const binary = Buffer.concat([Buffer.of(0x80, 0x80), randomBytes((256 << 10) - 2)]);
   const text = Buffer.from('#cloud-config\n'.padEnd(256 << 10, '# comment\n'));
   const keys = Array.from({ length: 20 }, (_, at) => `ssh-rsa ${'A'.repeat(716)} user${at}`);
@@ -51,4 +54,17 @@ test('the volume survives a clone, a backup, an export, a migration and a failov
 
   await run('instance failover -f --shutdown-timeout 0 -n n1 web');
   assert.ok(text.equals(await fileOf('n1', 'web')));
+
+  // The oldest releases neither stored a volume's contents nor added the boot hook.
+  assert.match(String(await fileOf('n2', 'cloned', 'vendor-data')), /cloud-boothook/);
+  rmSync(`${await volumeOf('n2', 'cloned')}.json`);
+  await run('instance migrate -f -n n1 cloned');
+  const without_hook = /^#cloud-config\n.*"updates".*\n$/;
+  assert.match(String(await fileOf('n1', 'cloned', 'vendor-data')), without_hook);
+
+  await run('cluster upgrade --to 6');
+  await run('instance failover -f --shutdown-timeout 0 -n n2 web');
+  await run('cluster upgrade');
+  await run('instance migrate -f -n n1 web');
+  assert.match(String(await fileOf('n1', 'web', 'vendor-data')), without_hook);
 });

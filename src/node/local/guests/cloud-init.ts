@@ -18,6 +18,7 @@ import {
 } from '../../../ops/opcodes/image/guest-network.ts';
 import { networkConfigText, subnetDns } from '../images/network-config.ts';
 import { nameServersOf } from '../networks/name-servers.ts';
+import { first_boot_hook } from './first-boot-hook.ts';
 
 /**
  * A NIC as the cloud-init volume describes it. `network_mtu` is the MTU of the NIC's network. Unlike the MTU
@@ -111,4 +112,14 @@ export function seedFiles(
       : JSON.stringify(level3NetworkConfig(withoutDeadEnds(inGuestOrder(nics)), dns)),
     ...(when && { 'vendor-data': when === 'every-boot' ? update_at_boot : '#cloud-config\n{}\n' }),
   };
+}
+
+/** Adds the hook that resumes an interrupted first boot to the vendor data among a volume's files. */
+export function withFirstBootHook(files: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  const config = files['vendor-data'];
+  const parts = [
+    ...(config === undefined ? [] : [{ type: 'text/cloud-config', content: config }]),
+    { type: 'text/cloud-boothook', filename: 'skein-first-boot', content: first_boot_hook },
+  ];
+  return { ...files, 'vendor-data': `#cloud-config-archive\n${JSON.stringify(parts)}\n` };
 }

@@ -144,7 +144,7 @@ export const receiveInstance: Actions['instance.receive'] = async (
     nics,
     ...(guest.uid_pool && { uid_pool }),
   };
-  const copy = guest.media ? await withOwnMedia(world, instance, bare) : bare;
+  const copy = guest.media ? await withOwnMedia(world, instance, bare, 'migration') : bare;
   // Check the migration again, because copying an ISO can take minutes.
   if (guest.media) migrationHere(world, guest.uuid, guest.epoch);
   const driver = hypervisorOf(world.drivers, hypervisor);

@@ -15,7 +15,7 @@ import type { GuestSpec } from '../../../drivers/hypervisor/types.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import type { Actions, ActionWorld } from '../../base/steps/types.ts';
 import { cachedImage, imageDriver } from './images.ts';
-import { writeSeed } from './seed-volume.ts';
+import { type Occasion, writeSeed } from './seed-volume.ts';
 
 async function isoPath(world: ActionWorld, name: string, signal?: AbortSignal): Promise<string> {
   const task = { signal: signal ?? new AbortController().signal, progress: () => undefined };
@@ -27,13 +27,14 @@ export async function withOwnMedia(
   world: ActionWorld,
   instance: Instance,
   guest: GuestSpec,
+  occasion: Occasion,
   signal?: AbortSignal,
 ): Promise<GuestSpec> {
   const { iso, iso2, seed } = guest.media ?? {};
   const paths = {
     ...(iso !== undefined && { cdrom_image_path: await isoPath(world, iso, signal) }),
     ...(iso2 !== undefined && { cdrom2_image_path: await isoPath(world, iso2, signal) }),
-    ...(seed && { cdrom2_image_path: await writeSeed(world, instance, guest) }),
+    ...(seed && { cdrom2_image_path: await writeSeed(world, instance, guest, occasion) }),
   };
   const { seed_contents: _written, ...rest } = guest;
   return { ...rest, hvparams: { ...guest.hvparams, ...paths } };
@@ -109,7 +110,7 @@ export async function withMedia(
       });
       missing.push(name);
     });
-  return withOwnMedia(world, instance, withDrives(instance, guest, missing), signal);
+  return withOwnMedia(world, instance, withDrives(instance, guest, missing), 'start', signal);
 }
 
 export const ejectMedium: Actions['instance.eject'] = async ({ drivers }, { instance, name, hypervisor }) => {

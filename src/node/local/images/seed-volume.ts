@@ -6,6 +6,7 @@
 
 import { derivedIdentity } from '../../../config/instances/machine/record.ts';
 import { cloud_init_params, user_data_params } from '../../../config/instances/os-parameters.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
 import { fillOsParams, fillPrivateOsParams } from '../../../config/params.ts';
 import type { GuestSpec } from '../../../drivers/hypervisor/types.ts';
@@ -15,7 +16,7 @@ import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import type { GuestNic } from '../../../ops/opcodes/image/guest-network.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
-import { seedFiles, withNetworkSettings } from '../guests/cloud-init.ts';
+import { seedFiles, withFirstBootHook, withNetworkSettings } from '../guests/cloud-init.ts';
 import { imageDriver } from './images.ts';
 
 const ethernet_mtu = 1500;
@@ -58,23 +59,37 @@ async function newContents(world: ActionWorld, instance: Instance, guest: GuestS
   return { files };
 }
 
-/**
- * Returns the contents of the running guest's volume, or null if no guest is running. A repeated start must
- * not change the volume of a running guest.
- */
-async function contentsInUse({ drivers }: ActionWorld, instance: Instance): Promise<SeedContents | null> {
-  const contents = await imageDriver(drivers).seedContents(instance.uuid);
-  if (contents === null) return null;
-  const guests = await hypervisorOf(drivers, instance.hypervisor).list();
-  return guests.some(({ uuid, state }) => uuid === instance.uuid && state !== 'shutdown') ? contents : null;
+/** Why a host needs a guest's media. */
+export type Occasion = 'start' | 'migration';
+
+async function contentsFor(
+  world: ActionWorld,
+  instance: Instance,
+  guest: GuestSpec,
+  occasion: Occasion,
+): Promise<SeedContents> {
+  if (guest.seed_contents) return guest.seed_contents;
+  const guests = await hypervisorOf(world.drivers, instance.hypervisor).list();
+  const runs_here = guests.some(({ uuid, state }) => uuid === instance.uuid && state !== 'shutdown');
+  // A repeated start must not change the volume of a running guest.
+  const in_use = runs_here ? await imageDriver(world.drivers).seedContents(instance.uuid) : null;
+  if (in_use !== null) return in_use;
+  const contents = await newContents(world, instance, guest);
+  // A running guest without stored contents was started by an older release, so its volume has no hook.
+  const boots = occasion === 'start' && !runs_here;
+  return boots && levelHas(clusterOf(world.state).feature_level, 'resuming the first boot of a guest')
+    ? { ...contents, files: withFirstBootHook(contents.files) }
+    : contents;
 }
 
 /** Writes the volume, and resolves to its path on this host. */
-export async function writeSeed(world: ActionWorld, instance: Instance, guest: GuestSpec): Promise<string> {
-  const contents =
-    guest.seed_contents ??
-    (await contentsInUse(world, instance)) ??
-    (await newContents(world, instance, guest));
+export async function writeSeed(
+  world: ActionWorld,
+  instance: Instance,
+  guest: GuestSpec,
+  occasion: Occasion,
+): Promise<string> {
+  const contents = await contentsFor(world, instance, guest, occasion);
   const { files, user_data } = contents;
   const text = user_data ? world.unseal(user_data.sealed) : '';
   const opened = text === '' ? {} : { 'user-data': Buffer.from(text, user_data?.encoding) };
