@@ -51,3 +51,12 @@ export function slotForNew(
   const granted = staying.filter(({ slot = -1 }) => usable.includes(slot));
   return assignSlots([...granted, wish ?? { ordinal: 0, slot: undefined }], usable).at(-1)!;
 }
+
+/**
+ * Sorts the free slots for CD-ROM drives, which have no record. They follow the disks if they can, so that
+ * they do not move into the gap that a removed disk leaves.
+ */
+export function behindFirst(free: readonly number[], of_disks: readonly number[]): number[] {
+  const last = Math.max(-1, ...of_disks);
+  return [...free.filter((slot) => slot > last), ...free.filter((slot) => slot < last)];
+}

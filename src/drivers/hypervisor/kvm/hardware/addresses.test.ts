@@ -31,14 +31,15 @@ async function host(t) {
     withMonitor(guestFiles(dir, name), 10_000, async (client) => {
       const found = {};
       for (const { name: id } of await client.execute('qom-list', { path: '/machine/peripheral' })) {
-        if (!/^dev-(disk|net)/.test(id)) continue;
+        if (!/^dev-(disk|net|cdrom)/.test(id)) continue;
         const get = (property) =>
           client.execute('qom-get', { path: `/machine/peripheral/${id}`, property }).catch(() => null);
         const bus = String(await get('parent_bus'))
           .split('/')
           .at(-1);
         const slot = (await get('addr')) ?? (await get('scsi-id')) ?? (await get('unit'));
-        found[(await get('serial')) ?? (await get('mac'))] = `${bus} ${slot}`;
+        found[id.startsWith('dev-cdrom') ? id : ((await get('serial')) ?? (await get('mac')))] =
+          `${bus} ${slot}`;
       }
       return found;
     });
@@ -121,6 +122,15 @@ test('ordinals keep devices in place before a host has reported any address', as
   for (const hvparams of [machines['the PCI bus'], machines['virtio-scsi'], machines.SATA, machines.IDE]) {
     const { seen } = await boot(spec(hvparams, [0, 1, 2], [0, 1, 2]));
     assertStayed(seen, (await boot(spec(hvparams, [3, 2, 1], [3, 2, 1]))).seen, 4);
+  }
+});
+
+test('a CD-ROM drive does not move into the place of a removed disk', async (t) => {
+  const { spec, boot, iso } = await host(t);
+  for (const bus of [machines.SATA, machines.lsi, machines.IDE]) {
+    const hvparams = { ...bus, cdrom_image_path: iso };
+    const { seen, addresses } = await boot(spec(hvparams, [0, 1, 2], []));
+    assertStayed(seen, (await boot(spec(hvparams, [0, 2], [], addresses))).seen, 3);
   }
 });
 

@@ -7,7 +7,7 @@
 import { chipsetOf, diskBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import { claimedIdePositions, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
 import { DriverError } from '../../../types.ts';
-import { assignSlots, keptSlots, wishesOf } from '../../assign-slots.ts';
+import { assignSlots, behindFirst, keptSlots, wishesOf } from '../../assign-slots.ts';
 import type { GuestSpec } from '../../types.ts';
 import { cdromDrives } from './cdrom-drives.ts';
 
@@ -37,7 +37,6 @@ function drivesOn(guest: GuestSpec, type: string): { disks: GuestSpec['disks']; 
   };
 }
 
-/** The CD-ROMs get the ports that the disks leave. */
 export function sataPorts(guest: GuestSpec): Ports {
   const { disks, cdrom_count } = drivesOn(guest, 'sata');
   const all = [...Array(most_sata_controllers * ports_per_controller).keys()];
@@ -49,7 +48,10 @@ export function sataPorts(guest: GuestSpec): Ports {
       unit: 0,
     },
   });
-  const left = all.filter((slot) => !of_disks.includes(slot));
+  const left = behindFirst(
+    all.filter((slot) => !of_disks.includes(slot)),
+    of_disks,
+  );
   return { disks: of_disks.map(portAt), cdroms: left.slice(0, cdrom_count).map(portAt) };
 }
 

@@ -7,7 +7,7 @@
 
 import { diskBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import { diskController, mostScsiDisks } from '../../../../config/hypervisors/kvm-scsi.ts';
-import { assignSlots, slotForNew, wishesOf } from '../../assign-slots.ts';
+import { assignSlots, behindFirst, slotForNew, wishesOf } from '../../assign-slots.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
 import { cdromDrives } from './cdrom-drives.ts';
 
@@ -62,11 +62,13 @@ export function withRecordedIds(guest: GuestSpec): GuestSpec {
   const usable = usableIds(hvparams);
   if (diskBus(hvparams) !== 'scsi' || !hasKnownIds(hvparams) || attached.length > usable.length) return guest;
   const ids = assignSlots(wishesOf(attached, 'scsi'), usable);
-  // QEMU accepts one ID more than the guest uses for disks.
   const count = cdromCount(guest);
-  const first_cdrom_id = [...Array(usable.length + 2 - count).keys()].find((first) =>
+  // QEMU accepts one ID more than the guest looks at, which is the last resort.
+  const fitting = [...Array(usable.length + 2 - count).keys()].filter((first) =>
     ids.every((id) => id < first || id >= first + count),
   );
+  const visible = fitting.filter((first) => first + count <= usable.length);
+  const first_cdrom_id = behindFirst(visible, ids)[0] ?? fitting[0];
   if (first_cdrom_id === undefined || ids.every((id, at) => id === at)) return guest;
   return withIds(guest, ids, first_cdrom_id);
 }
