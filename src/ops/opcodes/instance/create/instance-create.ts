@@ -8,11 +8,13 @@ import { withoutData } from '../../../../config/copies/permitted.ts';
 import { volumeSpec } from '../../../../config/disks/volume.ts';
 import { newer_note, withoutNewer } from '../../../../config/hypervisors/newer-parameters.ts';
 import { isSmbiosUuidTaken, withoutSmbiosUuid } from '../../../../config/hypervisors/smbios-uuid.ts';
+import { importedUuid } from '../../../../config/instances/imported-uuid.ts';
 import {
   holderOfIdentity,
   type MachineWish,
   withoutIdentity,
 } from '../../../../config/instances/machine/saved.ts';
+import { jobKey } from '../../../../config/keys.ts';
 import { fillHvParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { backupEnv, instanceHooks, paramEnv } from '../../../hooks/declare-hooks.ts';
@@ -106,7 +108,11 @@ export const instanceCreate: Opcode<CreateParams> = {
   // The locks of the nodes that were not chosen are released early, because an installation takes minutes.
   locksLeft: ({ commit, name }, state) =>
     !commit && findInstance(state, name)?.name === name ? diskLocks(state, name) : null,
-  run: createInstance,
+  run(ctx: RunContext, given) {
+    const job = ctx.state.get('jobs', jobKey(ctx.job));
+    const uuid = job && importedUuid(job, ctx.op);
+    return createInstance(ctx, uuid ? { ...given, uuid } : given);
+  },
 };
 
 /** Returns the name of the primary node, in a list. */
