@@ -26,6 +26,7 @@ export function imageError(name: string, error: unknown): DriverError {
 export function createImageDriver(dir: string, seed_dir: string): ImageDriver {
   const cache = new FileImageCache(dir);
   return {
+    directory: dir,
     cache,
     uploads: new UploadStore(dir),
     publishedChecksum,

@@ -11,6 +11,8 @@ import type { ImagePiece } from './types.ts';
 
 const reserve_bytes = 512 << 20;
 const check_every_bytes = 64 << 20;
+/** Saving fails if less than this is free. */
+export const kept_free_bytes = reserve_bytes + check_every_bytes;
 const zeros = Buffer.alloc(piece_bytes);
 
 /** A failure to write on this host, which reading the source again would not fix. */
@@ -18,7 +20,7 @@ export class SaveError extends Error {}
 
 async function needSpace(files: StorageFiles, directory: string): Promise<void> {
   const { bavail, bsize } = await files.statfs(directory);
-  if (bavail * bsize < reserve_bytes + check_every_bytes)
+  if (bavail * bsize < kept_free_bytes)
     throw new SaveError(`${directory} is nearly full; Skein keeps ${reserve_bytes >> 20} MiB of it free`);
 }
 

@@ -73,6 +73,8 @@ export interface ImageCache {
 }
 
 export interface ImageDriver {
+  /** It holds the cache and the uploads. */
+  readonly directory: string;
   readonly cache: ImageCache;
   readonly uploads: UploadStore;
   /** Downloads the checksums at `url`, and returns that of the image at `source` as `ALGORITHM:HEX`. */

@@ -77,6 +77,7 @@ import { ejectMedium } from '../local/images/media.ts';
 import { writeOsImage } from '../local/images/os-image.ts';
 import { forwardingGuests } from '../local/mirror/forwarding-guests.ts';
 import { removeUnusedMarkers } from '../local/pools/default-markers.ts';
+import { measureSpace } from '../local/pools/free-space.ts';
 import { checkOverlap, checkPool, markPool, unmarkPool } from '../local/pools/pool-actions.ts';
 import { acceptPoint } from '../local/sites/points/accept.ts';
 import { compactPoint } from '../local/sites/points/compact.ts';
@@ -190,6 +191,7 @@ export const real_actions: Actions = {
   'node.storage': storageOfNode,
   'pool.check': checkPool,
   'pool.overlap': checkOverlap,
+  'space.measure': measureSpace,
   'pool.mark': markPool,
   'pool.unmark': unmarkPool,
   'disk.fit': fitDisks,

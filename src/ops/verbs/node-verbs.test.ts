@@ -42,7 +42,7 @@ hasVerbs(
   `backup.describe backup.find backup.list disk.fit disk.info disk.inspect disk.may-mirror
     instance.describe instance.may-plug instance.state lvm.report node.check
     node.check-certificate node.lacks-addresses node.look-up node.storage node.verify pool.check pool.overlap
-    switch.check takeover.check
+    space.measure switch.check takeover.check
     takeover.dry-start takeover.record transfer.check`,
 );
 hasVerbs('deletes', true, `disk.remove instance.unreceive`);

@@ -103,6 +103,7 @@ export const host_verbs = {
     return { problem: wanted.links.includes('used') ? 'the interface is in use' : null };
   },
   'pool.check': ({ node }) => ({ problem: node.problems?.[0] ?? null, marked: false }),
+  'space.measure': () => ({ location: '/srv', total_mib: 1 << 20, free_mib: 1 << 19 }),
   'pool.overlap': () => ({ problem: null }),
   'pool.mark': () => null,
   'pool.unmark': () => null,

@@ -10,7 +10,7 @@ import { submitChildren } from '../../../engine/child-jobs.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
 import { opErrorOfRefusal } from '../../../engine/op-result.ts';
 import { projectOfJob } from '../../../members/scope.ts';
-import { flag, nullable, optional, parser, wrongInput } from '../../../params.ts';
+import { flag, name, nullable, optional, parser, wrongInput } from '../../../params.ts';
 import { plan_step } from '../../../planning/choices.ts';
 import { candidateLocks, checkOpportunistic } from '../../../planning/opportunistic.ts';
 import { built_in_allocator } from '../../../planning/pick-node.ts';
@@ -20,6 +20,7 @@ import { cluster_shared, findInstance, needNode } from '../../common/lookup.ts';
 import { dicts } from '../instance-spec.ts';
 import type { CreateParams } from './create-params.ts';
 import { makePlan, type Plan } from './create-plan.ts';
+import { planTogether, surveyImport } from './import-survey.ts';
 import { instanceCreate } from './instance-create.ts';
 
 const id = 'OP_INSTANCE_MULTI_ALLOC';
@@ -29,6 +30,8 @@ const parse = parser({
   instances: dicts(max_instances),
   iallocator: nullable({ ...built_in_allocator }),
   opportunistic_locking: optional(flag, false),
+  /** Turns a dry run into the survey of an import whose disks enter the cluster at this node. */
+  skein_import_via: nullable(name),
 });
 
 interface Wanted {
@@ -40,6 +43,7 @@ interface MultiAllocParams {
   readonly instances: readonly Wanted[];
   readonly opportunistic_locking: boolean;
   readonly dry_run: boolean;
+  readonly skein_import_via: string | null;
 }
 
 /** The parameters to add to an instance's job, or the reason why it gets no job. */
@@ -130,7 +134,7 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
     },
   },
   parse(input) {
-    const { instances: listed, opportunistic_locking } = parse(input);
+    const { instances: listed, opportunistic_locking, skein_import_via } = parse(input);
     const instances = listed.map(readInstance);
     if (instances.length === 0) throw wrongInput('instances is empty: expected at least one instance');
     const names = instances.map(({ given }) => given.name);
@@ -143,7 +147,12 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
         `${named.name} has a pnode but ${other.name} does not; set it for all instances or for none`,
       );
     checkOpportunistic(opportunistic_locking, named?.pnode ?? null);
-    return { instances, opportunistic_locking, dry_run: input['dry_run'] === true };
+    const dry_run = input['dry_run'] === true;
+    if (skein_import_via !== null && !dry_run)
+      throw wrongInput('skein_import_via is only valid in a dry run');
+    if (skein_import_via !== null && instances.some(({ given }) => given.data_source.kind !== 'images'))
+      throw wrongInput('skein_import_via needs no_install and new disks for every instance');
+    return { instances, opportunistic_locking, dry_run, skein_import_via };
   },
   summary: () => summary(id, null),
   locks: ({ instances, opportunistic_locking }, state) => [
@@ -152,7 +161,15 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
       ? candidateLocks(state, opportunistic_locking)
       : []),
   ],
-  async run(ctx: RunContext, { instances, opportunistic_locking, dry_run }) {
+  async run(ctx: RunContext, { instances, opportunistic_locking, dry_run, skein_import_via }) {
+    if (skein_import_via !== null) {
+      const plans = await planTogether(
+        ctx,
+        instances.map(({ given }) => given),
+      );
+      checkTotalQuota(ctx, plans);
+      return surveyImport(ctx, plans, skein_import_via);
+    }
     // The capacity that placement reserved is released when this step ends. The child jobs then request it
     // again.
     const places = await ctx.learn(plan_step, async () => {
