@@ -11,6 +11,7 @@ const released_messages = 'src/errors/released-messages.ts';
 /** The files outside the drivers that read text which Skein has not written, with the source of that text. */
 const foreign_text: Readonly<Record<string, string>> = {
   'cli/commands/jobs/filter.ts': "Ganeti's syntax of filter actions",
+  'cli/import/copy/readable.ts': 'dd',
   'cli/lab/each.ts': '/proc/stat',
   'cli/lab/network.ts': 'ip and nft',
   'cli/options/user-data-check.ts': "cloud-init's formats",

@@ -393,6 +393,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/old-keeper.test.ts': { covers: ['upgrades'] },
   'test/cluster/operators-day.test.ts': { covers: ['commands', 'ganeti'] },
   'test/cluster/import-guests.test.ts': { covers: ['exports', 'images'] },
+  'test/cluster/import-shutdown.test.ts': { covers: ['exports', 'mirror'] },
   'test/cluster/os-image.test.ts': { covers: ['os', 'images'] },
   'test/cluster/os-parameters.test.ts': { covers: ['os'] },
   'test/cluster/postcopy.test.ts': { covers: ['kvm', 'moves'] },

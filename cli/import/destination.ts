@@ -1,4 +1,4 @@
-/** The cluster's part of an import: its dry runs, and the creation of an instance from local images. */
+/** Runs the jobs of an import, and creates an instance from local images. */
 
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
@@ -14,7 +14,6 @@ import { ImportError } from './types.ts';
 
 /** From this feature level on, every agent takes the path of a file in `skein_disk_images`. */
 const paths_level = 6;
-const max_allocations = 200;
 
 export async function clusterFacts(session: Session): Promise<ClusterFacts> {
   const [cluster] = await session.query('cluster', [], false, ['feature_level']);
@@ -25,6 +24,45 @@ export async function clusterFacts(session: Session): Promise<ClusterFacts> {
   };
 }
 
+/** What is known about the job that creates an instance. It is filled in as the job goes on. */
+export interface Creation {
+  readonly name: string;
+  /** False for a test copy. */
+  readonly is_real: boolean;
+  /** It is `unknown` if the cluster may have accepted the job without saying so. */
+  job: number | 'unknown' | 'not submitted';
+  /** The job, once the cluster has reported its end. */
+  ended: Job | null;
+}
+
+interface JobSettings {
+  readonly dry_run?: boolean;
+  /** Cancels the job, whose rollback is still waited for. */
+  readonly signal?: AbortSignal;
+  readonly record?: Creation;
+}
+
+/** The answers to a submission which prove that no job exists. */
+const refusals: readonly string[] = ['invalid', 'refused'];
+
+async function submit(
+  session: Session,
+  op: OpInput,
+  { dry_run = false, record }: JobSettings,
+): Promise<number> {
+  if (record) record.job = 'unknown';
+  try {
+    const [id = 0] = await sendJobs(session, [[op]], { dryRun: dry_run });
+    if (record) record.job = id;
+    return id;
+  } catch (error) {
+    if (!(error instanceof ApiCallError)) throw error;
+    if (record && refusals.includes(error.code)) record.job = 'not submitted';
+    // An invalid setting of one guest must not hide the other guests of a list.
+    throw error.code === 'invalid' ? new ImportError(error.message) : error;
+  }
+}
+
 /**
  * Runs one opcode to its end. Ctrl-C cancels the job and waits for its rollback.
  * @throws ImportError unless it succeeds
@@ -32,86 +70,102 @@ export async function clusterFacts(session: Session): Promise<ClusterFacts> {
 export async function runOp(
   session: Session,
   op: OpInput,
-  dry_run = false,
-): Promise<Job['ops'][number] & { readonly job: number }> {
-  const [id = 0] = await sendJobs(session, [[op]], { dryRun: dry_run }).catch((error: unknown) => {
-    // An invalid setting of one guest must not hide the other guests of a list.
-    throw error instanceof ApiCallError && error.code === 'invalid' ? new ImportError(error.message) : error;
-  });
-  const watched = await watchOrCancel(session, id, !dry_run);
+  settings: JobSettings = {},
+): Promise<Job['ops'][number]> {
+  const { dry_run, signal, record } = settings;
+  signal?.throwIfAborted();
+  const id = await submit(session, op, settings);
+  // If the cancellation fails, the job's own end or the loss of the cluster ends the wait.
+  const cancel = (): void => void session.call('job.cancel', { job: id }).catch(() => undefined);
+  if (signal?.aborted) cancel();
+  signal?.addEventListener('abort', cancel);
+  const watched = await watchOrCancel(session, id, !dry_run).finally(() =>
+    signal?.removeEventListener('abort', cancel),
+  );
   if (watched.type === 'detached')
     throw new ImportError(`job ${id} is still running`, `skein job watch ${id}`);
+  if (record) record.ended = watched.job;
   const { status, ops } = watched.job;
-  if (status === 'success') return { ...ops[0]!, job: id };
+  if (status === 'success') return ops[0]!;
   if (status === 'canceled') throw new ImportError(`job ${id} was canceled`);
   throw new ImportError(failureText(opFailure(ops[0]!).message), opAdvice(ops[0]!, id));
-}
-
-/**
- * Checks that all these instances can run together, and returns the cluster's warnings.
- * @throws ImportError if they cannot
- */
-export async function checkFit(session: Session, ops: readonly OpInput[]): Promise<readonly string[]> {
-  if (ops.length > max_allocations)
-    return [`the capacity is checked for at most ${max_allocations} guests together`];
-  // The cluster adds up only the instances for which it chooses the nodes.
-  const instances = ops.map(({ pnode: _primary, snode: _secondary, ...op }) => ({ ...op, start: true }));
-  const { result, log } = await runOp(session, { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances }, true);
-  const warnings = warningsIn(log);
-  if ((result as { readonly failed: readonly string[] }).failed.length > 0)
-    throw new ImportError(warnings.join('; '));
-  return warnings;
 }
 
 export const warningsIn = (log: Job['ops'][number]['log']): readonly string[] =>
   log.flatMap(([, , kind, text]) => (kind === 'warning' ? logText(text) : []));
 
-async function ownNode(session: Session): Promise<unknown> {
-  const { name } = await session.call('status', {});
-  return (await session.query('node', [name], false, ['uuid']))[0]?.['uuid'];
-}
-
-export interface Created {
-  readonly name: string;
-  readonly node: string;
-  /** The ID of the job that has created it. */
-  readonly job: number;
-}
-
 /**
- * Creates the instance. If its node is this host, the job reads the files where they are. They reach any
- * other node through the image catalog.
- * @param files One for each disk, followed by those for the firmware's state.
+ * Returns the name of the node at which the disks enter the cluster. It is also `direct` if its jobs can read
+ * the files where they are. The disks reach any other node through the image catalog.
  */
-export async function createFromFiles(
+export async function entryOf(
   session: Session,
-  op: OpInput,
-  files: readonly (string | null)[],
   { feature_level }: ClusterFacts,
-  options: GuestImportOptions,
-  signal: AbortSignal,
-): Promise<Created> {
-  const name = String(op['instance_name']);
-  let node = '';
-  let job = 0;
-  async function create(params: object): Promise<void> {
-    signal.throwIfAborted();
-    const done = await runOp(session, { ...op, ...params });
-    node = String(done.result);
-    job = done.job;
+): Promise<{ readonly node: string; readonly direct: string | null }> {
+  const { name: node } = await session.call('status', {});
+  return { node, direct: session.remote === null && feature_level >= paths_level ? node : null };
+}
+
+export interface Place {
+  /** The names of the primary node, and of the secondary one if there is one. */
+  readonly nodes: readonly string[];
+  readonly disk_template?: string;
+}
+
+export const onNodes = ({ nodes: [pnode, snode], disk_template }: Place): object => ({
+  pnode,
+  snode: snode ?? null,
+  group_name: null,
+  ...(disk_template && { disk_template }),
+});
+
+export interface Delivery {
+  readonly session: Session;
+  readonly cluster: ClusterFacts;
+  readonly options: GuestImportOptions;
+  readonly signal: AbortSignal;
+  /** One for each disk, followed by those for the firmware's state. */
+  readonly files: readonly (string | null)[];
+  /** The places whose space was checked before the shutdown, by the name of the instance. */
+  readonly places: ReadonlyMap<string, Place> | undefined;
+}
+
+/** Keeps the place that was checked, unless it can no longer take the instance. */
+async function choosePlace(session: Session, op: OpInput, checked: Place | undefined): Promise<Place> {
+  if (checked)
+    try {
+      await runOp(session, { ...op, ...onNodes(checked) }, { dry_run: true });
+      return checked;
+    } catch (error) {
+      if (!(error instanceof ImportError)) throw error;
+    }
+  const uuids = (await runOp(session, op, { dry_run: true })).result as readonly string[];
+  const rows = await session.query('node', uuids, false, ['uuid', 'name']);
+  return { nodes: uuids.map((uuid) => String(rows.find((row) => row['uuid'] === uuid)?.['name'] ?? uuid)) };
+}
+
+/** Creates the instance, and returns its place. */
+export async function createFromFiles(delivery: Delivery, op: OpInput, record: Creation): Promise<Place> {
+  const { session, cluster, options, signal, files, places } = delivery;
+  const place = await choosePlace(session, op, places?.get(record.name));
+  const create = (skein_disk_images: readonly string[]) =>
+    runOp(session, { ...op, ...onNodes(place), skein_disk_images }, { signal, record });
+  if (place.nodes[0] === (await entryOf(session, cluster)).direct) {
+    await create(files.map((file) => file ?? ''));
+    return place;
   }
-  const here = session.remote === null && feature_level >= paths_level && (await ownNode(session));
-  const [pnode, snode = null] = (await runOp(session, op, true)).result as readonly string[];
-  if (here === pnode) {
-    await create({ pnode, snode, group_name: null, skein_disk_images: files.map((file) => file ?? '') });
-    return { name, node, job };
-  }
-  session.terminal.err(`Sending the disks of ${name} to the cluster\n`);
-  const status = await withTemporaryImages(session, files, options, async (skein_disk_images) => {
-    await create({ skein_disk_images });
-    return exit_status.ok;
-  });
-  if (status === exit_status.ok) return { name, node, job };
+  signal.throwIfAborted();
+  session.terminal.err(`Sending the disks of ${record.name} to the cluster\n`);
+  const status = await withTemporaryImages(
+    session,
+    files,
+    { ...options, is_single_copy: true },
+    async (images) => {
+      await create(images);
+      return exit_status.ok;
+    },
+  );
+  if (status === exit_status.ok) return place;
   throw new ImportError(
     'its disks could not be added to the image catalog',
     'the same command on a node, with -n and that node as the primary, which needs no space in the catalog',

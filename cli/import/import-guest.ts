@@ -1,23 +1,26 @@
 /**
  * Imports one guest that has passed the survey. A failure removes its unused instances, unless they may be
- * the last copy.
+ * the last copy, and starts the guest on its source again if that is provably safe.
  */
 
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
-import type { Permit } from '../../src/config/copies/rule.ts';
 import { rolesInUse } from '../../src/config/hypervisors/kvm-firmware.ts';
 import { oneLine, shellWord } from '../../src/text/escape.ts';
 import type { Session } from '../runtime/session.ts';
+import { checkPlan, checkRoutes, foresee, judgeShortage, survey_level } from './check-cluster.ts';
 import { needSameContent } from './copy/checksums.ts';
 import { type CopiedGuest, copyGuest } from './copy/copy-guest.ts';
-import { mibText } from './copy/staging.ts';
-import { type Created, createFromFiles, runOp } from './destination.ts';
+import { needReadable } from './copy/readable.ts';
+import { mibText, type Staging } from './copy/staging.ts';
+import { type Creation, createFromFiles, type Delivery } from './destination.ts';
 import { tpmStateDisk, uefiStateDisk } from './firmware-state.ts';
+import type { Interrupt } from './interrupt.ts';
 import { withSwitches } from './kept-hardware.ts';
 import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest, testCopy } from './plan.ts';
 import { checkStaging, stagingFor } from './prepare-staging.ts';
+import { awaitReplicas } from './protection.ts';
+import { hasNoTwin, removeInstances } from './roll-back.ts';
 import { SourceChanged, SourceGuard } from './source-guard.ts';
-import { checkPlan } from './survey.ts';
 import type { GuestSource, SourceRequest } from './types.ts';
 
 export interface ImportRun extends SourceRequest {
@@ -25,18 +28,21 @@ export interface ImportRun extends SourceRequest {
   readonly source: GuestSource;
   readonly cluster: ClusterFacts;
   readonly options: GuestImportOptions;
-  /** Interrupts the programs on the source. It is replaced for the clean-up, which must still run. */
-  readonly interrupt: { controller: AbortController };
+  readonly interrupt: Interrupt;
 }
 
 export interface Imported {
   readonly id: string;
   readonly instance_name: string;
   readonly node: string;
+  readonly secondary_node: string | null;
   readonly test_instance: string | null;
   /** The commands that put the source back as it was. */
   readonly undo: readonly string[];
 }
+
+/** How long Ctrl-C waits for a shutdown that has begun. Only a guest that is off can be started again. */
+const shutdown_grace_ms = 60_000;
 
 export function warn({ terminal }: Session, id: string, warnings: readonly string[]): void {
   for (const text of warnings) terminal.err(`${oneLine(`WARNING: ${id}: ${text}`)}\n`);
@@ -70,17 +76,59 @@ function stateFiles(
   });
 }
 
-/** @param created Gets each instance as soon as it exists. */
-async function transfer(
+/**
+ * Repeats the survey, which may be hours old if other guests came first, and reads all of the disks. Returns
+ * the places that have the space for the instances.
+ */
+async function checkBeforeShutdown(
   run: ImportRun,
-  surveyed: GuestPlan,
-  guard: SourceGuard,
-  dir: string,
-  created: Created[],
-): Promise<Omit<Imported, 'undo'>> {
-  const { session, host, cluster, options } = run;
-  const { controller } = run.interrupt;
-  const { signal } = controller;
+  id: string,
+  staging: Staging,
+): Promise<Delivery['places']> {
+  const { session, host, source, cluster, options } = run;
+  await needReadable(host, await source.describe(id), session.terminal);
+  const plan = planGuest(id, await source.describe(id), cluster, options);
+  await checkPlan(session, plan, options);
+  const { staged } = await checkStaging(host, plan, staging, true);
+  const [outlook] = (await foresee(session, cluster, [{ plan, staged }], options)) ?? [];
+  if (outlook === undefined) {
+    warn(session, id, [`the space on the nodes is not checked below feature level ${survey_level}`]);
+    return undefined;
+  }
+  judgeShortage(outlook, true);
+  await checkRoutes(session, cluster, plan, outlook, options);
+  return outlook.places;
+}
+
+interface Attempt {
+  readonly surveyed: GuestPlan;
+  readonly guard: SourceGuard;
+  readonly staging: Staging;
+  /** Gets each creation before its job is submitted. */
+  readonly creations: Creation[];
+}
+
+async function shutDown(
+  run: ImportRun,
+  { surveyed: { id }, guard, staging }: Attempt,
+): Promise<Delivery['places']> {
+  const { session, source, options, interrupt } = run;
+  if (!options.shutdown || (await source.state(id)).obstacles.length === 0) return undefined;
+  const places = await checkBeforeShutdown(run, id, staging);
+  const notice = `Waiting up to ${shutdown_grace_ms / 1000} s for the source, so that the change can be undone. Press Ctrl-C again to stop waiting.\n`;
+  await interrupt.finishing(
+    (isRequested) => guard.shutDown(isRequested),
+    shutdown_grace_ms,
+    () => session.terminal.err(notice),
+  );
+  return places;
+}
+
+async function transfer(run: ImportRun, attempt: Attempt): Promise<Omit<Imported, 'undo'>> {
+  const { session, host, cluster, options, interrupt } = run;
+  const { surveyed, guard, staging, creations } = attempt;
+  const { signal } = interrupt;
+  const places = await shutDown(run, attempt);
   // Pending changes of the configuration take effect at a shutdown.
   const plan = planGuest(surveyed.id, await guard.hold(), cluster, options);
   const { id, op, guest } = plan;
@@ -89,75 +137,80 @@ async function transfer(
     id,
     plan.warnings.filter((text) => !surveyed.warnings.includes(text)),
   );
-  using _watch = guard.watch((error) => controller.abort(error));
-  const copied = await copyGuest({ host, terminal: session.terminal, dir, signal }, guest.content);
+  using _watch = guard.watch((error) => interrupt.abort(error));
+  const copied = await copyGuest(
+    { host, terminal: session.terminal, dir: staging.dir, signal },
+    guest.content,
+  );
   await guard.needUnchanged(guest);
   const files = [...copied.disks, ...stateFiles(session, plan, copied)];
+  async function create(wanted: GuestPlan['op'], is_real: boolean) {
+    const record: Creation = { name: wanted.instance_name, is_real, job: 'not submitted', ended: null };
+    creations.push(record);
+    const delivery = { session, cluster, options, signal, files, places };
+    const { nodes } = await createFromFiles(delivery, { ...wanted, wait_for_sync: false }, record);
+    return { nodes, job: record.ended!.id };
+  }
   const test = options.testBoot ? testCopy(plan) : null;
-  if (test !== null) created.push(await createFromFiles(session, test, files, cluster, options, signal));
+  if (test !== null) await create(test, false);
   // The real instance comes last, because a failure removes it, and someone could start it in the meantime.
-  const real = await createFromFiles(session, op, files, cluster, options, signal);
-  created.push(real);
+  const { nodes, job } = await create(op, true);
+  const [node = '', secondary_node = null] = nodes;
+  const { instance_name } = op;
+  if (secondary_node !== null) {
+    session.terminal.err(`Copying the disks of ${instance_name} to ${secondary_node}\n`);
+    const created_by = cluster.feature_level < survey_level ? undefined : job;
+    const problem = await awaitReplicas(session, instance_name, signal, created_by);
+    if (problem !== null) warn(session, id, [problem]);
+  }
   await needSameContent(host, session.terminal, copied.checksums);
   await guard.needUnchanged(guest);
-  return { id, instance_name: real.name, node: real.node, test_instance: test?.instance_name ?? null };
+  signal.throwIfAborted();
+  return { id, instance_name, node, secondary_node, test_instance: test?.instance_name ?? null };
 }
 
-/** @param real_name The instance that is not a test copy. It may have new data if somebody has started it. */
-async function removeInstances(
-  session: Session,
-  _permit: Permit,
-  created: readonly Created[],
-  real_name: string,
-): Promise<void> {
-  for (const { name, job } of created) {
-    const conditions = { skein_if_created_by: job, skein_if_unused: name === real_name };
-    const op = { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: name, shutdown_timeout: 0, ...conditions };
-    await runOp(session, op).catch(({ message }: Error) =>
-      warn(session, name, [`the imported disks may be inconsistent, but were not removed: ${message}`]),
+/** Each part runs even if an earlier one has failed, so that the user always learns what is left to do. */
+async function rollBack({ session }: ImportRun, attempt: Attempt, cause: unknown): Promise<void> {
+  const { surveyed: plan, guard, staging, creations } = attempt;
+  const { terminal } = session;
+  const say = (text: string): void => warn(session, plan.id, [text]);
+  const rollback = { session, plan, creations, permit: () => guard.permitRollback(plan.guest), warn: say };
+  const is_gone = await removeInstances(rollback);
+  await guard.release();
+  if (guard.has_changed && is_gone && (await hasNoTwin(rollback)))
+    await guard.restore().then(
+      () => guard.has_changed || terminal.err(`${plan.id} is back on its source as it was\n`),
+      ({ message }: Error) => say(`the source could not be put back: ${message}`),
     );
+  printUndo(session, guard.undo);
+  if (cause instanceof SourceChanged || plan.guest.content.archive !== undefined) {
+    const verdict = await rollback.permit();
+    if (verdict.kind === 'permit') staging.clear();
+    else say(verdict.message);
   }
+  if (staging.usedBytes() > 0)
+    terminal.err(
+      `The copy is kept for the next attempt, and takes ${mibText(staging.usedBytes())}. To delete it:\n  rm -r ${shellWord(staging.dir)}\n`,
+    );
 }
 
 /** @param confirmed Why the guest's state is unknown, if the user has confirmed that it is stopped. */
 export async function importGuest(
   run: ImportRun,
-  plan: GuestPlan,
+  surveyed: GuestPlan,
   confirmed: string | null,
 ): Promise<Imported> {
   const { session, host, source, options, interrupt } = run;
   const { terminal } = session;
-  using staging = stagingFor(run, plan.id, terminal.cwd, options);
-  const guard = new SourceGuard(host, source, plan.id, terminal, confirmed);
-  const created: Created[] = [];
-  try {
-    if (options.shutdown) {
-      // The survey may be hours old, if other guests came first.
-      await checkPlan(session, plan, options);
-      await checkStaging(host, plan, staging, (await source.state(plan.id)).obstacles.length > 0);
-      await guard.shutDown();
-    }
-    const imported = await transfer(run, plan, guard, staging.dir, created);
-    // The import has succeeded, so a failure of the clean-up must not remove its instances.
-    created.length = 0;
-    await guard.release();
-    staging.clear();
-    return { ...imported, undo: guard.undo };
-  } catch (error) {
-    const cause = interrupt.controller.signal.reason ?? error;
-    interrupt.controller = new AbortController();
-    const is_outdated = cause instanceof SourceChanged || plan.guest.content.archive !== undefined;
-    const verdict = created.length > 0 || is_outdated ? await guard.permitRollback(plan.guest) : null;
-    if (verdict?.kind === 'permit') await removeInstances(session, verdict, created, plan.op.instance_name);
-    else if (verdict)
-      warn(session, plan.id, [verdict.message, ...created.map(({ name }) => `instance ${name} is kept`)]);
-    await guard.release();
-    if (is_outdated && verdict?.kind === 'permit') staging.clear();
-    if (staging.usedBytes() > 0)
-      terminal.err(
-        `The copy is kept for the next attempt, and takes ${mibText(staging.usedBytes())}. To delete it:\n  rm -r ${shellWord(staging.dir)}\n`,
-      );
-    printUndo(session, guard.undo);
+  using staging = stagingFor(run, surveyed.id, terminal.cwd, options);
+  const guard = new SourceGuard(host, source, surveyed.id, terminal, confirmed);
+  const attempt = { surveyed, guard, staging, creations: [] };
+  const imported = await transfer(run, attempt).catch(async (error: unknown) => {
+    const cause = interrupt.renew() ?? error;
+    await rollBack(run, attempt, cause);
     throw cause;
-  }
+  });
+  await guard.release();
+  staging.clear();
+  return { ...imported, undo: guard.undo };
 }

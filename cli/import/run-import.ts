@@ -9,7 +9,9 @@ import { CliError, type ExitStatus, errorText, exit_status, usageError } from '.
 import type { Session } from '../runtime/session.ts';
 import { clusterFacts, runOp } from './destination.ts';
 import { type Imported, type ImportRun, importGuest, printUndo, warn } from './import-guest.ts';
+import { Interrupt } from './interrupt.ts';
 import { type ClusterFacts, type GuestImportOptions, networkMap, networkNames } from './plan.ts';
+import { awaitReplicas, reportProtection } from './protection.ts';
 import { localHost, sshHost } from './source-host.ts';
 import { printSurvey, type Survey, survey } from './survey.ts';
 import { type GuestSource, ImportError, type OpenSource, type SourceHost } from './types.ts';
@@ -108,9 +110,12 @@ function announce(
 }
 
 /** The instance is complete, so it stays even if it does not start. */
-async function start(session: Session, { instance_name, undo }: Imported): Promise<void> {
+async function start(
+  { session, interrupt }: ImportRun,
+  { id, instance_name, secondary_node, undo }: Imported,
+): Promise<void> {
   try {
-    await runOp(session, { OP_ID: 'OP_INSTANCE_STARTUP', instance_name });
+    await runOp(session, { OP_ID: 'OP_INSTANCE_STARTUP', instance_name }, { signal: interrupt.signal });
     session.terminal.err(`Started ${instance_name}\n`);
   } catch (error) {
     printUndo(session, undo);
@@ -119,6 +124,12 @@ async function start(session: Session, { instance_name, undo }: Imported): Promi
       `skein instance why ${instance_name}`,
     );
   }
+  if (secondary_node === null) return;
+  // Every guest starts on its primary replica alone, and the secondary one rejoins a moment later.
+  const problem = await awaitReplicas(session, instance_name, interrupt.signal).catch(
+    ({ message }: Error) => message,
+  );
+  if (problem !== null) warn(session, id, [problem]);
 }
 
 async function importAll(run: ImportRun, { findings, fits, notes }: Survey): Promise<ExitStatus> {
@@ -128,21 +139,32 @@ async function importAll(run: ImportRun, { findings, fits, notes }: Survey): Pro
     session.terminal.err(errorText(`cannot import ${id}: ${refusal!.message}`, refusal!.hint));
   if (refused.length > 0) return exit_status.failure;
   if (fits === false)
-    throw new CliError(`the guests do not fit together: ${notes.join('; ')}`, 'fewer guests');
+    throw findings.length > 1
+      ? new CliError(`the guests do not fit together: ${notes.join('; ')}`, 'fewer guests')
+      : new CliError(
+          `cannot import ${findings[0]!.id}: ${notes.join('; ')}`,
+          'other nodes, or no --test-boot',
+        );
   for (const { id, plan } of findings) warn(session, id, plan!.warnings);
   for (const { id, state } of findings.filter((each) => each.state!.unknown !== null)) {
     const question = `The state of ${id} is unknown: ${state!.unknown}. It must be off, and must not start by itself.`;
     await confirm(session, question, options.confirmStopped === true, '--confirm-stopped');
   }
-  const done: Imported[] = [];
+  const done: (Imported & { protected: boolean | null })[] = [];
   try {
     for (const { id, plan, state } of findings) {
       const imported = await importGuest(run, plan!, state!.unknown).catch((error: unknown) =>
         Promise.reject(asCliError(id, error)),
       );
-      done.push(imported);
+      const result: (typeof done)[number] = { ...imported, protected: null };
+      done.push(result);
       announce(session, imported, options.start);
-      if (options.start) await start(session, imported);
+      if (options.start) await start(run, imported);
+      result.protected = await reportProtection(
+        session,
+        imported.instance_name,
+        imported.secondary_node !== null,
+      );
     }
     return exit_status.ok;
   } finally {
@@ -165,9 +187,9 @@ export async function runImport(
   if (destination === from && existsSync(resolve(terminal.cwd, from)))
     warn(session, from, [`this is taken as a host; for the path of that name, write ./${from}`]);
   const cluster = await (only_looks ? clusterIfAny(session) : clusterFacts(session));
-  const interrupt = { controller: new AbortController() };
-  const signal = (): AbortSignal => interrupt.controller.signal;
-  const stop = (): void => interrupt.controller.abort(new CliError('the import was interrupted', ''));
+  const interrupt = new Interrupt();
+  const signal = (): AbortSignal => interrupt.signal;
+  const stop = (): void => interrupt.request(new CliError('the import was interrupted', ''));
   using cleanup = new DisposableStack();
   for (const also of ['SIGTERM', 'SIGHUP'] as const) cleanup.defer(terminal.onInterrupt(stop, also));
   try {

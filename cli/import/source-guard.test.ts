@@ -69,3 +69,19 @@ test('an import is rolled back only while the source has all disks of the guest'
   assert.equal(await verdict(async () => guestWith(8)), 'refusal');
   assert.equal(await verdict(() => Promise.reject(new Error('no route to host'))), 'refusal');
 });
+
+test('the way back is run in reverse, except for what someone else has already undone', async () => {
+  const { guard, ran, state } = rig(obstacle('autostart'), obstacle('ha'), obstacle('running'));
+  await guard.shutDown();
+  state.obstacles = [obstacle('running')];
+  await guard.restore();
+  assert.deepEqual([ran.slice(3), guard.undo], [['ha', 'autostart'], []]);
+});
+
+test('a shutdown that has not taken effect keeps its way back', async () => {
+  const { guard, ran } = rig(obstacle('autostart'), obstacle('fails'));
+  await assert.rejects(guard.shutDown(), /failed/);
+  await guard.restore();
+  assert.deepEqual(ran, ['autostart', 'fails', 'autostart']);
+  assert.match(guard.undo.join('\n'), /^ssh root@old 'fails .*$/);
+});

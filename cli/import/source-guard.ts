@@ -44,7 +44,9 @@ export class SourceGuard {
   readonly #terminal: Terminal;
   /** What the user has confirmed, because it cannot be known. */
   readonly #confirmed: string | null;
-  readonly #remedies: Change[] = [];
+  #remedies: Change[] = [];
+  /** The remedy that has not been seen to take effect. A shutdown may still do so. */
+  #unconfirmed: Change | null = null;
   #activations: Change[] = [];
 
   constructor(
@@ -72,10 +74,13 @@ export class SourceGuard {
     return [...this.#remedies, ...this.#activations].reverse().map(({ undo }) => this.#commandText(undo));
   }
 
-  /** Removes one obstacle after the other. The source's HA would restart a guest that stopped too early. */
-  async shutDown(): Promise<void> {
+  /**
+   * Removes one obstacle after the other. The source's HA would restart a guest that stopped too early.
+   * @param isGivenUp Ends this before the next remedy.
+   */
+  async shutDown(isGivenUp = () => false): Promise<void> {
     let state = await this.#source.state(this.#id);
-    while (state.obstacles.length > 0 && this.#remedies.length < max_remedies) {
+    while (state.obstacles.length > 0 && this.#remedies.length < max_remedies && !isGivenUp()) {
       refuseObstacles(state, true);
       const { obstacles } = state;
       const remedy = obstacles[0]!.remedy!;
@@ -84,6 +89,7 @@ export class SourceGuard {
         `Running ${this.#commandText(remedy.argv)}\n  To undo it: ${this.#commandText(remedy.undo)}\n`,
       );
       this.#remedies.push(remedy);
+      this.#unconfirmed = remedy;
       const deadline_ms = performance.now() + remedy_timeout_ms;
       await this.#host.run(remedy.argv, remedy_timeout_ms);
       for (; ; await sleep(remedy_poll_ms)) {
@@ -93,6 +99,33 @@ export class SourceGuard {
         if (performance.now() > deadline_ms)
           throw new ImportError(`after ${remedy_timeout_ms / 60_000} minutes, ${state.obstacles[0]!.reason}`);
       }
+      this.#unconfirmed = null;
+    }
+  }
+
+  /** Whether {@link shutDown} has changed something that is not undone yet. */
+  get has_changed(): boolean {
+    return this.#remedies.length > 0;
+  }
+
+  /**
+   * Undoes {@link shutDown}, and so starts the guest again. What could not be undone stays in {@link undo}.
+   * @throws ImportError at the first command that fails
+   */
+  async restore(): Promise<void> {
+    for (const remedy of this.#remedies.toReversed()) {
+      const { obstacles } = await this.#source.state(this.#id);
+      if (!obstacles.some((each) => isDeepStrictEqual(each.remedy, remedy))) {
+        this.#terminal.err(`Running ${this.#commandText(remedy.undo)}
+`);
+        await this.#host.run(remedy.undo, remedy_timeout_ms);
+      } else if (remedy === this.#unconfirmed) {
+        const text = `${this.#commandText(remedy.argv)} has had no effect so far, but may still have one`;
+        this.#terminal.err(`WARNING: ${text}
+`);
+        continue;
+      }
+      this.#remedies = this.#remedies.filter((each) => each !== remedy);
     }
   }
 

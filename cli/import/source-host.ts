@@ -175,7 +175,9 @@ export async function sshHost(
   const dir = mkdtempSync(join(tmpdir(), 'skein-ssh-'));
   const settings = ['RemoteCommand=none', 'ClearAllForwardings=yes', 'ControlPersist=no'];
   const shared = ['-T', '-a', '-x', '-S', join(dir, 's'), ...settings.flatMap((each) => ['-o', each])];
-  const master = spawn('ssh', [...shared, '-M', '--', destination, 'echo ready; cat'], { env });
+  // The login needs the terminal, but must outlive Ctrl-C and a hangup to start the guest again.
+  const login = ['ssh', ...shared, '-M', '--', destination, 'echo ready; cat'];
+  const master = spawn('/bin/sh', ['-c', 'trap "" INT HUP; exec "$@"', 'sh', ...login], { env });
   const close = (): void => {
     master.stdin.destroy();
     master.kill();
@@ -191,6 +193,8 @@ export async function sshHost(
   master.stdout.once('data', (text: Buffer) => ready.resolve(text.toString()));
   master.on('error', ({ message }) => refuse(message)).on('close', () => refuse(outputTail(stderr, 3)));
   const timer = setTimeout(() => refuse(`no answer within ${login_timeout_ms / 1000} s`), login_timeout_ms);
+  const interrupt = signal();
+  interrupt?.addEventListener('abort', () => ready.reject(interrupt.reason));
   try {
     // Anything that the login prints would end up in the copied disks.
     if ((await ready.promise) !== 'ready\n')

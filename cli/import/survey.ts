@@ -4,17 +4,20 @@ import { oneLine } from '../../src/text/escape.ts';
 import { counted } from '../../src/text/quantities.ts';
 import { machineReport } from '../ovf/machine-settings.ts';
 import type { Session } from '../runtime/session.ts';
+import { type Candidate, checkFit, checkPlan, checkRoutes, foresee, judgeShortage } from './check-cluster.ts';
+import { needReadable } from './copy/readable.ts';
 import { mibText } from './copy/staging.ts';
-import { checkFit, runOp, warningsIn } from './destination.ts';
-import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest, testCopy } from './plan.ts';
+import { type ClusterFacts, type GuestImportOptions, type GuestPlan, planGuest } from './plan.ts';
 import { checkStaging, stagingFor } from './prepare-staging.ts';
 import { refuseObstacles } from './source-guard.ts';
+import type { Staged } from './space-on-the-way.ts';
 import { type GuestSource, type GuestState, ImportError, type SourceRequest } from './types.ts';
 
 export interface Finding {
   readonly id: string;
   plan?: GuestPlan;
   state?: GuestState;
+  staged?: Staged;
   refusal?: ImportError;
 }
 
@@ -27,21 +30,6 @@ export interface Survey {
 
 const any_cluster: ClusterFacts = { networks: [], feature_level: Infinity };
 
-const opsOf = (plan: GuestPlan, { testBoot }: GuestImportOptions): readonly GuestPlan['op'][] =>
-  testBoot ? [plan.op, testCopy(plan)] : [plan.op];
-
-/** Returns the cluster's warnings. A guest is shut down only if its instance could also start. */
-export async function checkPlan(
-  session: Session,
-  plan: GuestPlan,
-  options: GuestImportOptions,
-): Promise<readonly string[]> {
-  const start = Boolean(options.start || options.shutdown || options.list);
-  const { log } = await runOp(session, { ...plan.op, start }, true);
-  if (options.testBoot) await runOp(session, testCopy(plan), true);
-  return warningsIn(log);
-}
-
 function refuseClash({ op }: GuestPlan, earlier: readonly Finding[]): void {
   const claimsOf = ({ instance_name, nics }: GuestPlan['op']): readonly string[] => [
     `name ${instance_name}`,
@@ -53,6 +41,33 @@ function refuseClash({ op }: GuestPlan, earlier: readonly Finding[]): void {
     const shared = plan && !refusal && claimsOf(plan.op).find((claim) => claimsOf(op).includes(claim));
     if (shared)
       throw new ImportError(`guest ${id} has the ${shared} too`, 'import it alone, with --name or --net');
+  }
+}
+
+const shutsDown = ({ state }: Finding, { shutdown }: GuestImportOptions): boolean =>
+  shutdown === true && state!.obstacles.length > 0;
+
+/** Adds a refusal or a warning to each guest whose disks may not reach their nodes after the earlier ones. */
+async function checkWay(
+  session: Session,
+  cluster: ClusterFacts,
+  findings: readonly Finding[],
+  options: GuestImportOptions,
+): Promise<void> {
+  const candidates = findings.map(({ plan, staged = null }): Candidate => ({ plan: plan!, staged }));
+  const outlooks = await foresee(session, cluster, candidates, options);
+  for (const [at, outlook] of outlooks?.entries() ?? []) {
+    const finding = findings[at]!;
+    const plan = finding.plan!;
+    try {
+      const doubts = judgeShortage(outlook, shutsDown(finding, options));
+      finding.plan = { ...plan, warnings: [...plan.warnings, ...doubts] };
+      if (shutsDown(finding, options) && !options.list)
+        await checkRoutes(session, cluster, plan, outlook, options);
+    } catch (error) {
+      if (!(error instanceof ImportError)) throw error;
+      finding.refusal = error;
+    }
   }
 }
 
@@ -79,9 +94,10 @@ export async function survey(
       if (!options.list) {
         refuseObstacles(finding.state, options.shutdown);
         using staging = stagingFor(request, id, session.terminal.cwd, options);
-        warnings.push(
-          ...(await checkStaging(request.host, plan, staging, finding.state.obstacles.length > 0)),
-        );
+        if (shutsDown(finding, options)) await needReadable(request.host, plan.guest);
+        const copy = await checkStaging(request.host, plan, staging, shutsDown(finding, options));
+        finding.staged = copy.staged;
+        warnings.push(...copy.warnings);
       }
       finding.plan = { ...plan, warnings };
     } catch (error) {
@@ -90,12 +106,18 @@ export async function survey(
     }
     findings.push(finding);
   }
-  const ops = findings.flatMap(({ plan, refusal }) => (plan && !refusal ? opsOf(plan, options) : []));
   if (cluster === null)
     return { findings, fits: null, notes: ['no cluster answers, so its capacity was not checked'] };
-  if (ops.length < 2) return { findings, fits: ops.length === 0 ? null : true, notes: [] };
+  const accepted = findings.filter(({ refusal }) => !refusal);
+  if (accepted.length === 0) return { findings, fits: null, notes: [] };
   try {
-    return { findings, fits: true, notes: await checkFit(session, ops) };
+    const notes = await checkFit(
+      session,
+      accepted.map(({ plan }) => plan!),
+      options,
+    );
+    await checkWay(session, cluster, accepted, options);
+    return { findings, fits: accepted.every(({ refusal }) => refusal) ? null : true, notes };
   } catch (error) {
     if (!(error instanceof ImportError)) throw error;
     return { findings, fits: false, notes: [error.message] };

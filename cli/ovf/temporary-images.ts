@@ -18,21 +18,20 @@ export const largeTempDir = (): string => (existsSync('/var/tmp') ? '/var/tmp' :
 export async function withTemporaryImages(
   session: Session,
   files: readonly (string | null)[],
-  { project }: { readonly project?: string },
+  { project, is_single_copy }: { readonly project?: string; readonly is_single_copy?: boolean },
   use: (images: readonly string[], sizes_mib: readonly number[]) => Promise<ExitStatus>,
 ): Promise<ExitStatus> {
   const prefix = `ovf-import-${randomBytes(4).toString('hex')}`;
   const images = files.map((file, at) => (file === null ? '' : `${prefix}-${at}`));
   const catalog = async () =>
     (await session.query('image', [], false)).filter(({ name }) => images.includes(String(name)));
-  // One copy of the temporary image is enough, but ask for that only when the command runs on a host. A
-  // caller of the remote API may only have a role in a project (a tenant), and may then not choose the number
-  // of copies.
+  // One copy of the temporary image is enough. A caller of the remote API may only have a role in a project
+  // (a tenant), and may then not choose the number of copies.
   const how = {
     quiet: true,
     is_temporary: true,
     ...(project !== undefined && { project }),
-    ...(!session.remote && { copies: '1' }),
+    ...((is_single_copy || !session.remote) && { copies: '1' }),
   };
   try {
     for (const [at, file] of files.entries()) {

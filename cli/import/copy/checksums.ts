@@ -24,6 +24,10 @@ const least_timeout_ms = 120_000;
 const timeout_ms_per_mib = 1_000;
 const max_timeout_ms = 2 ** 31 - 1;
 
+/** Returns how long a program may be silent while it reads this much. */
+export const readingTimeoutMs = (size_mib: number): number =>
+  Math.min(max_timeout_ms, least_timeout_ms + size_mib * timeout_ms_per_mib);
+
 /** @param path The complete local copy of the device. */
 export async function deviceChecksums(file: SourceFile, path: string): Promise<readonly Checksum[]> {
   const checksums: Checksum[] = [];
@@ -54,8 +58,7 @@ export async function needSameContent(
 ): Promise<void> {
   for (const [at, { what, argv, size_mib, sum }] of checksums.entries()) {
     if (what !== checksums[at - 1]?.what) terminal.err(`Comparing ${what} with its copy\n`);
-    const timeout_ms = Math.min(max_timeout_ms, least_timeout_ms + size_mib * timeout_ms_per_mib);
-    if (!(await host.run(argv, timeout_ms)).startsWith(sum))
+    if (!(await host.run(argv, readingTimeoutMs(size_mib))).startsWith(sum))
       throw new SourceChanged(`${what} changed on the source during the import, or cannot be read again`);
   }
 }

@@ -3,12 +3,11 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { bytes_per_mib } from '../../../src/text/quantities.ts';
 import { transferProgress } from '../../output/transfer-progress.ts';
 import type { Terminal } from '../../runtime/terminal.ts';
 import { type DiskContent, type GuestContent, ImportError, type Layer, type SourceHost } from '../types.ts';
 import { type Checksum, deviceChecksums, programChecksum } from './checksums.ts';
-import { dataRanges, fetchFile, receive } from './fetch-file.ts';
+import { fetchFile, receive } from './fetch-file.ts';
 import { copyName, filesOf, flatten } from './flatten.ts';
 import { SparseFile } from './sparse-file.ts';
 import { mibText, readRecord, writeRecord } from './staging.ts';
@@ -38,31 +37,9 @@ interface Part {
   readonly checksums: Checksum[];
 }
 
-function layersOf({ title, disk }: Pick<Part, 'title' | 'disk'>): readonly Layer[] {
+export function layersOf({ title, disk }: Pick<Part, 'title' | 'disk'>): readonly Layer[] {
   if (disk.kind === 'chain') return disk.layers;
   return [{ format: 'raw', file: { path: title, size_bytes: disk.size_bytes, stamp: null } }];
-}
-
-/** Returns the least and the most space that the copy and the merging of these disks can take. */
-export async function spaceFor(
-  host: SourceHost,
-  disks: readonly DiskContent[],
-): Promise<{ readonly least: number; readonly most: number }> {
-  let [least, most, merged] = [0, 0, 0];
-  for (const disk of disks) {
-    const layers = layersOf({ title: '', disk });
-    const before = most;
-    for (const file of layers.flatMap(filesOf)) {
-      const ranges = await dataRanges(host, file);
-      const bytes = ranges?.reduce((sum, [from, to]) => sum + (to - from) * bytes_per_mib, 0);
-      // A file without holes may be full of zeros, or on a mount that does not report its holes.
-      if (bytes !== undefined && bytes < file.size_bytes) least += bytes;
-      most += bytes ?? file.size_bytes;
-    }
-    if (layers.length > 1 || layers[0]?.format !== 'qcow2')
-      merged = Math.max(merged, Math.min(disk.size_bytes, most - before));
-  }
-  return { least, most: most + merged };
 }
 
 async function extract({ terminal }: CopyTask, content: GuestContent, parts: readonly Part[]): Promise<void> {
@@ -127,25 +104,37 @@ async function imageOf(task: CopyTask, part: Part, format: 'raw' | 'any'): Promi
 
 const max_state_bytes = 64 << 20;
 
-export async function copyGuest(task: CopyTask, content: GuestContent): Promise<CopiedGuest> {
-  const checksums: Checksum[] = [];
-  function partOf(title: string, name: string, disk: DiskContent): Part {
-    const dir = join(task.dir, name);
-    mkdirSync(dir, { recursive: true });
-    chmodSync(dir, 0o755);
-    return { title, disk, dir, checksums };
-  }
-  const uefi = content.uefi_variables && partOf('the UEFI variables', 'uefi', content.uefi_variables);
-  const tpm = content.tpm_state && partOf('the TPM state', 'tpm', content.tpm_state);
-  const states = [uefi, tpm].filter((each) => each !== undefined);
+/**
+ * Returns everything that is copied. `name` is that of its directory.
+ * @throws ImportError if the firmware's state is too large
+ */
+export function namedDisks({ uefi_variables, tpm_state, disks }: GuestContent) {
+  const states = [
+    ...(uefi_variables ? [{ title: 'the UEFI variables', name: 'uefi', disk: uefi_variables }] : []),
+    ...(tpm_state ? [{ title: 'the TPM state', name: 'tpm', disk: tpm_state }] : []),
+  ];
   const too_large = states.find(({ disk }) => disk.size_bytes > max_state_bytes);
   if (too_large)
     throw new ImportError(`the disk with ${too_large.title} is above ${mibText(max_state_bytes)}`);
-  const parts = content.disks.map((disk, at) => partOf(`disk ${at}`, `disk-${at}`, disk));
-  await extract(task, content, [...states, ...parts]);
-  const uefi_variables = uefi && (await imageOf(task, uefi, 'raw'));
-  const tpm_state = tpm && (await imageOf(task, tpm, 'raw'));
+  return [
+    ...states.map((each) => ({ ...each, is_state: true })),
+    ...disks.map((disk, at) => ({ title: `disk ${at}`, name: `disk-${at}`, disk, is_state: false })),
+  ];
+}
+
+export async function copyGuest(task: CopyTask, content: GuestContent): Promise<CopiedGuest> {
+  const checksums: Checksum[] = [];
+  const parts = namedDisks(content).map((each) => ({ ...each, dir: join(task.dir, each.name), checksums }));
+  for (const { dir } of parts) {
+    mkdirSync(dir, { recursive: true });
+    chmodSync(dir, 0o755);
+  }
+  await extract(task, content, parts);
+  const states = new Map<string, string>();
   const disks: string[] = [];
-  for (const part of parts) disks.push(await imageOf(task, part, 'any'));
-  return { disks, uefi_variables, tpm_state, checksums };
+  for (const part of parts) {
+    if (part.is_state) states.set(part.name, await imageOf(task, part, 'raw'));
+    else disks.push(await imageOf(task, part, 'any'));
+  }
+  return { disks, uefi_variables: states.get('uefi'), tpm_state: states.get('tpm'), checksums };
 }

@@ -9,11 +9,13 @@ import { writeRawFile } from '../../../src/drivers/image/raw-file.ts';
 import type { Terminal } from '../../runtime/terminal.ts';
 import { imageChain, isWithin } from '../image-chain.ts';
 import { localHost } from '../source-host.ts';
-import type { DiskContent, SourceFile, SourceHost } from '../types.ts';
+import type { DiskContent, SourceFile, SourceGuest, SourceHost } from '../types.ts';
 import { vmdkChain } from '../vmware/vmdk-chain.ts';
 import { needSameContent } from './checksums.ts';
 import { copyGuest } from './copy-guest.ts';
+import { spaceFor } from './copy-size.ts';
 import { fetchFile } from './fetch-file.ts';
+import { needReadable } from './readable.ts';
 import { allocatedBytes, openStaging } from './staging.ts';
 
 const mib = 1 << 20;
@@ -162,4 +164,44 @@ test('a write to a device or a Ceph image is found although the source has no re
     fs.writeFileSync(path, 'another host', { flag: 'r+' });
     await assert.rejects(needSameContent(host, quiet, checksums), /changed on the source/);
   }
+});
+
+const guestOf = (disk: DiskContent) => ({ content: { disks: [disk] } }) as unknown as SourceGuest;
+
+test('the space for merging includes what a compressed layer grows by', async (t) => {
+  const { sh, chain } = rig(t);
+  sh(`yes | head -c 24M > data; qemu-img convert -c -f raw -O qcow2 data base
+    qemu-img create -f qcow2 -F qcow2 -b base top 1G; qemu-io -c 'write 900M 1M' top
+    qemu-img convert -O qcow2 top merged`);
+  const { most, kept } = await spaceFor(host, [await chain('top')]);
+  const merged_bytes = Number(sh('stat -c %s merged'));
+  for (const bytes of [most, kept]) assert(bytes >= merged_bytes && bytes < 32 * mib, String(bytes));
+});
+
+test('a truncated image is found without a copy', async (t) => {
+  const { sh, chain } = rig(t);
+  for (const options of ['compat=0.10', 'extended_l2=on', 'cluster_size=512', 'preallocation=metadata']) {
+    sh(`qemu-img create -f qcow2 -o ${options} disk 8M; qemu-io -c 'write 1M 3M' disk`);
+    await needReadable(host, guestOf(await chain('disk')), quiet);
+    sh('truncate -s 2M disk');
+    await assert.rejects(needReadable(host, guestOf(await chain('disk'))), /disk is damaged/, options);
+  }
+});
+
+test('a disk that cannot be read to its end is found without a copy', async (t) => {
+  const { sh, chain } = rig(t);
+  sh('head -c 3M /dev/urandom > disk');
+  const guest = guestOf(await chain('disk', 'raw'));
+  await needReadable(host, guest, quiet);
+  sh('truncate -s 2M disk');
+  await assert.rejects(needReadable(host, guest), /disk cannot be read: it ends after/);
+  sh('rm disk');
+  await assert.rejects(needReadable(host, guest), /cannot be read: dd: .*No such file/);
+  const program = (script: string) => guestOf({ kind: 'program', size_bytes: 3, argv: ['sh', '-c', script] });
+  await needReadable(host, program('printf abc'), quiet);
+  await needReadable(host, program('printf a'));
+  await assert.rejects(
+    needReadable(host, program('printf a; echo I/O error >&2'), quiet),
+    /read: I\/O error/,
+  );
 });

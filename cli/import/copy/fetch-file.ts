@@ -12,7 +12,7 @@ import { SparseFile } from './sparse-file.ts';
 import { readRecord, writeRecord } from './staging.ts';
 
 /** From one MiB up to, but not including, another. */
-type Range = readonly [from: number, to: number];
+export type Range = readonly [from: number, to: number];
 
 interface Progress {
   readonly file: SourceFile;
@@ -36,6 +36,8 @@ const readThrough = (filter: string, { path }: SourceFile, [from, to]: Range): r
   ...['sh', '-c', read_range + filter, 'sh'],
   ...[path, String(from), String(to - from)],
 ];
+
+export const rangeArgv = (file: SourceFile, range: Range): readonly string[] => readThrough('', file, range);
 
 /** Returns the ranges that are not holes, or null if the source cannot tell. It parses no image format. */
 export async function dataRanges(host: SourceHost, file: SourceFile): Promise<readonly Range[] | null> {
@@ -140,7 +142,7 @@ export async function fetchFile(
             host.stream(readThrough(' | zstd -1', file, range)),
             createZstdDecompress({ chunkSize: 1 << 20 }),
           )
-        : freedAfterUse(host.stream(readThrough('', file, range)));
+        : freedAfterUse(host.stream(rangeArgv(file, range)));
     const [start, end, written_before] = [byteAt(range[0]), byteAt(range[1]), target.written_bytes];
     await receive(chunks, target, [start, end], file.path, events.advance);
     was_empty = target.written_bytes - written_before < (end - start) / 2;

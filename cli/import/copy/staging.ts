@@ -4,6 +4,9 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
+import type { Store } from '../../../src/config/storage/import-stores.ts';
+import { fileSystemId } from '../../../src/drivers/storage/file-system-id.ts';
+import { realPlace } from '../../../src/drivers/storage/mount-info.ts';
 import { reserveOf } from '../../../src/drivers/storage/reserve-size.ts';
 import { bytes_per_mib } from '../../../src/text/quantities.ts';
 import { ImportError } from '../types.ts';
@@ -27,6 +30,19 @@ export function allocatedBytes(path: string): number {
 export function spareBytes(dir: string): number {
   const { bavail, blocks, bsize } = fs.statfsSync(dir);
   return Math.max(0, Math.floor(bavail * bsize - reserveOf(blocks * bsize)));
+}
+
+export function storeOf(dir: string): Store {
+  const { bavail, blocks, bsize } = fs.statfsSync(dir);
+  const { space_id } = realPlace(fs.readFileSync('/proc/self/mountinfo', 'utf8'), fs.realpathSync(dir));
+  const inMib = (bytes: number): number => Math.floor(bytes / bytes_per_mib);
+  return {
+    space: fileSystemId(space_id),
+    label: dir,
+    free_mib: inMib(bavail * bsize),
+    total_mib: inMib(blocks * bsize),
+    reserve_mib: inMib(reserveOf(blocks * bsize)),
+  };
 }
 
 export function needSpace(dir: string, bytes: number): void {
