@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OvfMachine, OvfNic } from '../ovf/descriptor.ts';
-import { type GuestImportOptions, planGuest } from './plan.ts';
+import { type GuestImportOptions, planGuest, testCopy } from './plan.ts';
 import { parseSource } from './run-import.ts';
 
 function planned(nics: Partial<OvfNic>[], options: Partial<GuestImportOptions> = {}) {
@@ -58,4 +58,10 @@ test('a source is a host, a path on a host, or a local path, and never an option
     assert.deepEqual(parseSource(text, '/'), { destination, path });
   for (const text of ['', '-oProxyCommand=true', 'missing.vma.zst', 'qemu+ssh://kvm1/system', 'a;b'])
     assert.throws(() => parseSource(text, '/'), /does not exist, and is not the name/);
+});
+
+test('the copy of --test-boot does not share the system UUID of the guest', () => {
+  const plan = planned([]);
+  const op = { ...plan.op, hvparams: { smbios_uuid: '564d0102-0304-4506-8708-090a0b0c0d0e', acpi: true } };
+  assert.deepEqual(testCopy({ ...plan, op }).hvparams, { acpi: true });
 });

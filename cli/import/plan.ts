@@ -1,5 +1,6 @@
 /** Decides which instance a guest becomes, and names what it loses. This module does no I/O. */
 
+import { withoutSmbiosUuid } from '../../src/config/hypervisors/smbios-uuid.ts';
 import { limits } from '../../src/config/limits.ts';
 import type { Params } from '../../src/config/model.ts';
 import { counted } from '../../src/text/quantities.ts';
@@ -167,6 +168,7 @@ export function testCopy({ op }: GuestPlan): GuestPlan['op'] {
     ...op,
     instance_name: [`${label.slice(0, 58)}-test`, ...domain].join('.'),
     skein_description: `A throw-away copy of ${op.instance_name} without a network.`,
+    hvparams: withoutSmbiosUuid(op.hvparams),
     tags: [],
     nics: [],
     start: true,

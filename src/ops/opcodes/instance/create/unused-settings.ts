@@ -12,7 +12,7 @@ import { unusedSubDirectory } from '../../disk/sub-directory.ts';
 import { copiedSourceWarnings, nicWarnings } from '../../firewall/filter-warnings.ts';
 import { copyWarnings, creationWarnings } from '../../image/cloud-init-warnings.ts';
 import { memoryWarnings } from '../../image/image-hardware.ts';
-import { lostIdentity } from '../machine/new-machine.ts';
+import { lostIdentity, sharedUuid } from '../machine/new-machine.ts';
 import { unusedDiscard } from '../unused-discard.ts';
 import { unusedNicSettings } from '../unused-nic-settings.ts';
 import type { CreateParams } from './create-params.ts';
@@ -47,7 +47,7 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
   found.push(
     ...creationWarnings(state, instance, given.osparams_secret ?? {}, from_image && instance.os === ''),
   );
-  found.push(...lostIdentity(given.machine, instance));
+  found.push(...lostIdentity(given.machine, instance), ...sharedUuid(state, instance));
   if (isNewSystem(data_source)) found.push(...memoryWarnings(state, instance));
   const is_copy =
     data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);

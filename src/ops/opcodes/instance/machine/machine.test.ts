@@ -185,6 +185,23 @@ test('a reinstallation makes disk 0 the first disk again, and keeps everything e
   );
 });
 
+test('a system UUID that is set by hand is compared with those of the other instances', async (t) => {
+  const { run, original } = await cluster(t);
+  const hvparams = { smbios_uuid: original.system_uuid };
+  const twin = {
+    ...usual,
+    instance_name: 'twin',
+    mode: 'create',
+    no_install: true,
+    disks,
+    nics: [],
+    hvparams,
+  };
+  assert.doesNotMatch(await run('INSTANCE_SET_PARAMS', { hvparams }), /another instance/);
+  assert.match(await run('INSTANCE_CREATE', twin), /another instance has the system UUID/);
+  assert.match(await run('INSTANCE_SET_PARAMS', { hvparams }), /another instance has the system UUID/);
+});
+
 test('a command says what the guest will see if its machine has to change', async (t) => {
   const { run } = await cluster(t);
   const modify = (hvparams) => run('INSTANCE_SET_PARAMS', { hvparams, dry_run: true });

@@ -121,3 +121,17 @@ export function lostIdentity(
       : `disk ${at} gets a new serial number, because another disk has its old one; see skein disk list`,
   );
 }
+
+/**
+ * Returns a warning if `smbios_uuid` names the machine of another instance. Earlier releases allowed that.
+ */
+export function sharedUuid(
+  state: StateView,
+  { uuid, hvparams }: Pick<Instance, 'uuid' | 'hvparams'>,
+): readonly string[] {
+  const system_uuid = String(hvparams['smbios_uuid'] ?? '');
+  if (system_uuid === '' || !holderOfIdentity(state.list('instances'), { system_uuid }, uuid)) return [];
+  return [
+    `another instance has the system UUID ${system_uuid} too; before both run, set -H smbios_uuid=default on one of them`,
+  ];
+}

@@ -83,6 +83,7 @@ import {
   prepareDevices,
 } from '../instance-devices.ts';
 import { instanceChanges } from '../machine/machine-changes.ts';
+import { sharedUuid } from '../machine/new-machine.ts';
 import { openScreenWarning } from '../open-console.ts';
 import { neededOs } from '../os-check.ts';
 import { osImageIn } from '../os-image.ts';
@@ -295,6 +296,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       const after = { ...instance, ...changes, nics: devices?.nics ?? instance.nics };
       const unused = [
         ...instanceChanges(ctx.state, instance, after),
+        ...('smbios_uuid' in hvparams ? sharedUuid(ctx.state, after) : []),
         ...unusedNicSettings(ctx.state, after.nics, instance.nics),
         ...unusedDiscard(after, instance),
         ...nicWarnings(ctx.state, after, instance.nics),
