@@ -2,7 +2,7 @@
 
 import type { DiskLimits } from '../../config/disks/disk-limits.ts';
 import type { DiskRole } from '../../config/hypervisors/kvm-firmware.ts';
-import type { Observation, Place } from '../../config/instances/machine/schemas.ts';
+import type { Address, Observation, Place } from '../../config/instances/machine/schemas.ts';
 import type { CpuSupport } from '../../config/model.ts';
 import type { SeedContents } from '../image/types.ts';
 import type { MirrorJob } from '../mirror/types.ts';
@@ -140,6 +140,8 @@ export interface GuestSpec {
   readonly generation_id?: string;
   /** The UUID in the record of the machine. Undefined if the guest was started without a record. */
   readonly system_uuid?: string;
+  /** Where that record has the controllers of the disks. */
+  readonly controllers?: readonly Address[];
   readonly helper?: Helper;
   /**
    * The contents of the cloud-init volume. They are included only when the specification is sent to the
@@ -176,7 +178,9 @@ export interface Helper {
 
 export interface DeviceAddresses {
   /** Resolves with the running guest and its devices, or with null if it has booted a helper image. */
-  observe(name: string): Promise<{ guest: GuestSpec; devices: Observation['devices'] } | null>;
+  observe(
+    name: string,
+  ): Promise<({ guest: GuestSpec } & Pick<Observation, 'devices' | 'controllers'>) | null>;
   /** Resolves with the addresses that a start would give, as far as they can be known. */
   predict(guest: GuestSpec): Promise<Observation['devices']>;
 }

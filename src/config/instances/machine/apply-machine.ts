@@ -3,6 +3,7 @@
  * after each command. None of them raises the instance's serial number, because no setting changes.
  */
 
+import { hypervisorHas } from '../../hypervisors/index.ts';
 import { disksOf } from '../../copies/survivors.ts';
 import * as is from '../../field-schemas.ts';
 import { cluster_key } from '../../keys.ts';
@@ -68,7 +69,12 @@ export function keepMachines(change: Transition): void {
     levelHas(draft.get('cluster', cluster_key)?.feature_level ?? 1, 'the record of a machine');
   const { before, after } = change;
   if (!hasRecords(after)) return;
-  if (!hasRecords(before)) for (const each of [...after.values('instances')]) fit(after, each, undefined);
+  if (!hasRecords(before))
+    for (const each of [...after.values('instances')]) {
+      const is_observed = hypervisorHas(each.hypervisor, 'qemu') && !each.forthcoming;
+      const machine = { ...machineOf(after, each), ...(is_observed && { is_derived: true as const }) };
+      after.put('instances', each.uuid, { ...each, machine });
+    }
   for (const [was, now] of [...changed(change, 'instances')])
     if (now && machine_inputs.some((name) => was?.[name] !== now[name])) fit(after, now, was?.machine);
 }

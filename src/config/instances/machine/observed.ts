@@ -1,6 +1,6 @@
 /** Corrects the record of a machine by what the guest's host has found. */
 
-import { placeNics, withSerial } from './record.ts';
+import { placeDevices, withSerial } from './record.ts';
 import type { Address, Machine, Observation, PlacedDevice } from './schemas.ts';
 
 const isSame = (a: Address | undefined, b: Address | undefined): boolean =>
@@ -20,32 +20,34 @@ function addressOf(
   return found ?? (is_taken ? undefined : address);
 }
 
-/** A NIC that the guest has not named keeps its ordinal, unless another NIC turns out to have that name. */
-function withNames(nics: readonly PlacedDevice[], { devices }: Observation): readonly PlacedDevice[] {
-  const named = nics.map((nic) => devices.find(({ uuid }) => uuid === nic.uuid)?.ordinal);
-  const known = nics.flatMap((nic, at) =>
-    named[at] === undefined && named.includes(nic.ordinal)
+/** A device for which no ordinal is reported keeps its own, unless another device turns out to have that. */
+function withOrdinals(all: readonly PlacedDevice[], { devices }: Observation): readonly PlacedDevice[] {
+  const found = all.map((device) => devices.find(({ uuid }) => uuid === device.uuid)?.ordinal);
+  const known = all.flatMap((device, at) =>
+    found[at] === undefined && found.includes(device.ordinal)
       ? []
-      : { ...nic, ordinal: named[at] ?? nic.ordinal },
+      : { ...device, ordinal: found[at] ?? device.ordinal },
   );
-  const placed = placeNics(
-    nics.map(({ uuid }) => uuid),
+  const placed = placeDevices(
+    all.map(({ uuid }) => uuid),
     known,
   );
-  return nics.map((nic, at) => ({ ...nic, ordinal: placed[at]!.ordinal }));
+  return all.map((device, at) => ({ ...device, ordinal: placed[at]!.ordinal }));
 }
 
-export function withObserved(machine: Machine, seen: Observation): Machine {
+export function withObserved({ is_derived: _settled, ...machine }: Machine, seen: Observation): Machine {
   const all = [...machine.disks, ...machine.nics];
   function located(device: PlacedDevice): PlacedDevice {
     const address = addressOf(device, all, seen);
     return { uuid: device.uuid, ordinal: device.ordinal, ...(address && { address }) };
   }
+  const { is_running: _running, devices: _devices, chipset, ...found } = seen;
   const corrected: Machine = {
     ...machine,
-    ...(seen.chipset && !machine.is_chipset_named && { chipset: seen.chipset }),
-    disks: machine.disks.map(located),
-    nics: withNames(machine.nics.map(located), seen),
+    ...found,
+    ...(chipset && !machine.is_chipset_named && { chipset }),
+    disks: withOrdinals(machine.disks.map(located), seen),
+    nics: withOrdinals(machine.nics.map(located), seen),
   };
   return seen.devices
     .filter(({ uuid }) => machine.disks.some((disk) => disk.uuid === uuid))

@@ -59,7 +59,8 @@ function withOrdinals(
   });
 }
 
-export const placeNics = (
+/** Gives the devices with these UUIDs their known places, and places the others. */
+export const placeDevices = (
   uuids: readonly string[],
   known: readonly PlacedDevice[],
 ): readonly PlacedDevice[] =>
@@ -111,7 +112,7 @@ export function machineOf(state: Reader, instance: MachineOwner): Machine {
       instance.disks.filter((uuid) => state.get('disks', uuid)?.role === undefined),
       known.disks,
     ),
-    nics: placeNics(
+    nics: placeDevices(
       instance.nics.map(({ uuid }) => uuid),
       known.nics,
     ),

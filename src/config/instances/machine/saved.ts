@@ -14,12 +14,13 @@ export type MachineWish = Omit<SavedMachine, 'system_uuid' | 'cloud_init_id'> & 
 
 export function saveMachine(state: Pick<TableReader, 'get'>, instance: MachineOwner): SavedMachine {
   const machine = machineOf(state, instance);
-  const { system_uuid, cloud_init_id, chipset } = machine;
+  const { system_uuid, cloud_init_id, chipset, controllers } = machine;
   const cluster = state.get('cluster', cluster_key);
   return {
     system_uuid,
     cloud_init_id,
     ...(chipset && cluster && { chipset, models: deviceModels(fillHvParams(cluster, instance)) }),
+    ...(controllers && { controllers }),
     disks: machine.disks.map(({ uuid, ...place }) => ({ ...place, serial: serialOf(machine, uuid) })),
     nics: machine.nics.map(({ uuid: _uuid, ...place }) => place),
   };

@@ -26,9 +26,15 @@ const place = z.strictObject({
 const identity = { system_uuid: is.id, cloud_init_id: is.id };
 const chipset = z.exactOptional(z.enum(chipsets));
 
+/** The addresses of the SCSI or SATA controllers of the disks, which are a part of the disks' paths. */
+const controllers = z.exactOptional(z.array(address).max(3));
+
 export const machine = z.strictObject({
   ...identity,
   chipset,
+  controllers,
+  /** Set from the upgrade until the host's first report, because a running guest may see something else. */
+  is_derived: z.exactOptional(z.literal(true)),
   /** Set if the instance's own `machine_version` has chosen the chipset, so that removing it undoes that. */
   is_chipset_named: z.exactOptional(z.literal(true)),
   /** Like the instance's disks and NICs, and in the same order. State disks are left out. */
@@ -45,6 +51,7 @@ export const machine = z.strictObject({
 export const savedMachine = z.strictObject({
   ...identity,
   chipset,
+  controllers,
   /** The parameters that choose the models of its devices, which the instance may have inherited. */
   models: z.exactOptional(is.params),
   disks: z.array(place.extend({ serial: z.exactOptional(serial) })).max(64),
@@ -54,11 +61,14 @@ export const savedMachine = z.strictObject({
 /** For files and messages, to which a later release may add fields. */
 export const storedMachine = z.object(savedMachine.shape);
 
-/** What a host has found. Only a guest that was started without a record has a chipset or ordinals here. */
+/** What a host has found. It reports an identity, a chipset and ordinals only for a derived record. */
 export const observation = z.strictObject({
   /** False if the guest is stopped, and these are the addresses that a start would give it. */
   is_running: z.boolean(),
+  system_uuid: z.exactOptional(is.id),
+  cloud_init_id: z.exactOptional(is.id),
   chipset,
+  controllers,
   devices: z
     .array(place.partial().extend({ uuid: is.id, serial: z.exactOptional(serial) }))
     .max(limits.disks_per_instance + limits.nics_per_instance + limits.retired_devices),

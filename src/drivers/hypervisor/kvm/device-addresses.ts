@@ -1,10 +1,17 @@
 /** Finds out where a guest sees its disks and NICs, for the record of its machine. */
 
+import { diskControllers } from './hardware/controllers.ts';
 import type { DeviceAddresses, GuestSpec } from '../types.ts';
 import type { Trial } from './dry-start.ts';
 import { command_timeout_ms } from './guest-monitor.ts';
 import type { GuestProcesses } from './guest-processes.ts';
-import { devicesOf, isPlacedByQemu, type PciBuses, withAddresses } from './hardware/addresses.ts';
+import {
+  controllersOf,
+  devicesOf,
+  isPlacedByQemu,
+  type PciBuses,
+  withAddresses,
+} from './hardware/addresses.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 
 export function createDeviceAddresses(
@@ -15,10 +22,11 @@ export function createDeviceAddresses(
     async observe(name) {
       const { guest } = await guests.runningRecord(name);
       if (guest.helper) return null;
-      const pci = isPlacedByQemu(guest)
-        ? await guests.monitor(name, (client) => client.execute('query-pci', undefined, command_timeout_ms))
-        : [];
-      return { guest, devices: devicesOf(guest, pci as PciBuses) };
+      const pci =
+        isPlacedByQemu(guest) || diskControllers(guest).length > 0
+          ? await guests.monitor(name, (client) => client.execute('query-pci', undefined, command_timeout_ms))
+          : [];
+      return { guest, devices: devicesOf(guest, pci as PciBuses), ...controllersOf(guest, pci as PciBuses) };
     },
     async predict(given) {
       const guest = withAddresses(withHardware(given));

@@ -130,6 +130,7 @@ export function guestSpec(
       generation_id: generationId(cluster, instance),
     }),
     ...(machine && { system_uuid: machine.system_uuid }),
+    ...(machine?.controllers && { controllers: machine.controllers }),
     ...(cluster.uid_pool && { uid_pool: cluster.uid_pool }),
     ...exclusiveOn(state, instance, instance.owner.node),
   };

@@ -96,3 +96,18 @@ test('a stopped guest whose slots QEMU chooses gets those that its start would g
   // The display, the SCSI controller of the cloud-init volume and the balloon come first.
   assert.deepEqual(slots(), [4, 5, 6]);
 });
+
+test('a running guest keeps its identity and its names through a downgrade and another upgrade', async (t) => {
+  const system_uuid = '564d0102-0304-4506-8708-090a0b0c0d0e';
+  const machine = { system_uuid, cloud_init_id: uuid, disks: [], nics: [] };
+  const { state, reports, start, shown } = await host(t, 7, { machine });
+  accept(state, nics(3, 1, 2));
+  accept(state, nics(4, 3, 2));
+  await start();
+  await reports.reportRunning();
+  const before = shown();
+  for (const feature_level of [6, 7]) accept(state, cluster({ feature_level }));
+  assert.notDeepEqual(shown(), before);
+  await reports.reportRunning();
+  assert.deepEqual(shown(), before);
+});

@@ -30,6 +30,12 @@ export interface MachineReportDeps {
   propose(command: Command): Promise<void>;
 }
 
+type Adopted = Pick<Observation, 'system_uuid' | 'cloud_init_id' | 'chipset'> & {
+  /** By the UUIDs of the devices. */
+  readonly ordinals: ReadonlyMap<string, number | undefined>;
+};
+
+const nothing_adopted: Adopted = { ordinals: new Map() };
 const retry_interval_ms = 30_000;
 
 /** Empty drives take the same addresses, and need no files. */
@@ -130,19 +136,19 @@ export class MachineReports {
     if (!running.some(({ uuid }) => uuid === instance.uuid)) {
       // A guest that should run is reported once it does.
       const has_gaps = [...machine.disks, ...machine.nics].some(({ address }) => address === undefined);
-      if (instance.admin_state === 'up' || !has_gaps) return null;
+      if (instance.admin_state === 'up' || !(has_gaps || machine.is_derived)) return null;
       const guest = hasMedia(instance) ? withEmptyDrives(withDrives(instance, planned)) : planned;
       return { is_running: false, devices: await addresses.predict(guest).catch(noneIfInvalid) };
     }
     const found = await addresses.observe(instance.name);
     if (found === null) return null;
-    const { guest } = found;
-    const is_unrecorded = guest.system_uuid === undefined;
-    const chipset = is_unrecorded ? chipsetOf(guest.hvparams) : undefined;
-    const ordinals = is_unrecorded ? await this.#namedNics(guest) : new Map<string, number>();
+    const { guest, controllers } = found;
+    const { ordinals, ...booted } = machine.is_derived ? await this.#bootedWith(guest) : nothing_adopted;
     // A bus for one start, or one that the next start gives up, must not displace the recorded addresses.
     const lasting =
-      chipset && !machine.is_chipset_named ? withChipset(planned.hvparams, chipset) : planned.hvparams;
+      booted.chipset && !machine.is_chipset_named
+        ? withChipset(planned.hvparams, booted.chipset)
+        : planned.hvparams;
     const devices = found.devices.map(({ address, ...device }) => {
       const bus = device.serial === undefined ? nicBus(lasting) : diskBus(lasting);
       const ordinal = ordinals.get(device.uuid);
@@ -152,16 +158,31 @@ export class MachineReports {
         ...(ordinal !== undefined && { ordinal }),
       };
     });
-    return { is_running: true, ...(chipset && { chipset }), devices };
+    const stays = [chipsetOf, diskBus].every((of) => of(guest.hvparams) === of(lasting));
+    return { is_running: true, ...booted, ...(controllers && stays && { controllers }), devices };
   }
 
-  /** Returns the ordinals in the names that cloud-init gave the NICs at the guest's boot, by UUID. */
-  async #namedNics(guest: GuestSpec): Promise<ReadonlyMap<string, number>> {
-    const contents = guest.media?.seed && (await imageDriver(this.#deps.drivers).seedContents(guest.uuid));
-    const by_mac = ordinalsIn(contents?.files['network-config'] ?? '{}');
-    return new Map(
-      guest.nics.flatMap(({ uuid, mac }) => (by_mac.has(mac) ? [[uuid, by_mac.get(mac)!]] : [])),
-    );
+  /**
+   * Finds out what a running guest was given before its record existed. It was started by an older release,
+   * at a lower level, or with a record that a downgrade has dropped.
+   */
+  async #bootedWith(guest: GuestSpec): Promise<Adopted> {
+    const seed = guest.media?.seed && (await imageDriver(this.#deps.drivers).seedContents(guest.uuid));
+    const names = ordinalsIn(seed?.files['network-config'] ?? '{}');
+    const cloud_init_id: string | undefined = JSON.parse(seed?.files['meta-data'] ?? '{}')['instance-id'];
+    // The guest has found its disks in the order of their slots.
+    const disks = guest.disks.filter(({ role }) => !role).toSorted((a, b) => (a.slot ?? 0) - (b.slot ?? 0));
+    const is_placed = disks.every(({ place }) => place);
+    const chipset = chipsetOf(guest.hvparams);
+    return {
+      ...(guest.system_uuid && { system_uuid: guest.system_uuid }),
+      ...(cloud_init_id && { cloud_init_id }),
+      ...(chipset && { chipset }),
+      ordinals: new Map([
+        ...disks.map(({ uuid, place }, rank) => [uuid, is_placed ? place!.ordinal : rank] as const),
+        ...guest.nics.map(({ uuid, mac, place }) => [uuid, names.get(mac) ?? place?.ordinal] as const),
+      ]),
+    };
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { placeIn, placeNics } from '../../../config/instances/machine/record.ts';
+import { placeIn, placeDevices } from '../../../config/instances/machine/record.ts';
 import {
   cloud_init_params,
   user_data_params,
@@ -39,7 +39,7 @@ function sampleAddress(ip: string, network: Network | undefined): string {
 function linkedNics(state: StateView, { nics, machine, primary_node }: Guest): readonly LinkedNic[] {
   // The record does not have the NICs of a planned change yet.
   const uuids = nics.map(({ uuid }) => uuid);
-  const placed = machine && placeNics(uuids, machine.nics);
+  const placed = machine && placeDevices(uuids, machine.nics);
   return nics.map((nic) => {
     const { mode, link, vlan } = fillNicParams(clusterOf(state), nic, groupOfNode(state, primary_node));
     const network = nic.network === null ? undefined : state.get('networks', nic.network);

@@ -67,13 +67,14 @@ async function host(t) {
   async function boot(guest) {
     await driver.stop(name, 0);
     await driver.start(guest, { paused: true });
-    const { devices } = await driver.addresses.observe(name);
+    const { devices, controllers } = await driver.addresses.observe(name);
     const { UUID: uuid } = await withMonitor(guestFiles(dir, name), 10_000, (client) =>
       client.execute('query-uuid'),
     );
     return {
       seen: await look(),
       uuid,
+      controllers,
       devices,
       addresses: new Map(devices.map(({ uuid, address }) => [uuid, address])),
     };
@@ -122,6 +123,21 @@ test('ordinals keep devices in place before a host has reported any address', as
   for (const hvparams of [machines['the PCI bus'], machines['virtio-scsi'], machines.SATA, machines.IDE]) {
     const { seen } = await boot(spec(hvparams, [0, 1, 2], [0, 1, 2]));
     assertStayed(seen, (await boot(spec(hvparams, [3, 2, 1], [3, 2, 1]))).seen, 4);
+  }
+});
+
+test('the controller of the disks stays in its slot when other hardware is added', async (t) => {
+  const { spec, boot } = await host(t);
+  for (const hvparams of [
+    machines['virtio-scsi'],
+    machines.SATA,
+    { ...machines.SATA, machine_version: 'q35' },
+  ]) {
+    const { controllers, addresses } = await boot(spec(hvparams, [0], [0]));
+    assert.equal(controllers.length, 1);
+    const changed = spec({ ...hvparams, soundhw: 'ac97' }, [0], [0], addresses);
+    assert.notDeepEqual((await boot(changed)).controllers, controllers);
+    assert.deepEqual((await boot({ ...changed, controllers })).controllers, controllers);
   }
 });
 

@@ -3,6 +3,7 @@
  * does no I/O.
  */
 
+import { diskControllers, rootBus } from './controllers.ts';
 import { type Bus, diskBus, isPci, nicBus, pciBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import type { Observation } from '../../../../config/instances/machine/schemas.ts';
 import type { GuestSpec } from '../../types.ts';
@@ -35,7 +36,9 @@ export function isPlacedByQemu(guest: GuestSpec): boolean {
 export function devicesOf(guest: GuestSpec, pci: PciBuses = []): Observation['devices'] {
   const { hvparams } = guest;
   const onRootBus = (name: string): number | undefined =>
-    pci[0]?.devices.find(({ qdev_id }) => qdev_id === deviceId(name))?.slot;
+    pciBus(hvparams) === 'bridge'
+      ? undefined
+      : pci[0]?.devices.find(({ qdev_id }) => qdev_id === deviceId(name))?.slot;
   const at = (bus: Bus | undefined, slot: number | undefined) =>
     bus !== undefined && slot !== undefined && { address: { bus, slot } };
   const bus = diskBus(hvparams);
@@ -57,4 +60,13 @@ export function devicesOf(guest: GuestSpec, pci: PciBuses = []): Observation['de
       ...at(nicBus(hvparams), nic.slot ?? onRootBus(netName(guest.nics, index))),
     })),
   ];
+}
+
+/** Returns the addresses of the disks' controllers, or nothing if the disks have none that QEMU places. */
+export function controllersOf(guest: GuestSpec, pci: PciBuses): Pick<Observation, 'controllers'> {
+  const controllers = diskControllers(guest).flatMap((id) => {
+    const slot = pci[0]?.devices.find(({ qdev_id }) => qdev_id === id)?.slot;
+    return slot === undefined ? [] : { bus: rootBus(guest), slot };
+  });
+  return controllers.length > 0 ? { controllers } : {};
 }

@@ -55,11 +55,11 @@ export function sataPorts(guest: GuestSpec): Ports {
   return { disks: of_disks.map(portAt), cdroms: left.slice(0, cdrom_count).map(portAt) };
 }
 
-/** QEMU's arguments for the controllers of {@link sataPorts}. */
-export function sataControllers({ disks, cdroms }: Ports): readonly string[] {
+/** QEMU's IDs of the controllers that have these ports. */
+export function sataControllerIds({ disks, cdroms }: Ports): readonly string[] {
   const highest = Math.max(-1, ...[...disks, ...cdroms].map(({ slot }) => slot));
   const length = Math.ceil((highest + 1) / ports_per_controller);
-  return Array.from({ length }, (_controller, at) => ['-device', `ich9-ahci,id=skein-sata${at}`]).flat();
+  return Array.from({ length }, (_controller, at) => `skein-sata${at}`);
 }
 
 /**

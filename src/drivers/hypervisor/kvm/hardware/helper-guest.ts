@@ -33,6 +33,7 @@ export function asBooted(guest: GuestSpec): GuestSpec {
   if (!guest.helper) return guest;
   return {
     ...guest,
+    controllers: [],
     hvparams: { ...withoutFirmware(guest.hvparams), ...helper_params },
     // The helper expects the devices in the order of the configuration.
     disks: guest.disks.map(({ place: _place, ...disk }) => disk),

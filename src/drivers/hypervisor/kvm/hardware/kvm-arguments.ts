@@ -5,6 +5,7 @@
  * name, and revision 2 has the devices that Ganeti gives a guest.
  */
 
+import { sata, scsi } from './controllers.ts';
 import { dirname } from 'node:path';
 import { diskBus, isPci, nicBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import {
@@ -25,7 +26,7 @@ import type { GuestFiles } from '../guest-directory.ts';
 import { cdromDrives } from './cdrom-drives.ts';
 import { cpuOption } from './cpu-option.ts';
 import { watchdogArguments } from './crash-devices.ts';
-import { idePorts, type Port, sataControllers, sataPorts } from './drive-ports.ts';
+import { idePorts, type Port, sataPorts } from './drive-ports.ts';
 import {
   bootIndex,
   diskParts,
@@ -37,7 +38,6 @@ import {
   nicParts,
   sasAddress,
   scsiAddress,
-  scsiController,
   str,
 } from './guest-devices.ts';
 import { sizeArguments } from './guest-size.ts';
@@ -94,18 +94,6 @@ function processor(input: KvmArguments): readonly string[] {
     // The kernel would otherwise share equal pages with other guests, also across NUMA nodes.
     ...(guest.exclusive_memory ? ['-mem-prealloc', '-machine', 'mem-merge=off'] : []),
   ];
-}
-
-function scsi({ hvparams, disks }: GuestSpec): readonly string[] {
-  const controller = str(hvparams, 'scsi_controller_type', 'lsi');
-  const driver = controller === 'lsi' ? 'lsi53c895a' : controller;
-  const on_scsi =
-    ((disks.length > 0 || likeGaneti(hvparams)) && str(hvparams, 'disk_type').startsWith('scsi')) ||
-    str(hvparams, 'cdrom_disk_type').startsWith('scsi');
-  if (!on_scsi) return [];
-  const id = scsiController(hvparams);
-  // QEMU creates the devices that are given as JSON after all others, and so after those in kvm_extra.
-  return ['-device', likeGaneti(hvparams) ? `${driver},id=${id}` : JSON.stringify({ driver, id })];
 }
 
 /** The recorded slot of a PCI device that has no slot for hotplug. */
@@ -323,12 +311,14 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
   const { hvparams } = guest;
   const cdroms = cdromsOf(guest);
   const bridge = hotplugBridge(hvparams);
-  const [sata, ide] = [sataPorts(guest), idePorts(guest)];
+  const [on_sata, ide] = [sataPorts(guest), idePorts(guest)];
   const onScsi = ({ driver }: Cdrom, at: number) =>
     driver.startsWith('scsi') && guest.first_cdrom_id !== undefined
       ? scsiAddress(hvparams, guest.first_cdrom_id + at)
       : undefined;
   return [
+    ...scsi(guest, true),
+    ...sata(guest, true),
     ...display(hvparams),
     ...floppy(hvparams),
     ...sound(hvparams),
@@ -340,10 +330,10 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
     ...helperDisk(guest),
     ...bridge,
     ...(bridge.length > 0 ? pinnedDevices(input) : []),
-    ...sataControllers(sata),
-    ...disks(input, [...sata.disks, ...ide.disks]),
+    ...sata(guest),
+    ...disks(input, [...on_sata.disks, ...ide.disks]),
     ...cdroms.flatMap((each, at) =>
-      cdrom(hvparams, each, onScsi(each, at) ?? (sata.cdroms[at] ?? ide.cdroms[at])?.position),
+      cdrom(hvparams, each, onScsi(each, at) ?? (on_sata.cdroms[at] ?? ide.cdroms[at])?.position),
     ),
     ...hostUsb(hvparams),
     ...(guest.nics.length === 0 ? ['-nic', 'none'] : nics(input)),

@@ -124,6 +124,6 @@ export function downgradeChanges(state: StateView): readonly string[] {
     .map(({ name }) => name);
   if (names.length === 0) return [];
   return [
-    `below feature level 7, machines are not recorded; from their next start, these guests will see another system UUID or chipset, or their disks and NICs in other places: ${shortList(names)}`,
+    `below feature level 7, machines are not recorded; from their next start, these guests will see another system UUID or chipset, or their disks and NICs in other places and under other names: ${shortList(names)}`,
   ];
 }

@@ -10,7 +10,7 @@ import { usualSerial, uuidPrefixOf } from '../../../../config/hypervisors/disk-s
 import { hypervisorHas } from '../../../../config/hypervisors/index.ts';
 import { keptModels } from '../../../../config/hypervisors/kvm-buses.ts';
 import { uuidFrom } from '../../../../config/instances/generation-id.ts';
-import { serialOf } from '../../../../config/instances/machine/record.ts';
+import { derivedIdentity, serialOf } from '../../../../config/instances/machine/record.ts';
 import {
   holderOfIdentity,
   type MachineWish,
@@ -56,8 +56,9 @@ export function machineIn(
 export function grantMachine(state: StateView, wish: MachineWish, uuid: string): MachineWish {
   const instances = state.list('instances');
   if (!holderOfIdentity(instances, wish, uuid)) return withFreeSerials(state, wish, uuid);
-  // The instance's own UUID would not do, because a standby has that of its original.
-  const own = uuidFrom(['machine', uuid]);
+  // A standby has the UUID of its original, so that may be the very one that is taken.
+  const is_free = !holderOfIdentity(instances, derivedIdentity({ uuid }), uuid);
+  const own = is_free ? uuid : uuidFrom(['machine', uuid]);
   return { ...withoutIdentity(wish), system_uuid: own, cloud_init_id: own };
 }
 
