@@ -23,6 +23,7 @@ export interface InstanceRow {
   readonly 'disk.uuids': readonly string[];
   readonly 'disk.pools': readonly string[];
   readonly 'disk.sizes': readonly number[];
+  readonly 'nic.macs': readonly string[];
 }
 
 interface Rows {
@@ -45,7 +46,7 @@ interface Rows {
 const fields: { readonly [K in keyof Rows]: readonly (keyof Rows[K] & string)[] } = {
   instance: [
     ...(['name', 'status', 'admin_up', 'epoch', 'os', 'disk_template', 'pnode', 'snodes', 'mirror'] as const),
-    ...(['disk.uuids', 'disk.sizes', 'disk.pools', 'project'] as const),
+    ...(['disk.uuids', 'disk.sizes', 'disk.pools', 'nic.macs', 'project'] as const),
   ],
   node: ['name', 'health', 'health_since', 'drained', 'master'],
   snapshot: ['instance', 'name', 'status', 'nodes'],

@@ -3,10 +3,19 @@
  * cluster.
  */
 import type { Content } from './content.ts';
+import {
+  copyOf,
+  type DiskDevice,
+  type Machine,
+  newDevice,
+  newMachine,
+  type SavedMachine,
+} from './machine.ts';
 import type { ImageName } from './media.ts';
 
 export interface Disk {
   content: Content;
+  readonly device: DiskDevice;
   /**
    * True if the disk was added while the guest ran. The guest starts writing to it only after its next boot.
    */
@@ -31,6 +40,12 @@ export interface Instance {
   is_running: boolean;
   /** Its guest was started on local disks and converted since, so it is not HA-managed. */
   was_converted_live?: boolean;
+  readonly machine: Machine;
+  /**
+   * Is set from a change of the running guest's devices until it stops. Meanwhile the guest may lack a new
+   * device, and still have a removed one. `removed` has the serial numbers of such disks.
+   */
+  live_change?: { readonly removed: (string | undefined)[] };
   disks: Disk[];
   snapshots: Snapshot[];
 }
@@ -49,18 +64,35 @@ export interface Backup {
   readonly spared: readonly string[];
   /** The UUIDs that the disks in the backup had. */
   readonly uuids: readonly string[];
+  readonly saved: SavedMachine;
 }
 
 export interface Export {
   readonly node: string;
   readonly name: string;
   readonly parts: readonly { readonly volume: string; readonly content: Content }[];
+  /** Undefined if a failed job may have replaced the export with one that has the same data. */
+  saved: SavedMachine | undefined;
+}
+
+/** What a new instance takes over from a removed one. */
+export interface Heritage {
+  readonly owner?: symbol | undefined;
+  readonly saved?: SavedMachine | undefined;
 }
 
 /** There are few, so that names are used again. */
 const names = ['ant', 'bee', 'cat', 'dog'];
 
-export const diskWith = (content: Content): Disk => ({ content, is_idle: false });
+export const diskWith = (content: Content): Disk => ({ content, device: newDevice(), is_idle: false });
+
+export const savedOf = ({ machine }: Instance, disks: readonly Pick<Disk, 'device'>[]): SavedMachine =>
+  copyOf({ machine, devices: disks.map(({ device }) => device) });
+
+/** Call it before a job that adds or removes a device. */
+export function noteLiveChange(instance: Instance): void {
+  if (instance.is_running) instance.live_change ??= { removed: [] };
+}
 
 export const contentsOf = ({ disks }: Instance): readonly Content[] => disks.map(({ content }) => content);
 
@@ -69,8 +101,8 @@ export class Model {
   /** Oldest first. */
   backups: Backup[] = [];
   exports: Export[] = [];
-  /** The contents of the detached disks, by UUID. */
-  readonly detached = new Map<string, Content>();
+  /** The detached disks, by UUID. */
+  readonly detached = new Map<string, Pick<Disk, 'content' | 'device'>>();
   readonly images = new Set<ImageName>();
   /** The only rule of the only security group; null if there is no group. */
   firewall_rule: string | null = null;
@@ -108,9 +140,22 @@ export class Model {
     );
   }
 
-  add(name: string, contents: readonly Content[], owner = Symbol(name)): Instance {
-    const disks = contents.map(diskWith);
-    const instance = { name, former_names: [], owner, is_running: false, disks, snapshots: [] };
+  /**
+   * Returns the machine that a restore or an import under `name` must bring back, or undefined if it must make
+   * a new one. It is brought back under the same name, unless the original still exists.
+   */
+  replacedBy(name: string, copy: Backup | Export): SavedMachine | undefined {
+    const is_beside = this.instances.some(({ machine }) => machine.origin === copy.saved?.machine.origin);
+    return name === copy.name && !is_beside ? copy.saved : undefined;
+  }
+
+  add(name: string, contents: readonly Content[], { owner = Symbol(name), saved }: Heritage = {}): Instance {
+    const { machine, devices } = saved ? copyOf(saved) : { machine: newMachine(), devices: [] };
+    const disks = contents.map((content, at) => ({
+      ...diskWith(content),
+      device: devices[at] ?? newDevice(),
+    }));
+    const instance = { name, former_names: [], owner, machine, is_running: false, disks, snapshots: [] };
     this.instances.push(instance);
     return instance;
   }

@@ -2,6 +2,7 @@
  * The interface between the random walk and the lab that it runs on, which is called a site. A site reads
  * storage directly, so that no check depends on the code that it tests.
  */
+import type { Socket } from 'node:net';
 import type { PoolKind } from '../../src/config/storage/pool-kinds.ts';
 import type { CleanUp } from '../cluster/support.ts';
 import type { Stall } from './stall.ts';
@@ -82,6 +83,9 @@ export interface Site {
   volumes(): Promise<readonly Volume[]>;
   /** Reads the volumes. If `bytes` is given, only that many leading bytes of each are needed. */
   read(volumes: readonly Volume[], bytes?: number): Promise<readonly Buffer[]>;
+  readFile(node: string, path: string): Promise<Buffer>;
+  /** Connects to a guest's second QEMU monitor. The agent needs the first, which serves one client at a time. */
+  monitor(node: string, instance: string): Socket;
   /** Deletes a volume behind the cluster's back. */
   destroy(volume: Volume): Promise<void>;
   /** The QEMU processes of guests, as `INSTANCE on NODE`. */

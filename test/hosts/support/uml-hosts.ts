@@ -7,7 +7,7 @@
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -38,6 +38,8 @@ export interface UmlHost {
   readonly socket: string;
   /** Runs a shell script in the host. Both of its outputs are in `stdout`. */
   sh(script: string): Promise<CliResult>;
+  /** Starts a command, and returns its input and output. Write to it only after it has printed something. */
+  attach(command: string): Socket;
   /** Passes on each line of a command's output, until the host is powered off. */
   follow(command: string, onLine: (line: string) => void): void;
   /** Runs `skein` on this machine against the host's agent, which is much faster than running it inside. */
@@ -226,9 +228,13 @@ export async function withUmlHosts(
       disks: ['/dev/ubdb', '/dev/ubdc'],
       socket: at('api.sock'),
       sh: (script) => shell(at('shell.sock'), script),
-      follow(command, onLine) {
-        const connection = connect(at('shell.sock')).unref();
+      attach(command) {
+        const connection = connect(at('shell.sock'));
         connection.write(`exec ${command}\n`);
+        return connection;
+      },
+      follow(command, onLine) {
+        const connection = host.attach(command).unref();
         createInterface(connection)
           .on('line', onLine)
           .on('error', () => connection.destroy());

@@ -8,6 +8,7 @@ import { checkStoredCopies } from './copies.ts';
 import { checkDetached, checkInstance } from './disks.ts';
 import { checkLastCopies } from './last-copy.ts';
 import { checkInventory, checkLeftovers } from './leftovers.ts';
+import { checkMachines } from './machine.ts';
 import { settle } from './settle.ts';
 
 /**
@@ -49,6 +50,7 @@ export async function checkAll(walk: Walk): Promise<void> {
     is_first = false;
     return checkLeftovers(walk);
   }, tidying_ms);
+  await checkMachines(walk);
   await Promise.all([
     ...walk.model.instances.map((instance) => checkInstance(walk, instance, volumes)),
     checkDetached(walk, volumes),

@@ -48,6 +48,7 @@ async function checkStopped({ site }: Walk, instance: Instance, replicas: readon
   );
   for (const disk of disks) disk.is_idle = false;
   instance.was_converted_live = false;
+  delete instance.live_change;
 }
 
 async function checkRunning(walk: Walk, instance: Instance, replicas: readonly Replica[]): Promise<void> {
@@ -121,5 +122,5 @@ export async function checkDetached({ site, model, view }: Walk, all: readonly V
   );
   const found = await site.read(rows.map(({ uuid, node }) => volumeOf(all, uuid, node)));
   for (const [at, { uuid }] of rows.entries())
-    judgeStill(model.detached.get(uuid)!, found[at]!, `the detached disk ${uuid}`);
+    judgeStill(model.detached.get(uuid)!.content, found[at]!, `the detached disk ${uuid}`);
 }

@@ -9,6 +9,7 @@ import { firewall } from './firewall.ts';
 import { instances } from './instances.ts';
 import { last_copies } from './last-copies.ts';
 import { moves } from './moves.ts';
+import { nics } from './nics.ts';
 import { nodes } from './nodes.ts';
 import { pools } from './pools.ts';
 import { power } from './power.ts';
@@ -22,6 +23,7 @@ export const operations: readonly Operation[] = [
   ...instances,
   ...power,
   ...disks,
+  ...nics,
   ...deferred,
   ...moves,
   ...nodes,

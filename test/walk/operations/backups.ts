@@ -7,7 +7,7 @@ import type { OpInput } from '../../../src/config/model.ts';
 import { labelOf, listBackups, readBackup } from '../checks/backups.ts';
 import { judgeNewCopy, type Source, sourceOf } from '../checks/copies.ts';
 import { grown, sizeOf } from '../content.ts';
-import type { Backup, Instance } from '../model.ts';
+import { type Backup, type Instance, savedOf } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
 import { placement } from './choices.ts';
 import { createAndStart, remove } from './instances.ts';
@@ -52,7 +52,8 @@ export async function addNewBackups(
     const isSpared = (_: string, at: number): boolean => !source.disks.some(({ disk }) => disk === disks[at]);
     const spared = walk.row(source.instance)['disk.uuids'].filter(isSpared);
     const uuids = walk.row(source.instance)['disk.uuids'].filter((uuid) => !spared.includes(uuid));
-    walk.model.backups.push({ ...backup, owner, contents, spared, uuids });
+    const saved = savedOf(source.instance, source.disks);
+    walk.model.backups.push({ ...backup, owner, contents, spared, uuids, saved });
   }
 }
 
@@ -126,7 +127,7 @@ function restoreAs(walk: Walk, backup: Backup, name: string): Promise<void> {
   return createAndStart(
     walk,
     { name, op, contents: backup.contents },
-    is_recreated ? backup.owner : undefined,
+    { owner: is_recreated ? backup.owner : undefined, saved: walk.model.replacedBy(name, backup) },
   );
 }
 

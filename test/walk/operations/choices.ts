@@ -6,6 +6,11 @@ import type { Instance } from '../model.ts';
 import type { Site } from '../site.ts';
 import type { Walk } from '../walk.ts';
 
+export const most_nics = 3;
+
+/** A NIC without a network, which an instance of a project cannot have. */
+export const nic_request = { mode: 'bridged', link: 'br0' };
+
 export const isLocal = (template: string): boolean => template === 'file' || template === 'plain';
 
 export function otherNode({ dice, site }: Walk, ...taken: readonly string[]): string {

@@ -4,7 +4,8 @@
  */
 import { sourceOf } from '../checks/copies.ts';
 import { checkInstance } from '../checks/disks.ts';
-import type { Disk, Instance } from '../model.ts';
+import { checkMachine } from '../checks/machine.ts';
+import { type Disk, type Instance, noteLiveChange } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
 import { backUp, targetWithSpace } from './backups.ts';
 import { instanceWith, isLocal } from './choices.ts';
@@ -28,8 +29,10 @@ function candidate(walk: Walk, among: readonly Instance[]): Instance {
 
 async function removeLater(walk: Walk, instance: Instance): Promise<void> {
   const op = modify(instance, { disks: [['remove', 1, {}]], hotplug: false });
-  if (await walk.job(op, { happened: hasDisks(walk, instance, instance.disks.length - 1) }))
-    instance.disks.splice(1, 1);
+  noteLiveChange(instance);
+  if (!(await walk.job(op, { happened: hasDisks(walk, instance, instance.disks.length - 1) }))) return;
+  const [disk] = instance.disks.splice(1, 1);
+  instance.live_change?.removed.push(disk!.device.serial);
 }
 
 async function useAndRestart(
@@ -41,6 +44,7 @@ async function useAndRestart(
   await checkInstance(walk, instance);
   if (!isLocal(walk.row(instance).disk_template) && walk.dice.chance(0.5))
     await move(walk, instance, 'OP_INSTANCE_MIGRATE');
+  await checkMachine(walk, instance);
   await backUp(walk, sourceOf(instance, had), target);
   if (walk.dice.chance(0.5)) await takeSnapshot(walk, instance);
   await stop(walk, instance);

@@ -3,7 +3,8 @@ import { isReplicated } from '../../../src/config/disk-templates.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { volumeOf } from '../checks/disks.ts';
 import { blank, grown, sizeOf } from '../content.ts';
-import { type Disk, diskWith, type Instance } from '../model.ts';
+import { newDevice } from '../machine.ts';
+import { type Disk, diskWith, type Instance, noteLiveChange } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
 import { diskRequest, instanceWith, isLocal, otherNode, poolsFor } from './choices.ts';
 import { whileStopped } from './power.ts';
@@ -31,13 +32,18 @@ function dataDisk(walk: Walk, among = walk.model.instances): { instance: Instanc
 const isInSnapshot = ({ snapshots }: Instance, disk: Disk): boolean =>
   snapshots.some(({ parts }) => parts.some((part) => part.disk === disk));
 
+/** Picks the position of a new disk, which is anywhere after the first. */
+const positionIn = ({ dice }: Walk, { disks }: Instance): number => 1 + dice.pick([...disks.keys()]);
+
 export async function addDisk(walk: Walk, instance: Instance, params: object): Promise<boolean> {
   const size = walk.dice.pick(walk.site.sizes);
   const request = diskRequest(walk, walk.row(instance).disk_template, size);
-  const op = modify(instance, { disks: [['add', -1, request]], ...params });
+  const at = positionIn(walk, instance);
+  const op = modify(instance, { disks: [['add', at, request]], ...params });
+  noteLiveChange(instance);
   if (!(await walk.job(op, { happened: hasDisks(walk, instance, instance.disks.length + 1) }))) return false;
   const content = instance.is_running ? { ...blank(size), bytes: null } : blank(size);
-  instance.disks.push({ content, is_idle: instance.is_running });
+  instance.disks.splice(at, 0, { ...diskWith(content), is_idle: instance.is_running });
   return true;
 }
 
@@ -55,7 +61,7 @@ function takeDisk(walk: Walk, verb: 'remove' | 'detach'): Promise<void> {
     instance.disks.splice(at, 1);
     if (verb === 'remove') return;
     const row = walk.view.disk.find(({ detached, uuid }) => detached && !walk.model.detached.has(uuid));
-    walk.model.detached.set(row?.uuid ?? 'that is not listed', disk.content);
+    walk.model.detached.set(row?.uuid ?? 'that is not listed', disk);
   });
 }
 
@@ -94,14 +100,20 @@ export const disks: readonly Operation[] = [
       const { disk, instance } = walk.dice.pick(pairs);
       return whileStopped(walk, instance, async () => {
         const refusal = instance.is_running && isReplicated(walk.row(instance).disk_template) && /stop/;
-        const op = modify(instance, { disks: [['attach', -1, { uuid: disk.uuid }]] });
+        const at = positionIn(walk, instance);
+        const op = modify(instance, { disks: [['attach', at, { uuid: disk.uuid }]] });
+        noteLiveChange(instance);
         if (!(await walk.job(op, { refusal, happened: hasDisks(walk, instance, instance.disks.length + 1) })))
           return;
-        const content = walk.model.detached.get(disk.uuid)!;
+        const { content, device } = walk.model.detached.get(disk.uuid)!;
         walk.model.detached.delete(disk.uuid);
-        instance.disks.push(
-          instance.is_running ? { content: { ...content, bytes: null }, is_idle: true } : diskWith(content),
-        );
+        // It keeps its serial number, unless the instance has a restored copy of it. Its slot may change.
+        const is_twin = instance.disks.some((each) => each.device.origin === device.origin);
+        instance.disks.splice(at, 0, {
+          content: instance.is_running ? { ...content, bytes: null } : content,
+          device: is_twin ? newDevice() : { ...device, slot: undefined },
+          is_idle: instance.is_running,
+        });
       });
     },
   },

@@ -1,10 +1,10 @@
 /** The walk's operations that export instances to a node and import them again. */
 import { judgeNewVolumes, sourceOf } from '../checks/copies.ts';
-import type { Export, Instance } from '../model.ts';
+import { type Export, type Instance, savedOf } from '../model.ts';
 import type { Volume } from '../site.ts';
 import type { Operation, Walk } from '../walk.ts';
 import { placement } from './choices.ts';
-import { createAndStart } from './instances.ts';
+import { createAndStart, remove } from './instances.ts';
 
 const max_exports = 2;
 
@@ -28,13 +28,31 @@ export async function exportTo(walk: Walk, instance: Instance, node: string, man
     const found = await site.read(volumes);
     const isEarlier = (bytes: Buffer): boolean =>
       earlier?.parts.some(({ content }) => content.bytes!.equals(bytes)) ?? false;
-    if (found.every(isEarlier)) return;
+    if (found.every(isEarlier)) {
+      if (earlier !== undefined) earlier.saved = undefined;
+      return;
+    }
   }
   const parts = await judgeNewVolumes(walk, source, volumes, `the export of ${name}`);
-  model.exports = [...model.exports.filter((each) => each !== earlier), { node, name, parts }];
+  const saved = savedOf(instance, source.disks);
+  model.exports = [...model.exports.filter((each) => each !== earlier), { node, name, parts, saved }];
 }
 
-const contentsIn = ({ parts }: Export) => parts.map(({ content }) => content);
+function importAs(walk: Walk, source: Export, name: string): Promise<void> {
+  const op = {
+    OP_ID: 'OP_INSTANCE_CREATE',
+    instance_name: name,
+    mode: 'import',
+    disks: [],
+    nics: [],
+    src_node: source.node,
+    src_path: source.name,
+    start: false,
+    ...placement(walk),
+  };
+  const contents = source.parts.map(({ content }) => content);
+  return createAndStart(walk, { name, op, contents }, { saved: walk.model.replacedBy(name, source) });
+}
 
 export const exports: readonly Operation[] = [
   {
@@ -56,21 +74,15 @@ export const exports: readonly Operation[] = [
     name: 'import',
     weight: 4,
     opcodes: ['OP_INSTANCE_CREATE'],
-    run(walk) {
-      const source = walk.dice.pick(walk.model.exports);
-      const name = walk.dice.pick(walk.model.new_names);
-      const op = {
-        OP_ID: 'OP_INSTANCE_CREATE',
-        instance_name: name,
-        mode: 'import',
-        disks: [],
-        nics: [],
-        src_node: source.node,
-        src_path: source.name,
-        start: false,
-        ...placement(walk),
-      };
-      return createAndStart(walk, { name, op, contents: contentsIn(source) });
+    run: (walk) => importAs(walk, walk.dice.pick(walk.model.exports), walk.dice.pick(walk.model.new_names)),
+  },
+  {
+    name: 'remove-and-import',
+    weight: 3,
+    opcodes: ['OP_INSTANCE_CREATE'],
+    async run(walk) {
+      const source = walk.dice.pick(walk.model.exports.filter(({ name }) => walk.model.named(name)));
+      if (await remove(walk, walk.model.named(source.name)!)) await importAs(walk, source, source.name);
     },
   },
   {

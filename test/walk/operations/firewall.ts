@@ -1,5 +1,5 @@
 /**
- * Security groups. The guests of a walk have no NICs, so this checks only that the rules survive every fault.
+ * Security groups. No NIC of the walk is in one, so this checks only that the rules survive every fault.
  */
 import type { Operation } from '../walk.ts';
 

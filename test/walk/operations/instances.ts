@@ -1,14 +1,18 @@
 /** Installing, renaming and removing instances, and the image catalog. */
 import { join } from 'node:path';
 import { newest_profile } from '../../../src/config/hypervisors/kvm-profile.ts';
-import { os_image_param, os_iso_param } from '../../../src/config/instances/os-parameters.ts';
+import {
+  cloud_init_params,
+  os_image_param,
+  os_iso_param,
+} from '../../../src/config/instances/os-parameters.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { checkInstance } from '../checks/disks.ts';
 import { blank, type Content, fresh, installed, sizeOf } from '../content.ts';
 import { type ImageName, image_names, os_name } from '../media.ts';
-import type { Instance } from '../model.ts';
+import type { Heritage, Instance } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
-import { diskRequest, placement } from './choices.ts';
+import { diskRequest, most_nics, nic_request, placement } from './choices.ts';
 import { checkAndStart, start, whileStopped } from './power.ts';
 
 export function addImage(walk: Walk, image_name: ImageName): Promise<boolean> {
@@ -38,6 +42,13 @@ const hardware = [
   { hardware_profile: newest_profile, disk_iothreads: 2 },
 ];
 
+/** With `network`, the volume has the present format of the network data, and otherwise that of level 3. */
+const cloud_init = [
+  {},
+  { [cloud_init_params.enabled]: 'yes' },
+  { [cloud_init_params.enabled]: 'yes', [cloud_init_params.network]: 'every-boot' },
+];
+
 export function plan(
   walk: Walk,
   data: Buffer,
@@ -56,9 +67,10 @@ export function plan(
     mode: 'create',
     start: false,
     disks: sizes.map((size) => diskRequest(walk, String(chosen['disk_template']), size)),
-    nics: [],
+    nics: Array(dice.pick([0, 0, 2, most_nics])).fill(nic_request),
     beparams: { memory: 16 },
     ...chosen,
+    osparams: { ...dice.pick(cloud_init), ...(params['osparams'] as object | undefined) },
     hvparams: { ...dice.pick(hardware), ...(params['hvparams'] as object | undefined) },
   };
   return { name, op, contents: sizes.map((size, at) => (at === 0 ? fresh(data, size) : blank(size))) };
@@ -68,15 +80,15 @@ export function plan(
 export async function create(
   walk: Walk,
   { name, op, contents }: Plan,
-  owner?: symbol,
+  heritage?: Heritage,
 ): Promise<Instance | null> {
   return (await walk.job(op, { happened: () => walk.has(name) }))
-    ? walk.model.add(name, contents, owner)
+    ? walk.model.add(name, contents, heritage)
     : null;
 }
 
-export async function createAndStart(walk: Walk, planned: Plan, owner?: symbol): Promise<void> {
-  const instance = await create(walk, planned, owner);
+export async function createAndStart(walk: Walk, planned: Plan, heritage?: Heritage): Promise<void> {
+  const instance = await create(walk, planned, heritage);
   if (instance !== null) await checkAndStart(walk, instance);
 }
 

@@ -71,10 +71,10 @@ async function drainPool(walk: Walk): Promise<void> {
 
 /** A moved disk has a new UUID with the same serial number. */
 function followDetached({ model, view }: Walk): void {
-  for (const [before, content] of [...model.detached]) {
+  for (const [before, disk] of [...model.detached]) {
     const now = view.disk.find(({ uuid, detached }) => detached && diskSerial(uuid) === diskSerial(before));
     model.detached.delete(before);
-    model.detached.set(now?.uuid ?? before, content);
+    model.detached.set(now?.uuid ?? before, disk);
   }
 }
 

@@ -1,4 +1,7 @@
-/** Instances move in and out of one project, so the other operations also run on instances of a project. */
+/**
+ * Instances move in and out of one project, so the other operations also run on instances of a project. The
+ * project has no network, so only instances without NICs join it.
+ */
 import type { Operation, Walk } from '../walk.ts';
 
 export const project_name = 'shop';
@@ -30,7 +33,9 @@ export const projects: readonly Operation[] = [
     weight: 3,
     opcodes: ['OP_PROJECT_ADD', 'OP_INSTANCE_SET_PROJECT'],
     async run(walk) {
-      const instance = walk.dice.pick(walk.model.instances);
+      const instance = walk.dice.pick(
+        walk.model.instances.filter((each) => walk.row(each)['nic.macs'].length === 0),
+      );
       const project = walk.row(instance).project === '' ? project_name : '';
       await addProject(walk);
       await walk.job(

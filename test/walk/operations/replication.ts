@@ -8,6 +8,7 @@ import type { OpInput } from '../../../src/config/model.ts';
 import { judgeNewCopy, sourceOf } from '../checks/copies.ts';
 import { checkInstance, replicasOf } from '../checks/disks.ts';
 import { checkLeftovers } from '../checks/leftovers.ts';
+import { checkMachine } from '../checks/machine.ts';
 import { settle } from '../checks/settle.ts';
 import { eventually } from '../cluster.ts';
 import type { Content } from '../content.ts';
@@ -135,6 +136,7 @@ async function switchTo(from: Walk, to: Walk, site_name: string, instance: Insta
     await awaitRole(to, instance, 'primary');
     assert.equal(to.row(instance).admin_up, is_running, `whether ${name} runs at site ${site_name}`);
   });
+  await checkMachine(to, instance);
   await checkInstance(to, instance);
 }
 
@@ -203,6 +205,7 @@ async function promoteAndReturn(walk: Walk, far: Walk, instance: Instance): Prom
   for (const [at, disk] of instance.disks.entries()) disk.content = contents[at]!;
   await checkInstance(far, instance);
   await start(far, instance);
+  await checkMachine(far, instance);
   await walk.job({ OP_ID: 'OP_SITE_RELEASE', site_name: 'dr', instances });
   await checkInstance(far, instance);
   await switchTo(far, walk, 'prod', instance);

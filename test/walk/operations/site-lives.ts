@@ -36,7 +36,7 @@ function create(at: Walk, name: string, project: string | false): Promise<void> 
   const { op } = plan(
     at,
     at.installs.os,
-    { os_type: os_name, start: true, tags, ...(project && { project }) },
+    { os_type: os_name, start: true, tags, ...(project && { project, nics: [] }) },
     [name],
   );
   return attempt(at, 'INSTANCE_CREATE', op);

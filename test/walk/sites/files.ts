@@ -1,6 +1,7 @@
 /** A lab of three hosts on this machine, with the templates that keep disks in files. */
 
 import * as fs from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { labPowerOff, labPowerOn } from '../../../cli/lab/faults.ts';
 import { logFile } from '../../../cli/lab/host.ts';
@@ -105,6 +106,8 @@ export function siteOf(lab: Lab, dir: string): Site {
       ),
     ],
     read: async (volumes, bytes) => volumes.map(({ path }) => readDirectly(path, bytes)),
+    readFile: async (_node, path) => fs.readFileSync(path),
+    monitor: (node, instance) => connect(join(lab.node(node).run_dir, 'kvm', instance, 'reset.sock')),
     destroy: async ({ path }) => fs.rmSync(path),
     guests: async () => guestsOf(lab),
     powerOff: (node) => labPowerOff(lab, node),

@@ -107,6 +107,9 @@ async function open(t: CleanUp, dir: string, count: number, templates: readonly 
     socket: (node) => hostOf(node).socket,
     volumes: () => onAll(volumesOn),
     read,
+    readFile: async (node, path) => Buffer.from(await ok(hostOf(node).sh(`base64 ${path}`)), 'base64'),
+    monitor: (node, instance) =>
+      hostOf(node).attach(`socat -t 0 - UNIX-CONNECT:/run/skein/kvm/${instance}/reset.sock`),
     destroy: async ({ node, path }) =>
       void (await ok(hostOf(node).sh(`${path.startsWith('/dev/') ? 'lvremove -f' : 'rm'} ${path}`))),
     guests: () => onAll(guestsOn),
