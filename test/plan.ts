@@ -469,6 +469,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/backups.test.ts': { covers: ['backups', 'capture'], needs: ['s3'] },
   'test/hosts/ballooning.test.ts': { covers: ['memory'], needs: ['uml'], alone: true },
   'test/hosts/cloud-init.test.ts': { covers: ['images'], needs: ['containers'], alone: true },
+  'test/hosts/same-machine.test.ts': { covers: ['instances', 'upgrades'], needs: ['containers'], alone: true },
   'test/hosts/burnin/drbd.test.ts': { covers: ['burnin', 'drbd'], needs: ['uml', 'drbd'], alone: true },
   'test/hosts/burnin/faults.test.ts': { covers: ['burnin'] },
   'test/hosts/burnin/qemu10.test.ts': { covers: ['burnin'], needs: ['qemu10'], alone: true },
