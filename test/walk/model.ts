@@ -151,10 +151,13 @@ export class Model {
 
   add(name: string, contents: readonly Content[], { owner = Symbol(name), saved }: Heritage = {}): Instance {
     const { machine, devices } = saved ? copyOf(saved) : { machine: newMachine(), devices: [] };
-    const disks = contents.map((content, at) => ({
-      ...diskWith(content),
-      device: devices[at] ?? newDevice(),
-    }));
+    // A disk that was detached after the copy was made keeps its serial number, so its copy needs another.
+    const present = [...this.instances.flatMap((each) => each.disks), ...this.detached.values()];
+    const disks = contents.map((content, at) => {
+      const device = devices[at] ?? newDevice();
+      const is_taken = present.some((disk) => disk.device.origin === device.origin);
+      return { ...diskWith(content), device: is_taken ? { ...newDevice(), slot: device.slot } : device };
+    });
     const instance = { name, former_names: [], owner, machine, is_running: false, disks, snapshots: [] };
     this.instances.push(instance);
     return instance;

@@ -88,26 +88,22 @@ export async function checkMachine(walk: Walk, instance: Instance): Promise<void
   checkDisks(walk, instance, seen);
 }
 
-/**
- * A disk may share its serial number with its own copy. That happens if it is detached, and its former
- * instance is then re-created from an earlier backup.
- */
 function checkDistinct({ model }: Walk): void {
-  const holders = new Map<string, { readonly origin: symbol; readonly name: string }>();
-  function claim(kind: string, value: string | null | undefined, origin: symbol, name: string): void {
+  const holders = new Map<string, string>();
+  function claim(name: string, kind: string, value: string | null | undefined): void {
     if (!value) return;
-    const first = holders.get(`${kind} ${value}`) ?? { origin, name };
-    assert.ok(first.origin === origin, `${first.name} and ${name} share the ${kind} ${value}`);
-    holders.set(`${kind} ${value}`, first);
+    const what = `${kind} ${value}`;
+    assert.ok(!holders.has(what), `${holders.get(what)} and ${name} share the ${what}`);
+    holders.set(what, name);
   }
   for (const { name, machine, disks } of model.instances) {
-    claim('UUID', machine.uuid, machine.origin, name);
-    claim('instance-id', machine.instance_id, machine.origin, name);
-    for (const mac of machine.nics.keys()) claim('MAC address', mac, machine.origin, name);
-    for (const { device } of disks) claim('serial number', device.serial, device.origin, name);
+    claim(name, 'UUID', machine.uuid);
+    claim(name, 'instance-id', machine.instance_id);
+    for (const mac of machine.nics.keys()) claim(name, 'MAC address', mac);
+    for (const { device } of disks) claim(name, 'serial number', device.serial);
   }
   for (const [uuid, { device }] of model.detached)
-    claim('serial number', device.serial, device.origin, `the detached disk ${uuid}`);
+    claim(`the detached disk ${uuid}`, 'serial number', device.serial);
 }
 
 export async function checkMachines(walk: Walk): Promise<void> {

@@ -3,7 +3,6 @@ import { isReplicated } from '../../../src/config/disk-templates.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { volumeOf } from '../checks/disks.ts';
 import { blank, grown, sizeOf } from '../content.ts';
-import { newDevice } from '../machine.ts';
 import { type Disk, diskWith, type Instance, noteLiveChange } from '../model.ts';
 import type { Operation, Walk } from '../walk.ts';
 import { diskRequest, instanceWith, isLocal, otherNode, poolsFor } from './choices.ts';
@@ -107,11 +106,9 @@ export const disks: readonly Operation[] = [
           return;
         const { content, device } = walk.model.detached.get(disk.uuid)!;
         walk.model.detached.delete(disk.uuid);
-        // It keeps its serial number, unless the instance has a restored copy of it. Its slot may change.
-        const is_twin = instance.disks.some((each) => each.device.origin === device.origin);
         instance.disks.splice(at, 0, {
           content: instance.is_running ? { ...content, bytes: null } : content,
-          device: is_twin ? newDevice() : { ...device, slot: undefined },
+          device: { ...device, slot: undefined },
           is_idle: instance.is_running,
         });
       });
