@@ -107,7 +107,7 @@ class Journey {
   }
 }
 
-/** The kernel names a hotplugged NIC after its slot. It gets its lasting name from cloud-init at the next boot. */
+/** A hotplugged NIC is named after its slot, until cloud-init gives it its lasting name at the next boot. */
 const firstNamesOf = (...nics: readonly string[]): Change => ({ except: nics.map((nic) => `${nic}: name`) });
 
 async function install(journey: Journey): Promise<void> {

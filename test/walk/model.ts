@@ -141,8 +141,8 @@ export class Model {
   }
 
   /**
-   * Returns the machine that a restore or an import under `name` must bring back, or undefined if it must make
-   * a new one. It is brought back under the same name, unless the original still exists.
+   * Returns the machine that a restore or an import under `name` must bring back, or undefined if it must
+   * make a new one. It is brought back under the same name, unless the original still exists.
    */
   replacedBy(name: string, copy: Backup | Export): SavedMachine | undefined {
     const is_beside = this.instances.some(({ machine }) => machine.origin === copy.saved?.machine.origin);

@@ -84,7 +84,7 @@ export interface Site {
   /** Reads the volumes. If `bytes` is given, only that many leading bytes of each are needed. */
   read(volumes: readonly Volume[], bytes?: number): Promise<readonly Buffer[]>;
   readFile(node: string, path: string): Promise<Buffer>;
-  /** Connects to a guest's second QEMU monitor. The agent needs the first, which serves one client at a time. */
+  /** Connects to a guest's second QEMU monitor. The agent needs the first for itself. */
   monitor(node: string, instance: string): Socket;
   /** Deletes a volume behind the cluster's back. */
   destroy(volume: Volume): Promise<void>;
