@@ -45,7 +45,7 @@ async function settingsOf(lab: Lab, name: string): Promise<Fields> {
       ip: list('nic.ips')[at],
       network: list('nic.networks.names')[at],
     })),
-    os_type: 'noop',
+    os_type: row['os'],
     beparams: row['custom_beparams'],
     hvparams: row['custom_hvparams'],
     osparams: row['custom_osparams'],

@@ -61,6 +61,10 @@ test('one whose disks are there never runs here again, even if it cannot be remo
   assert.deepEqual([adminState(world), running(world)], ['down', false]);
 });
 
+test('an instance without an OS can arrive', () => {
+  assert.equal(instanceCreate.parse({ ...arriving, os_type: '' }).os_type, null);
+});
+
 test('a NIC in a network may be told with all that it had there', () => {
   const told = {
     ip: '10.0.0.5',

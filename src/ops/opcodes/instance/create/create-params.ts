@@ -194,7 +194,11 @@ export function recordedSettings({ data_source, ...settings }: CreateParams): Cr
  * @throws OpError `wrong_input` if they are invalid.
  */
 export function parseCreate(input: OpInput): CreateParams {
-  const { instance_name, pnode, pnode_uuid, snode, snode_uuid, skein_disk_images, ...others } = parse(input);
+  // Ganeti's move-instance passes on the OS as it finds it, and an instance from an image has none.
+  const lacks_os = input['mode'] === 'remote-import' && input['os_type'] === '';
+  const { instance_name, pnode, pnode_uuid, snode, snode_uuid, skein_disk_images, ...others } = parse(
+    lacks_os ? { ...input, os_type: null } : input,
+  );
   const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } = others;
   const { disks, nics, no_install, mode, src_node, src_node_uuid, src_path, compress, ...rest } = most;
   checkParameter('instance_name', checkInstanceName(instance_name));
