@@ -191,7 +191,7 @@ export async function runImport(
   const signal = (): AbortSignal => interrupt.signal;
   const stop = (): void => interrupt.request(new CliError('the import was interrupted', ''));
   using cleanup = new DisposableStack();
-  for (const also of ['SIGTERM', 'SIGHUP'] as const) cleanup.defer(terminal.onInterrupt(stop, also));
+  cleanup.defer(terminal.onInterrupt(stop, 'SIGTERM', 'SIGHUP'));
   try {
     const host =
       destination === null

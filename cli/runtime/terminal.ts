@@ -29,10 +29,10 @@ export interface Terminal {
   readonly cwd: string;
   now_ms(): number;
   /**
-   * Calls `handler` on Ctrl-C, and on the signal `also`, instead of ending the process. Returns a function
+   * Calls `handler` on Ctrl-C, and on the signals `also`, instead of ending the process. Returns a function
    * that removes the handler.
    */
-  onInterrupt(handler: () => void, also?: 'SIGTERM' | 'SIGHUP'): () => void;
+  onInterrupt(handler: () => void, ...also: readonly ('SIGTERM' | 'SIGHUP')[]): () => void;
 }
 
 /**
@@ -79,8 +79,8 @@ export function processTerminal(): Terminal {
     env: process.env,
     cwd: process.cwd(),
     now_ms: () => Date.now(),
-    onInterrupt: (handler, also) => {
-      const signals = also === undefined ? ['SIGINT'] : ['SIGINT', also];
+    onInterrupt: (handler, ...also) => {
+      const signals = ['SIGINT', ...also];
       for (const signal of signals) process.on(signal, handler);
       return () => {
         for (const signal of signals) process.removeListener(signal, handler);

@@ -20,7 +20,7 @@ case "$*" in
   'list --all --uuid') cat uuid ;;
   'list --uuid') [ -e stopped ] || cat uuid ;;
   dumpxml*) cat web1.xml ;;
-  dominfo*) echo "Name: web1
+  dominfo*) echo >>polls; echo "Name: web1
 State: $([ -e stopped ] && echo shut off || echo running)
 Persistent: yes
 Autostart: $([ -e manual ] && echo disable || echo enable)
@@ -130,6 +130,8 @@ describe('an import with --shutdown', { skip }, () => {
     await waitUntil(() => changes() === stopped, 'the request to shut down');
     child.kill('SIGINT');
     await waitUntil(() => said().includes('Waiting up to'), 'the notice');
+    const polls = fs.statSync(at('polls')).size;
+    await waitUntil(() => fs.statSync(at('polls')).size > polls + 2, 'further questions about the state');
     fs.writeFileSync(at('stopped'), '');
     assert.match(await ended, /was interrupted/);
     assert.equal(changes(), restored);
