@@ -247,6 +247,8 @@ for (const { caller, is_member } of callers)
         macs: before.macs.slice(1),
       });
       await assertFields(lab(), 'instance', 'unnamed', { 'disk.names': ['disk0', 'disk2'] });
+      // The later tests need these instances' share of the node's CPUs.
+      for (const name of ['three', 'unnamed']) await run(`instance remove --force ${name}`);
     });
 
     test('the plan and the apply show the warnings of their jobs', async () => {
