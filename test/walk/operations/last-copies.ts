@@ -102,10 +102,12 @@ async function outliveDifference(walk: Walk): Promise<void> {
   if (snapshot === undefined) await chooseReplica(walk, instance, good);
   else {
     walk.fault = chooseFault(dice, site);
-    await walk.job(
-      { OP_ID: 'OP_SNAPSHOT_ROLLBACK', instance_name, snapshot_name: snapshot.name },
-      { repeat: true },
-    );
+    const rollback = { OP_ID: 'OP_SNAPSHOT_ROLLBACK', instance_name, snapshot_name: snapshot.name };
+    // It is rightly refused while the fault hides a replica, and the replicas then still differ.
+    if (!(await walk.job(rollback, { repeat: true }))) {
+      await walk.allHealthy();
+      assert.ok(await walk.job(rollback, { repeat: true }), 'the rollback is refused on healthy nodes');
+    }
     for (const { disk, content } of snapshot.parts) disk.content = content;
   }
   walk.view = await settle(cluster, { all_in_sync: true });
