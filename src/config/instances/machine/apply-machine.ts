@@ -3,9 +3,9 @@
  * after each command. None of them raises the instance's serial number, because no setting changes.
  */
 
-import { hypervisorHas } from '../../hypervisors/index.ts';
 import { disksOf } from '../../copies/survivors.ts';
 import * as is from '../../field-schemas.ts';
+import { hypervisorHas } from '../../hypervisors/index.ts';
 import { cluster_key } from '../../keys.ts';
 import { levelHas } from '../../levels.ts';
 import type { Instance } from '../../model.ts';

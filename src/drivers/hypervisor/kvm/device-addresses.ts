@@ -1,6 +1,5 @@
 /** Finds out where a guest sees its disks and NICs, for the record of its machine. */
 
-import { diskControllers } from './hardware/controllers.ts';
 import type { DeviceAddresses, GuestSpec } from '../types.ts';
 import type { Trial } from './dry-start.ts';
 import { command_timeout_ms } from './guest-monitor.ts';
@@ -12,6 +11,7 @@ import {
   type PciBuses,
   withAddresses,
 } from './hardware/addresses.ts';
+import { diskControllers } from './hardware/controllers.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 
 export function createDeviceAddresses(

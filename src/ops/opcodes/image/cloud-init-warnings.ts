@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { placeIn, placeDevices } from '../../../config/instances/machine/record.ts';
+import { placeDevices, placeIn } from '../../../config/instances/machine/record.ts';
 import {
   cloud_init_params,
   user_data_params,

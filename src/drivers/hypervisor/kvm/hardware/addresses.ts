@@ -3,10 +3,10 @@
  * does no I/O.
  */
 
-import { diskControllers, rootBus } from './controllers.ts';
 import { type Bus, diskBus, isPci, nicBus, pciBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import type { Observation } from '../../../../config/instances/machine/schemas.ts';
 import type { GuestSpec } from '../../types.ts';
+import { diskControllers, rootBus } from './controllers.ts';
 import { idePorts, sataPorts } from './drive-ports.ts';
 import { deviceId, diskName, likeGaneti, netName, serialSeen } from './guest-devices.ts';
 import { withSlots } from './pci-slots.ts';

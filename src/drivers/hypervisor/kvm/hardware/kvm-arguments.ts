@@ -5,7 +5,6 @@
  * name, and revision 2 has the devices that Ganeti gives a guest.
  */
 
-import { sata, scsi } from './controllers.ts';
 import { dirname } from 'node:path';
 import { diskBus, isPci, nicBus } from '../../../../config/hypervisors/kvm-buses.ts';
 import {
@@ -24,6 +23,7 @@ import { openingNode } from '../disks/emulated-fua.ts';
 import { firmwareArguments } from '../firmware/firmware-arguments.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { cdromDrives } from './cdrom-drives.ts';
+import { sata, scsi } from './controllers.ts';
 import { cpuOption } from './cpu-option.ts';
 import { watchdogArguments } from './crash-devices.ts';
 import { idePorts, type Port, sataPorts } from './drive-ports.ts';
