@@ -16,9 +16,10 @@ import {
   inGuestOrder,
   withoutDeadEnds,
 } from '../../../ops/opcodes/image/guest-network.ts';
-import { networkConfigText, subnetDns } from '../images/network-config.ts';
+import { hasNameServers, networkConfigText, subnetDns } from '../images/network-config.ts';
 import { nameServersOf } from '../networks/name-servers.ts';
 import { first_boot_hook } from './first-boot-hook.ts';
+import { name_server_hook } from './name-server-hook.ts';
 
 /**
  * A NIC as the cloud-init volume describes it. `network_mtu` is the MTU of the NIC's network. Unlike the MTU
@@ -114,12 +115,15 @@ export function seedFiles(
   };
 }
 
-/** Adds the hook that resumes an interrupted first boot to the vendor data among a volume's files. */
-export function withFirstBootHook(files: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+/** Adds Skein's boot hooks to the vendor data among a volume's files. */
+export function withBootHooks(files: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   const config = files['vendor-data'];
   const parts = [
     ...(config === undefined ? [] : [{ type: 'text/cloud-config', content: config }]),
     { type: 'text/cloud-boothook', filename: 'skein-first-boot', content: first_boot_hook },
+    ...(hasNameServers(files['network-config'] ?? '')
+      ? [{ type: 'text/cloud-boothook', filename: 'skein-name-servers', content: name_server_hook }]
+      : []),
   ];
   return { ...files, 'vendor-data': `#cloud-config-archive\n${JSON.stringify(parts)}\n` };
 }

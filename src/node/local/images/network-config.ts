@@ -105,6 +105,9 @@ export function networkConfigText(interfaces: readonly GuestInterface[], dns: re
   return JSON.stringify(write(interfaces, dns));
 }
 
+/** Returns whether a file in either version of the format names any name server. */
+export const hasNameServers = (text: string): boolean => /"(dns_)?nameservers":/.test(text);
+
 interface NetworkConfig {
   readonly config?: readonly { readonly name: string; readonly mac_address: string }[];
   readonly ethernets?: Readonly<Record<string, { readonly match: { readonly macaddress: string } }>>;

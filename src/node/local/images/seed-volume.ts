@@ -16,7 +16,7 @@ import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import type { GuestNic } from '../../../ops/opcodes/image/guest-network.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
-import { seedFiles, withFirstBootHook, withNetworkSettings } from '../guests/cloud-init.ts';
+import { seedFiles, withBootHooks, withNetworkSettings } from '../guests/cloud-init.ts';
 import { imageDriver } from './images.ts';
 
 const ethernet_mtu = 1500;
@@ -78,7 +78,7 @@ async function contentsFor(
   // A running guest without stored contents was started by an older release, so its volume has no hook.
   const boots = occasion === 'start' && !runs_here;
   return boots && levelHas(clusterOf(world.state).feature_level, 'resuming the first boot of a guest')
-    ? { ...contents, files: withFirstBootHook(contents.files) }
+    ? { ...contents, files: withBootHooks(contents.files) }
     : contents;
 }
 
