@@ -411,6 +411,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/cluster/torture.test.ts': { covers: ['consensus'] },
   'test/cluster/setup.test.ts': { covers: ['commands'], needs: ['curl'] },
   'test/hosts/tutorial/tutorial.test.ts': { covers: ['commands', 'packaging'], needs: ['containers'], alone: true, release_only: true },
+  'test/hosts/bonds.test.ts': { covers: ['networks', 'health'], needs: ['uml'], alone: true },
   'test/hosts/bridge-instructions.test.ts': { covers: ['packaging'], needs: ['containers'] },
   'test/cluster/slow-reload.test.ts': { covers: ['upgrades'] },
   'test/cluster/partial-failures.test.ts': { covers: ['health', 'moves'] },

@@ -68,6 +68,7 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'usage.history': read({ kind: 'instance', name: running, seconds: 86_400 }),
   'metrics.node': read(),
   'node.log': read({ lines: 100_000 }),
+  'node.check-bridges': read(({ leader }) => ({ node: leader, nic: {} })),
   'node.report': read(({ leader }) => ({ node: leader, part: 'verify' })),
   'node.command': send(({ leader }) => ({ node: leader, command: 'seq 5000000', timeout_s: 60 })),
   'node.copy-file': send(({ leader, dir }) => ({ node: leader, path: join(dir, 'large-file') })),

@@ -78,6 +78,16 @@ export interface LostBridge {
    * a firewall or because they have no VLAN tag.
    */
   readonly is_certain: boolean;
+  /** The VLANs of the bridge, as `BRIDGE:VLAN`, that work although its untagged frames are lost. */
+  readonly spared?: readonly string[];
+}
+
+/** What a check on request has found out about one bridge or VLAN of a host. */
+export interface BridgeResult {
+  readonly bridge: string;
+  readonly state: 'works' | 'fails' | 'unknown';
+  /** A clause that says what fails, or why the check cannot tell. It is empty if the bridge works. */
+  readonly reason: string;
 }
 
 /** The faults that a host has detected in the networks of its guests. */

@@ -2,51 +2,36 @@
  * Tests whether bridges reach each other, without an IP address and without a listener: one host broadcasts a
  * frame, and the bridges of the others learn its source address.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
+import { splitChecked } from '../../config/networks/bridge-checks.ts';
 import { readJson, writeDurableJson } from '../process/durable-file.ts';
-import { requireProgram } from '../process/program-path.ts';
-import { runCommand } from '../process/run-command.ts';
-import { listed } from './host-commands.ts';
-import { isSwitchVlan, SwitchFrames } from './ovs-frames.ts';
+import { LinuxFrames } from './linux-frames.ts';
+import { SwitchFrames } from './ovs-frames.ts';
+import { arrival_ms } from './test-frames.ts';
 import type { BridgeFrames } from './types.ts';
-
-/**
- * RFC 7600 reserves this address, so no host has it. The frame is an ARP probe, which changes no neighbour's
- * cache.
- */
-const unused_address = '192.0.0.8';
-const send_timeout_ms = 3_000;
-
-interface ForwardingEntry {
-  readonly mac: string;
-  readonly ifname: string;
-  /** The seconds since the last frame from that address. */
-  readonly updated?: number;
-}
 
 /**
  * @param file The file that records, across reboots, which bridges have reached other hosts, and with which
  * MTU.
  */
 export function createBridgeFrames(file: string): BridgeFrames {
-  const switches = new SwitchFrames();
+  const [linux, switches] = [new LinuxFrames(), new SwitchFrames()];
+  const on_switch = new Map<string, boolean>();
+  const driverOf = (name: string): LinuxFrames | SwitchFrames => (on_switch.get(name) ? switches : linux);
   return {
-    switches: (names) => switches.list(names.filter(isSwitchVlan)),
     concerns: (hypervisor) => hypervisorHas(hypervisor, 'network'),
-    async send(bridge) {
-      if (isSwitchVlan(bridge)) return await switches.send(bridge);
-      const argv = [await requireProgram('arping'), '-q', '-D', '-c', '1', '-I', bridge, unused_address];
-      const { code, stderr } = await runCommand(argv, { timeout_ms: send_timeout_ms, allow_failure: true });
-      // Exit status 1 is not a failure. It only means that a router with proxy ARP has answered.
-      if (code > 1) throw new Error(`arping on ${bridge} failed: ${stderr.trim()}`);
+    async describe(names, bridges) {
+      // A VLAN of a Linux bridge is always named together with that bridge, which may be missing.
+      for (const name of names) on_switch.set(name, !names.includes(splitChecked(name).link));
+      const { on = [], off = [] } = Object.groupBy(names, (name) => (on_switch.get(name) ? 'on' : 'off'));
+      return { ...(await linux.list(off, bridges)), ...(await switches.list(on)) };
     },
-    async heard(bridge, uplinks, within_ms) {
-      if (isSwitchVlan(bridge)) return await switches.heard(bridge, within_ms);
-      const entries = await listed<ForwardingEntry>('bridge', '-s', 'fdb', 'show', 'br', bridge, 'dynamic');
-      return entries
-        .filter(({ ifname, updated = Infinity }) => uplinks.includes(ifname) && 1000 * updated <= within_ms)
-        .map(({ mac }) => mac);
+    async send(name) {
+      await driverOf(name).send(name);
+      await sleep(arrival_ms);
     },
+    heard: (name, uplinks, within_ms) => driverOf(name).heard(name, within_ms, uplinks),
     async recall() {
       // An unreadable record is harmless. The bridges are then treated as new.
       const stored = await readJson(file).catch(() => null);

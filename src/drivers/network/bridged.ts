@@ -22,7 +22,14 @@ interface Link {
   readonly stats64?: { readonly tx: { readonly carrier_changes?: number } };
   readonly linkinfo?: {
     readonly info_kind?: string;
-    readonly info_data?: { readonly vlan_filtering?: number };
+    readonly info_data?: {
+      readonly vlan_filtering?: number;
+      readonly vlan_default_pvid?: number;
+      readonly vlan_protocol?: string;
+      /** In hundredths of a second. */
+      readonly ageing_time?: number;
+    };
+    readonly info_slave_data?: { readonly state?: string; readonly learning?: boolean };
   };
 }
 
@@ -57,12 +64,16 @@ async function check(nic: NicLink, known: Bridges = {}): Promise<void> {
   if (!is_fit) await findBridge(nic);
 }
 
+/** A bridge that forgets addresses sooner than this has forgotten a test frame when it is asked about it. */
+const min_ageing_s = 4;
+
 async function bridges({ script }: TapOptions): Promise<Bridges> {
   const has_script = script !== undefined && (await findProgram(script)) !== null;
   const all = await listed<Link>('ip', '-d', '-s', '-s', 'link', 'show');
   const stateOf = (bridge: Link): BridgeState => {
     const uplinks = all.filter((port) => port.master === bridge.ifname && !isGuestInterface(port));
     const connected = uplinks.filter(({ flags }) => flags.includes('LOWER_UP'));
+    const { ageing_time = Infinity, vlan_default_pvid = 0, vlan_protocol } = bridge.linkinfo?.info_data ?? {};
     return {
       mac: bridge.address,
       is_up: bridge.flags.includes('UP'),
@@ -74,6 +85,14 @@ async function bridges({ script }: TapOptions): Promise<Bridges> {
         connected.map(({ ifname, stats64 }) => [ifname, stats64?.tx.carrier_changes ?? 0]),
       ),
       mtu: Math.min(bridge.mtu, ...uplinks.map(({ mtu }) => mtu)),
+      forwarding: uplinks.flatMap(({ ifname, linkinfo }) =>
+        linkinfo?.info_slave_data?.state === 'forwarding' ? ifname : [],
+      ),
+      learns:
+        ageing_time >= 100 * min_ageing_s &&
+        uplinks.every(({ linkinfo }) => linkinfo?.info_slave_data?.learning !== false),
+      default_vlan: vlan_default_pvid,
+      ...(vlan_protocol && { vlan_protocol }),
     };
   };
   const found = all.filter(({ linkinfo }) => linkinfo?.info_kind === 'bridge');

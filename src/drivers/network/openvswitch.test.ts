@@ -50,7 +50,7 @@ await inNamespaces(import.meta.url, [...guest_programs, 'ovs-vswitchd'], () => {
         `ovs-vsctl add-br ${name} -- set bridge ${name} datapath_type=netdev -- add-port ${name} ${port}`,
       );
     const frames = createBridgeFrames('/run/bridges.json');
-    const stateOf = async (name) => (await frames.switches([name]))[name];
+    const stateOf = async (name) => (await frames.describe([name], {}))[name];
     async function reaches(vlan) {
       const [from, to] = [await stateOf(`sw1:${vlan}`), await stateOf(`sw2:${vlan}`)];
       await frames.send(`sw1:${vlan}`);

@@ -1,25 +1,21 @@
 /**
- * Tests whether one VLAN of an Open vSwitch reaches other hosts, as bridge-frames.ts does for Linux bridges.
+ * Tests whether one VLAN of an Open vSwitch reaches other hosts, as linux-frames.ts does for Linux bridges.
  * Its name is `SWITCH:VLAN`, with 0 for untagged frames.
  */
-import { createHash } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { splitChecked } from '../../config/networks/bridge-checks.ts';
 import { run } from './host-commands.ts';
 import { membersOf, readTables } from './ovs-tables.ts';
 import { isGuestInterface } from './tap.ts';
-import type { BridgeState, Bridges } from './types.ts';
+import { broadcastFrame, derivedMac, vlanTag } from './test-frames.ts';
+import type { BridgeState, TestedBridge, TestedBridges, TestLimit } from './types.ts';
 
-/** The other switches need this long to update their tables from the flows that they have cached. */
-const learn_ms = 1_000;
 /** The EtherType that IEEE 802 reserves for local experiments. Hosts and guests ignore it. */
 const ether_type = '88b5';
-
-export const isSwitchVlan = (name: string): boolean => name.includes(':');
 
 interface Segment {
   readonly parent: string;
   readonly vlan: number;
-  readonly state: BridgeState & { readonly mac: string };
+  readonly state: TestedBridge & { readonly mac: string };
 }
 
 /** The state of a switch that cannot be tested. It shows no fault, and no frame is sent on it. */
@@ -35,13 +31,15 @@ const untested: BridgeState = {
 function segmentIn(
   [bridges = [], ports = [], interfaces = []]: readonly unknown[][][],
   name: string,
-): Segment | null {
-  const [link, vlan] = name.split(':');
+): Segment | TestLimit {
+  const { link, vlan: wanted } = splitChecked(name);
   const [port_uuid, , , tag, is_fake_bridge] = ports.find((row) => row[1] === link) ?? [];
-  const [uuid, parent, own_ports, controller, fail_mode] =
+  const [uuid, parent, own_ports, controller, fail_mode, flood_vlans] =
     bridges.find((row) => membersOf(row[2]).includes(String(port_uuid))) ?? [];
+  if (uuid === undefined) return { cannot: 'send', reason: 'the switch was not found', is_minor: true };
   // A switch with its own flows need not learn addresses, and a broadcast would bypass those flows.
-  if (uuid === undefined || membersOf(controller).length > 0 || fail_mode === 'secure') return null;
+  if (membersOf(controller).length > 0 || fail_mode === 'secure')
+    return { cannot: 'send', reason: 'the switch has a controller or its own flows' };
   const rowsOf = (rows: readonly unknown[][], uuids: ReadonlySet<string>) =>
     rows.filter((row) => uuids.has(String(row[0])));
   const members = rowsOf(ports, new Set(membersOf(own_ports))).flatMap((row) => membersOf(row[2]));
@@ -49,14 +47,16 @@ function segmentIn(
     ([, ifname, type]) => type !== 'internal' && !isGuestInterface({ ifname: String(ifname) }),
   );
   const connected = uplinks.filter((row) => row[3] !== 'down');
-  // The switch's own address may be in use on another of its ports, from which the test would move it.
-  const digest = createHash('sha256').update(String(uuid)).digest('hex');
+  const vlan = wanted || (is_fake_bridge === true ? Number(tag) : 0);
+  const learns = !membersOf(flood_vlans).includes(String(vlan));
   return {
     parent: String(parent),
-    vlan: Number(vlan) || (is_fake_bridge === true ? Number(tag) : 0),
+    vlan,
     state: {
       ...untested,
-      mac: `02${digest.slice(0, 10).replace(/../g, ':$&')}`,
+      // The switch's own address may be in use on another of its ports, from which the test would move it.
+      mac: derivedMac(String(uuid)),
+      limit: learns ? undefined : { cannot: 'hear', reason: 'the switch learns no addresses in that VLAN' },
       uplinks: uplinks.map((row) => String(row[1])),
       has_carrier: connected.length > 0,
       carrier_changes: Object.fromEntries(connected.map((row) => [row[1], Number(row[4]) || 0])),
@@ -65,26 +65,28 @@ function segmentIn(
 }
 
 export class SwitchFrames {
-  readonly #segments = new Map<string, Segment | null>();
+  readonly #segments = new Map<string, Segment | TestLimit>();
 
   /** A missing switch is left to the checks of starts and of NICs. The other methods use this listing. */
-  async list(names: readonly string[]): Promise<Bridges> {
+  async list(names: readonly string[]): Promise<TestedBridges> {
     if (names.length === 0) return {};
     const tables = await readTables({
-      Bridge: '_uuid,name,ports,controller,fail_mode',
+      Bridge: '_uuid,name,ports,controller,fail_mode,flood_vlans',
       Port: '_uuid,name,interfaces,tag,fake_bridge',
       Interface: '_uuid,name,type,link_state,link_resets',
     }).catch(() => []);
-    for (const name of names) this.#segments.set(name, segmentIn(tables, name));
-    return Object.fromEntries(names.map((name) => [name, this.#segments.get(name)?.state ?? untested]));
+    const states = names.map((name) => {
+      const found = segmentIn(tables, name);
+      this.#segments.set(name, found);
+      return [name, 'state' in found ? found.state : { ...untested, limit: found }];
+    });
+    return Object.fromEntries(states);
   }
 
   async send(name: string): Promise<void> {
     const { parent, vlan, state } = this.#segment(name);
-    const tag = vlan === 0 ? '' : `8100${vlan.toString(16).padStart(4, '0')}`;
-    const frame = `ffffffffffff${state.mac.replaceAll(':', '')}${tag}${ether_type}${'00'.repeat(46)}`;
+    const frame = broadcastFrame(state.mac, `${vlan === 0 ? '' : vlanTag(vlan)}${ether_type}`);
     await run('ovs-ofctl', 'packet-out', parent, `in_port=controller packet=${frame} actions=normal`);
-    await sleep(learn_ms);
   }
 
   async heard(name: string, within_ms: number): Promise<readonly string[]> {
@@ -97,7 +99,7 @@ export class SwitchFrames {
 
   #segment(name: string): Segment {
     const segment = this.#segments.get(name);
-    if (!segment) throw new Error(`switch ${name} cannot be tested`);
+    if (!segment || !('state' in segment)) throw new Error(`switch ${name} cannot be tested`);
     return segment;
   }
 }

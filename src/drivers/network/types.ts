@@ -186,15 +186,43 @@ export interface BridgeState {
   readonly carrier_changes?: Readonly<Record<string, number>>;
   /** The smallest MTU among the bridge and its uplinks. */
   readonly mtu: number;
+  /** The uplinks that the spanning tree does not block. Release 0.3.0 omits this and the following fields. */
+  readonly forwarding?: readonly string[];
+  /** Whether the bridge remembers the source addresses of the frames that arrive on its uplinks. */
+  readonly learns?: boolean;
+  /** The VLAN of a new port, or 0. */
+  readonly default_vlan?: number;
+  /** `802.1Q` or `802.1ad`. */
+  readonly vlan_protocol?: string;
 }
+
+/** Why a host cannot fully take part in the test of a bridge. */
+export interface TestLimit {
+  /** A host that cannot hear test frames still sends them. One that cannot send them takes no part. */
+  readonly cannot: 'send' | 'hear';
+  /** A clause about the bridge, such as `it does not filter VLANs`. */
+  readonly reason: string;
+  /** The limit deserves no warning, because it is normal or another check reports its cause. */
+  readonly is_minor?: boolean;
+}
+
+/** A bridge, or one of its VLANs. `mac` is the source address of its test frames. */
+export interface TestedBridge extends BridgeState {
+  readonly limit?: TestLimit | undefined;
+}
+
+export type TestedBridges = Readonly<Record<string, TestedBridge>>;
 
 /** Tests whether this host's bridges reach those of other hosts. */
 export interface BridgeFrames {
   /** Whether the guests of that hypervisor use this host's bridges at all. */
   concerns(hypervisor: string): boolean;
-  /** Returns the state of those of the names that stand for a VLAN of an Open vSwitch. */
-  switches?(names: readonly string[]): Promise<Bridges>;
-  /** Broadcasts one frame from the bridge's own address. */
+  /**
+   * Returns the state of the named bridges and VLANs, and prepares `send` and `heard` for them.
+   * @param bridges The host's Linux bridges.
+   */
+  describe?(names: readonly string[], bridges: Bridges): Promise<TestedBridges>;
+  /** Broadcasts test frames, and waits until they should have arrived. */
   send(bridge: string): Promise<void>;
   /** The source addresses of the frames that have arrived on these ports of the bridge within that time. */
   heard(bridge: string, uplinks: readonly string[], within_ms: number): Promise<readonly string[]>;

@@ -10,6 +10,7 @@
 import type { Command } from '../../config/commands.ts';
 import type { CopyQuestion } from '../../config/copies/questions.ts';
 import type { Answer } from '../../config/copies/rule.ts';
+import type { NicParams } from '../../config/defaults.ts';
 import type { Job, OpInput } from '../../config/model.ts';
 import type { RemoteDirectory } from '../../drivers/backup-store/types.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
@@ -23,6 +24,7 @@ import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { MeshPeer } from '../../mesh/mesh-types.ts';
 import type { DryRunAnswer } from '../../ops/engine/dry-run-answer.ts';
+import type { BridgeResult } from '../../ops/host-problems.ts';
 import type { JobWait, LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { CertificateReport, NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
 import type { VerbName } from '../../ops/verbs/node-verbs.ts';
@@ -252,11 +254,14 @@ export interface PeerMethods {
   'probe.bridges': { params: { fresh?: boolean }; result: Bridges };
   /**
    * Broadcasts a frame on these bridges, and tests the agent's connections to these members. Returns the
-   * bridges that have sent a frame.
+   * bridges that have sent a frame. `keeps_source` says that no bond changes its source address, which
+   * release 0.3.0 does not ensure. `is_deaf` says that the node cannot tell which frames arrive.
    */
   'probe.send-frames': {
     params: { bridges: readonly string[]; members: readonly number[] };
-    result: Readonly<Record<string, { mac: string; mtu: number; is_unsteady?: boolean }>>;
+    result: Readonly<
+      Record<string, { mac: string; mtu: number; is_unsteady?: boolean; keeps_source?: true; is_deaf?: true }>
+    >;
   };
   /**
    * Returns the addresses from which each bridge has received frames, and the members that are reachable over
@@ -268,9 +273,13 @@ export interface PeerMethods {
       members: readonly number[];
       addresses: readonly string[];
       within_ms: number;
+      /** As in the result of `probe.send-frames`, for the frames of the node that asks. */
+      keeps_source?: true;
     };
     result: { heard: Readonly<Record<string, readonly string[]>>; on_primary: readonly number[] };
   };
+  /** Checks the bridges of the node's guests and of these NICs now. Release 0.3.0 lacks this call. */
+  'probe.check-bridges': { params: { nics: readonly NicParams[] }; result: readonly BridgeResult[] };
   'standby.inspect': { params: InspectionRequest; result: readonly Inspection[] };
   'instance.dry-start': { params: OfInstance; result: DryStart };
   /** Checks a guest's console. An older release returns null. */

@@ -3,7 +3,7 @@ import type { StateView } from '../../config/api.ts';
 import { nicLink } from '../../config/firewall/nic-link.ts';
 import { networkOfNic } from '../../config/firewall/policy.ts';
 import type { Instance, Node } from '../../config/model.ts';
-import { checkedBridge } from '../../config/networks/bridge-checks.ts';
+import { checkedBridges } from '../../config/networks/bridge-checks.ts';
 import { communication_link } from '../../drivers/network/types.ts';
 import type { GuestNetworkFaults } from '../host-problems.ts';
 import type { LiveNode } from '../types.ts';
@@ -33,7 +33,7 @@ function linksOn(state: StateView, { nics }: Instance, node: Node) {
       const network = networkOfNic(state, nic);
       // Tunnels use the secondary addresses, so only NAT depends on the host's primary network.
       const is_tunneled = network?.vni !== undefined && network.nat !== true;
-      return { link: params.link, bridge: checkedBridge(params), is_tunneled };
+      return { link: params.link, checked: checkedBridges(params), is_tunneled };
     })
     .filter(({ link }) => link !== communication_link);
 }
@@ -79,11 +79,17 @@ function lostLinks(
 ): CutOff | null {
   const { working_without_primary: working } = faults;
   const links = linksOn(state, instance, node);
-  const losses = links.flatMap(({ bridge }) => faults.lost.find((loss) => loss.bridge === bridge) ?? []);
+  const losses = links.flatMap(
+    ({ checked }) =>
+      faults.lost.find(
+        ({ bridge, spared = [] }) =>
+          checked.includes(bridge) && !checked.some((name) => spared.includes(name)),
+      ) ?? [],
+  );
   const certain = losses.filter(({ is_certain }) => is_certain);
   if (working !== undefined) {
     const in_doubt = links.filter(
-      ({ bridge, is_tunneled }) => !is_tunneled && !working.includes(bridge ?? ''),
+      ({ checked, is_tunneled }) => !is_tunneled && !checked.some((name) => working.includes(name)),
     );
     if (in_doubt.length === 0) return null;
     const reason = losses[0]?.reason ?? 'the host has lost the primary network';
@@ -111,7 +117,8 @@ export function noRefugeFinder(
     const report = live(node.uuid);
     const unreached = report?.probes?.guest_networks?.unreached;
     const link =
-      unreached && linksOn(state, instance, node).find(({ bridge }) => unreached.includes(bridge ?? ''));
+      unreached &&
+      linksOn(state, instance, node).find(({ checked }) => checked.some((name) => unreached.includes(name)));
     if (link) return `bridge "${link.link}" has never reached the other nodes`;
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
     const no_pool = whyNoNamedPool(state, live, node.uuid, disks);

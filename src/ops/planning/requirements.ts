@@ -13,7 +13,7 @@ import { usesCloudInit } from '../../config/instances/os-parameters.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { type Kept, keep } from '../../config/memoize.ts';
 import type { Instance, NodeGroup, Params } from '../../config/model.ts';
-import { checkedBridge } from '../../config/networks/bridge-checks.ts';
+import { checkedBridges } from '../../config/networks/bridge-checks.ts';
 import { ratesIn } from '../../config/networks/nic-rates.ts';
 import { fillHvParams } from '../../config/params.ts';
 import { poolOfDisk } from '../../config/storage/pools.ts';
@@ -78,12 +78,10 @@ function ofLink(hypervisor: string, { dhcp, ...nic }: Link, ip: string | null): 
   if (dhcp) found.push({ ...program('dnsmasq'), is_for_traffic: true });
   if (mode === 'routed' && ip && link !== communication_link)
     found.push({ type: 'probed', key: forwardingKey(ip.includes(':') ? 6 : 4), is_for_traffic: true });
-  if (mode === 'openvswitch') {
-    const bridge = checkedBridge(nic)!;
-    found.push({ type: 'probed', key: uplinkKey(bridge), bridge, is_for_traffic: true });
+  for (const bridge of checkedBridges(nic)) {
+    const type = bridge === link ? 'uplink' : 'probed';
+    found.push({ type, key: uplinkKey(bridge), bridge, is_for_traffic: true });
   }
-  if (mode === 'bridged')
-    found.push({ type: 'uplink', key: uplinkKey(link), bridge: link, is_for_traffic: true });
   return found;
 }
 

@@ -219,6 +219,6 @@ export const refused_methods: readonly string[] = `
   placement.cluster ha.status raft.status status acme.enable acme.renew
   acme.disable config-backup.set config-backup.list site.remove queue.drain job.autoarchive job.priority job.archive
   user.totp-offer ha.disarm ha.lift-brake ha.arm node.vouch-look node.vouch raft.transfer site.set config.get
-  node.bmc-set node.bmc-remove node.report alert.list config-backup.restore site.add site.join realm.test`
+  node.bmc-set node.bmc-remove node.check-bridges node.report alert.list config-backup.restore site.add site.join realm.test`
   .trim()
   .split(/\s+/);

@@ -93,7 +93,7 @@ const methods: Verdicts = {
     config-backup.restore token.create unknown constructor`,
   'admin*': 'api-token.add+reader',
   admin: `api-token.remove+reader user.add+reader user.remove+reader user.set+reader user.totp-offer+reader
-    backup.browse backup.extract config.get node.report`,
+    backup.browse backup.extract config.get node.check-bridges node.report`,
   'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
   'admin reader* planner*': 'ha.protect-plan',

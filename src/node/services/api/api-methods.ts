@@ -25,6 +25,7 @@ import { query_methods } from '../query/methods.ts';
 import { realm_methods } from '../sign-on/realm-methods.ts';
 import { api_token_methods } from './methods/api-token-methods.ts';
 import { bmc_methods } from './methods/bmc-methods.ts';
+import { bridge_methods } from './methods/bridge-methods.ts';
 import { console_methods } from './methods/console-methods.ts';
 import { test_methods } from './methods/debug-methods.ts';
 import { firewall_methods } from './methods/firewall-methods.ts';
@@ -77,6 +78,7 @@ const member_methods = {
   ...renumber_methods,
   ...shutdown_methods,
   ...support_methods,
+  ...bridge_methods,
   ...test_methods,
 };
 

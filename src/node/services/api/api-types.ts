@@ -7,6 +7,7 @@
 import type { Input } from '../../base/api/method.ts';
 import type { api_methods } from './api-methods.ts';
 
+export type { BridgeResult } from '../../../ops/host-problems.ts';
 export type { ConsoleData } from '../../../ops/opcodes/instance/console-data.ts';
 export type { ProtectionCause } from '../../cluster/ha/protection.ts';
 export type { ShutdownEvent } from '../../cluster/shutdown/host-shutdown.ts';

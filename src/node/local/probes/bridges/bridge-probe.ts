@@ -3,17 +3,25 @@
  * tells the leader which of these networks this host has lost (docs/internals/probes.md, "Bridges").
  */
 
+import type { NicParams } from '../../../../config/defaults.ts';
 import { haParams, timeScale } from '../../../../config/ha/ha-settings.ts';
 import type { Node } from '../../../../config/model.ts';
 import { checksBridge } from '../../../../config/networks/bridge-checks.ts';
 import type { BridgeFrames, Bridges } from '../../../../drivers/network/types.ts';
-import type { GuestNetworkFaults, HostProblem } from '../../../../ops/host-problems.ts';
+import type {
+  BridgeResult,
+  GuestNetworkFaults,
+  HostProblem,
+  LostBridge,
+} from '../../../../ops/host-problems.ts';
 import { groupRing, ringAfter } from '../paths/peers.ts';
 import type { Probe, ProbeFactory } from '../probe.ts';
-import { type Wanted, wantedInGroup, wantedOn } from '../starts/wanted.ts';
 import { type Exchange, type ExchangeWorld, FrameExchange } from './exchange.ts';
 import { FlapWatch } from './flaps.ts';
-import { bridgeProblem, judgeBridge, shrunkenBridge, type Verdict } from './verdicts.ts';
+import { isQuiet, judgeExchange, workingVlans } from './judge-exchange.ts';
+import { checkOnRequest } from './requested-check.ts';
+import { bridgeProblem, shrunkenBridge, type Verdict } from './verdicts.ts';
+import { type WantedBridges, wantedBridges } from './wanted-bridges.ts';
 
 /**
  * The minimum pause between two exchanges of test frames while there is no fault. The pause grows with the
@@ -24,7 +32,6 @@ const pause_per_node_ms = 250;
 /** The pause between two exchanges while a confirmed fault lasts. */
 const while_failing_ms = 5_000;
 const max_peers = 4;
-const max_bridges = 32;
 
 const no_faults: GuestNetworkFaults = { lost: [], unreached: [] };
 
@@ -55,6 +62,8 @@ export class BridgeProbe implements Probe {
   #confirmed = no_faults;
   #problems: readonly HostProblem[] = [];
   #problem_ids: readonly string[] = [];
+  /** The reasons for which the last exchange could not tell, by bridge. */
+  #doubts: ReadonlyMap<string, string> = new Map();
 
   constructor(world: ExchangeWorld, frames: BridgeFrames, listBridges: () => Promise<Bridges>) {
     this.#world = world;
@@ -66,6 +75,7 @@ export class BridgeProbe implements Probe {
         this.#is_wanted_soon = true;
       },
     });
+    world.mesh.handle('probe.check-bridges', (_from, { nics }) => this.#checkOnRequest(nics));
   }
 
   guestNetworks(): GuestNetworkFaults | undefined {
@@ -74,7 +84,7 @@ export class BridgeProbe implements Probe {
   }
 
   isOutdated(): boolean {
-    return this.#wantedBridges().some((name) => !this.#tested.includes(name));
+    return this.#wanted().names.some((name) => !this.#tested.includes(name));
   }
 
   async run(is_requested: boolean): Promise<readonly HostProblem[]> {
@@ -91,13 +101,13 @@ export class BridgeProbe implements Probe {
     if (!is_news && !is_early && env.now_ms() < this.#due_ms) return this.#problems;
     this.#is_wanted_soon = false;
     this.#was_on_secondary = is_on_secondary;
-    const names = this.#wantedBridges();
+    const wanted = this.#wanted();
     // While this host reaches other nodes only over the secondary network, nodes outside its group take part
     // too. Even a node that runs no guests and has no bridges shows whether the other hosts still have the
     // primary network.
     const peers = [...new Set([...ring, ...(is_on_secondary ? others : [])])].slice(0, max_peers);
-    const is_settled = await this.#test(names, peers, is_on_secondary);
-    this.#tested = names;
+    const is_settled = await this.#test(wanted, peers, is_on_secondary);
+    this.#tested = wanted.names;
     this.#tested_ms = env.now_ms();
     const is_failing = is_on_secondary || this.#confirmed.lost.length > 0;
     const pause_ms = is_failing ? while_failing_ms : Math.max(min_pause_ms, pause_per_node_ms * ring.length);
@@ -105,63 +115,80 @@ export class BridgeProbe implements Probe {
     return this.#problems;
   }
 
-  #wantedBridges(): readonly string[] {
+  #wanted(further: readonly NicParams[] = []): WantedBridges {
+    return wantedBridges(this.#world, (hypervisor) => this.#frames.concerns(hypervisor), further);
+  }
+
+  #checkOnRequest(nics: readonly NicParams[]): Promise<readonly BridgeResult[]> {
     const { state, node_uuid } = this.#world;
-    const bridgesOf = (wanted: ReadonlyMap<string, Wanted>): readonly string[] =>
-      [...wanted.values()].flatMap(({ requirement: one }) =>
-        one.type === 'link' && one.nic.mode === 'bridged' && this.#frames.concerns(one.hypervisor)
-          ? one.nic.link
-          : (one.type === 'probed' && one.bridge) || [],
-      );
-    // Repair may migrate any guest of the group here, but this host's own bridges come first under the limit.
-    const all = [wantedOn, wantedInGroup].flatMap((find) => bridgesOf(find(state, node_uuid)).toSorted());
-    return [...new Set(all)].filter((name) => checksBridge(state, node_uuid, name)).slice(0, max_bridges);
+    const peers = groupRing(state, state.get('nodes', node_uuid)!).slice(0, max_peers);
+    const worked = this.#worked ?? new Map();
+    return checkOnRequest(this.#wanted(nics), worked, (names) => this.#exchange.run(names, peers));
   }
 
   /**
    * Tests the bridges. Resolves to false if it has found a new fault, which the next exchange has to confirm.
    */
-  async #test(names: readonly string[], peers: readonly Node[], is_on_secondary: boolean): Promise<boolean> {
+  async #test(
+    { names, untagged }: WantedBridges,
+    peers: readonly Node[],
+    is_on_secondary: boolean,
+  ): Promise<boolean> {
     this.#worked ??= new Map(Object.entries(await this.#frames.recall()));
     const worked = this.#worked;
-    const judge = ({ bridges, own, peers }: Exchange, name: string): Verdict =>
-      judgeBridge(name, bridges[name], own.get(name), peers.get(name) ?? []);
-    const isQuiet = (exchange: Exchange, name: string): boolean =>
-      judge(exchange, name).state === 'works' ||
-      (!worked.has(name) && !exchange.bridges[name]?.uplinks.length);
+    const background = { untagged, worked };
     let exchange: Exchange | null = null;
     if (peers.length > 0 && (names.length > 0 || is_on_secondary)) {
       // One peer is enough to show that the bridges work. More peers are needed to tell which host has a
       // fault.
       const is_suspect = is_on_secondary || this.#problems.length + this.#found.lost.length > 0;
       const first = await this.#exchange.run(names, is_suspect ? peers : peers.slice(0, 1));
-      const is_enough = is_suspect || peers.length === 1 || names.every((name) => isQuiet(first, name));
+      const is_enough =
+        is_suspect || peers.length === 1 || names.every((name) => isQuiet(first, name, background));
       exchange = is_enough ? first : await this.#exchange.run(names, peers);
     }
     this.#flaps = new Map(names.map((name) => [name, this.#flaps.get(name) ?? new FlapWatch(name)]));
     const verdicts =
       exchange === null
         ? []
-        : names.map((name) => [name, this.#withFlaps(exchange, name, judge(exchange, name))] as const);
+        : names.map(
+            (name) =>
+              [name, this.#withFlaps(exchange, name, judgeExchange(exchange, name, background))] as const,
+          );
+    this.#logDoubts(verdicts);
     const reaching = verdicts.flatMap(([name, { state }]) => (state === 'works' ? name : []));
     const shrunken = reaching.flatMap(
       (name) =>
         shrunkenBridge(name, exchange!.own.get(name), exchange!.peers.get(name)!, worked.get(name)) ?? [],
     );
     const working = reaching.filter((name) => !shrunken.some(({ bridge }) => bridge === name));
-    const apart = verdicts.flatMap(([, verdict]) => (verdict.state === 'apart' ? verdict : []));
+    const apart = verdicts.flatMap(([bridge, verdict]): LostBridge[] => {
+      if (verdict.state !== 'apart') return [];
+      const { reason, is_certain } = verdict;
+      // A link that flaps affects all VLANs, even if they work at the moment.
+      const spared = this.#flaps.get(bridge)!.is_flapping ? [] : workingVlans(exchange!, bridge);
+      return [{ bridge, reason, is_certain, ...(spared.length > 0 && { spared }) }];
+    });
     this.#problems = verdicts.flatMap(
       ([name, verdict]) => bridgeProblem(name, verdict, worked.has(name)) ?? [],
     );
     const is_settled = this.#confirm({
-      lost: [...apart, ...shrunken]
-        .filter(({ bridge }) => worked.has(bridge))
-        .map(({ bridge, reason, is_certain }) => ({ bridge, reason, is_certain })),
+      lost: [...apart, ...shrunken].filter(({ bridge }) => worked.has(bridge)),
       unreached: apart.flatMap(({ bridge }) => (worked.has(bridge) ? [] : bridge)),
       ...(is_on_secondary && exchange?.lacks_primary && { working_without_primary: reaching }),
     });
     await this.#record(working.map((name) => [name, exchange!.own.get(name)!.mtu]));
     return is_settled;
+  }
+
+  #logDoubts(verdicts: readonly (readonly [string, Verdict])[]): void {
+    const before = this.#doubts;
+    this.#doubts = new Map(
+      verdicts.flatMap(([name, one]) => (one.state === 'unknown' ? [[name, one.reason]] : [])),
+    );
+    for (const [bridge, reason] of this.#doubts)
+      if (before.get(bridge) !== reason)
+        this.#world.env.log('info', 'cannot tell whether a bridge reaches other nodes', { bridge, reason });
   }
 
   /** Replaces the verdict on a link that flaps, so that its fault is reported without interruptions. */

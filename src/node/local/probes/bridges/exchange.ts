@@ -4,9 +4,10 @@
  */
 import type { Node } from '../../../../config/model.ts';
 import { checksBridge } from '../../../../config/networks/bridge-checks.ts';
-import type { BridgeFrames, Bridges } from '../../../../drivers/network/types.ts';
+import type { BridgeFrames, Bridges, TestedBridges } from '../../../../drivers/network/types.ts';
 import type { PeerParams, PeerResult } from '../../../base/peer-calls.ts';
 import type { ProbeWorld } from '../probe.ts';
+import { answerOlderPeer } from './older-peers.ts';
 import { linkFault, type Participant } from './verdicts.ts';
 
 export type ExchangeWorld = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'ask'> & {
@@ -14,7 +15,7 @@ export type ExchangeWorld = Pick<ProbeWorld, 'env' | 'state' | 'node_uuid' | 'as
 };
 
 export interface Exchange {
-  readonly bridges: Bridges;
+  readonly bridges: TestedBridges;
   /** This host's results, by bridge name. */
   readonly own: ReadonlyMap<string, Participant>;
   readonly peers: ReadonlyMap<string, readonly Participant[]>;
@@ -40,7 +41,7 @@ export class FrameExchange {
   readonly #world: ExchangeWorld;
   readonly #frames: BridgeFrames;
   readonly #ports: ExchangePorts;
-  #bridges: Bridges = {};
+  #bridges: TestedBridges = {};
 
   constructor(world: ExchangeWorld, frames: BridgeFrames, ports: ExchangePorts) {
     this.#world = world;
@@ -50,7 +51,11 @@ export class FrameExchange {
       if (params.members.length > 1) ports.onSuspicion();
       return this.#send(params);
     });
-    world.mesh.handle('probe.frames-heard', (_from, params) => this.#heard(params));
+    world.mesh.handle('probe.frames-heard', (from, params) =>
+      params.keeps_source
+        ? this.#heard(params)
+        : answerOlderPeer(world, from, params, (question) => this.#heard(question)),
+    );
   }
 
   /**
@@ -70,15 +75,14 @@ export class FrameExchange {
     const addresses = [own_sent, ...sent].flatMap((macs) => Object.values(macs ?? {}).map(({ mac }) => mac));
     // Add one second to the time window, because the kernel counts in whole seconds and the request takes
     // time to arrive.
-    const question = { ...request, addresses, within_ms: env.now_ms() - began_ms + 1_000 };
+    const within_ms = env.now_ms() - began_ms + 1_000;
+    const question = { ...request, addresses, within_ms, keeps_source: true } as const;
     const [own_heard, ...heard] = await Promise.all([
       this.#heard(question),
       ...peers.map(({ uuid }, at) =>
         sent[at] ? ask(uuid, 'probe.frames-heard', question, ask_timeout_ms).catch(() => null) : null,
       ),
     ]);
-    const participant = (node: string, name: string, macs: Sent | null, said: Heard | null): Participant[] =>
-      macs?.[name] && said?.heard[name] ? [{ node, ...macs[name], heard: said.heard[name] }] : [];
     const peersOn = (name: string): readonly Participant[] =>
       peers.flatMap((peer, at) => participant(peer.name, name, sent[at]!, heard[at]!));
     return {
@@ -103,22 +107,25 @@ export class FrameExchange {
     // Test the connections actively, because an idle connection may look open long after its network has
     // failed.
     if (members.length > 1) for (const member of this.#others(members)) mesh.testNetworks(member);
-    const bridges =
-      names.length === 0
-        ? {}
-        : { ...(await this.#ports.listBridges()), ...(await this.#frames.switches?.(names)) };
+    const listed = names.length === 0 ? {} : await this.#ports.listBridges();
+    const bridges: TestedBridges = (await this.#frames.describe?.(names, listed)) ?? listed;
     // Exchanges overlap, and each must keep the bridges that it has named.
     this.#bridges = Object.fromEntries([
       ...Object.entries(this.#bridges).filter(([name]) => !names.includes(name)),
       ...Object.entries(bridges),
     ]);
     const usable = names.filter(
-      (name) => linkFault(name, bridges[name]) === null && checksBridge(state, node_uuid, name),
+      (name) =>
+        linkFault(name, bridges[name]) === null &&
+        bridges[name]!.limit?.cannot !== 'send' &&
+        checksBridge(state, node_uuid, name),
     );
     const describe = (name: string): Sent[string] => ({
       mac: bridges[name]!.mac ?? '',
       mtu: bridges[name]!.mtu,
       is_unsteady: this.#ports.isUnsteady(name),
+      keeps_source: true,
+      ...(bridges[name]!.limit && { is_deaf: true }),
     });
     const sent = usable.map((name) =>
       this.#frames.send(name).then(
@@ -131,7 +138,8 @@ export class FrameExchange {
 
   async #heard({ bridges, members, addresses, within_ms }: PeerParams<'probe.frames-heard'>): Promise<Heard> {
     const heard = bridges.map(async (name) => {
-      const uplinks = this.#bridges[name]?.uplinks ?? [];
+      const bridge = this.#bridges[name];
+      const uplinks = bridge === undefined || bridge.limit ? [] : bridge.uplinks;
       const macs =
         uplinks.length === 0 ? null : await this.#frames.heard(name, uplinks, within_ms).catch(() => null);
       return macs === null ? [] : [[name, addresses.filter((mac) => macs.includes(mac))] as const];
@@ -141,6 +149,13 @@ export class FrameExchange {
       on_primary: this.#others(members).filter((member) => this.#world.mesh.networksTo(member).primary),
     };
   }
+}
+
+function participant(node: string, name: string, sent: Sent | null, said: Heard | null): Participant[] {
+  if (!sent?.[name]) return [];
+  const { keeps_source, ...facts } = sent[name];
+  const heard = facts.is_deaf ? [] : said?.heard[name];
+  return heard ? [{ node, ...facts, heard, may_change_source: !keeps_source }] : [];
 }
 
 type Sent = PeerResult<'probe.send-frames'>;

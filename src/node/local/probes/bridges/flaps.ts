@@ -28,6 +28,10 @@ export class FlapWatch {
     this.#name = name;
   }
 
+  get is_flapping(): boolean {
+    return this.#is_flapping;
+  }
+
   /** The next outage would make the link count as flapping, or it does already. */
   get is_unsteady(): boolean {
     return this.#outages_ms.length >= flapping_outages - 1;
