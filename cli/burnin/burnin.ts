@@ -13,10 +13,12 @@ import { submitJobs } from '../runtime/submit.ts';
 import { confirmFailover, testAutomaticFailover } from './automatic-failover.ts';
 import { guestImage } from './guest/image.ts';
 import { testRoute } from './guest-steps.ts';
+import { testBmcs } from './hardware/bmcs.ts';
 import { networkTasks } from './networks.ts';
 import { host_fields, makePlan, needHost, type Plan, type Site } from './plan.ts';
 import { type Report, reportLines } from './report.ts';
 import { Run } from './run.ts';
+import { withoutSecrets } from './secrets.ts';
 import { type BurninOptions, readSettings, skippedByOptions } from './settings.ts';
 import { awaitSupervisor, endSupervisor, needAllHosts, submitSupervisor } from './supervisor.ts';
 
@@ -52,8 +54,15 @@ async function runTasks(tasks: readonly (() => Promise<void>)[], at_once: number
   await Promise.all(Array.from({ length: at_once }, work));
 }
 
+async function testHardware(run: Run, hosts: Plan['hosts']): Promise<void> {
+  if (!run.settings.hardware) return;
+  for (const test of [testBmcs])
+    await test(run, hosts).catch(({ message }: Error) => run.fail('hardware', message));
+}
+
 async function testAll(run: Run, site: Site, { hosts, routes }: Plan, failing: string | null): Promise<void> {
   const at_once = Math.min(max_at_once, run.settings.parallel ? hosts.length : Math.ceil(hosts.length / 3));
+  await testHardware(run, hosts);
   await runTasks(
     routes.map((route) => () => testRoute(run, route)),
     at_once,
@@ -143,7 +152,9 @@ export async function burnin(session: Session, options: BurninOptions): Promise<
     nodes: plan.hosts.map(({ name, version, accelerator }) => ({ name, version, accelerator })),
     guest: { disk_mib, memory_mib },
     results: run.results,
-    skipped: [...skippedByOptions(settings), ...plan.skipped, ...run.skipped],
+    skipped: [...skippedByOptions(settings), ...plan.skipped, ...run.skipped].map((text) =>
+      withoutSecrets(text, settings),
+    ),
   };
   // A run on some of the hosts or templates counts too, so that a new host can be tested alone.
   const { nodes: _nodes, diskTemplate: _templates, ...steps } = settings;

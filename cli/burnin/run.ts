@@ -16,6 +16,7 @@ import { Session } from '../runtime/session.ts';
 import { jobReason } from '../runtime/submit.ts';
 import type { Terminal } from '../runtime/terminal.ts';
 import { type Figures, type Place, type Result, resultLine } from './report.ts';
+import { withoutSecrets } from './secrets.ts';
 import type { Settings } from './settings.ts';
 
 const poll_ms = 200;
@@ -65,7 +66,8 @@ export class Run {
     this.settings = settings;
   }
 
-  record(result: Result): void {
+  record({ error, ...rest }: Result): void {
+    const result = { ...rest, error: error && withoutSecrets(error, this.settings) };
     this.results.push(result);
     this.session.terminal.err(`${resultLine(result)}\n`);
   }

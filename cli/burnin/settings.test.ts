@@ -6,6 +6,7 @@ const defaults = {
   diskSize: '64m',
   diskGrowth: '8m',
   vcpuCount: '1',
+  hardware: true,
   nics: true,
   privateNetwork: true,
   migrate: true,
@@ -22,6 +23,7 @@ test('the report names what each option leaves out', () => {
   for (const [options, ...parts] of [
     [{ diskTemplate: 'file' }, 'disk templates other than file'],
     [{ nodes: 'n1,n2' }, 'nodes other than n1,n2'],
+    [{ hardware: false }, 'the hardware'],
     [{ migrate: false }, 'live migration'],
     [{ failover: false }, 'planned failovers'],
     [{ move: false }, 'moves'],

@@ -8,7 +8,15 @@ import { least_disk_mib, least_memory_mib } from './guest/image.ts';
 /** Options that are true by default. Each becomes false if its `--no-` option is given. */
 type Switches = Readonly<
   Record<
-    'nics' | 'privateNetwork' | 'migrate' | 'failover' | 'move' | 'snapshot' | 'backup' | 'importexport',
+    | 'hardware'
+    | 'nics'
+    | 'privateNetwork'
+    | 'migrate'
+    | 'failover'
+    | 'move'
+    | 'snapshot'
+    | 'backup'
+    | 'importexport',
     boolean
   >
 >;
@@ -111,6 +119,7 @@ export function skippedByOptions(settings: Settings): readonly string[] {
   const parts = [
     settings.diskTemplate !== undefined && `disk templates other than ${settings.diskTemplate}`,
     settings.nodes !== undefined && `nodes other than ${settings.nodes}`,
+    !settings.hardware && 'the hardware',
     !settings.migrate && 'live migration',
     !settings.failover && 'planned failovers',
     !settings.move && 'moves',

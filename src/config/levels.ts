@@ -111,6 +111,7 @@ const since = {
   'a failure that outlasts a replacement': 7,
   'a migration to a node without a replica': 7,
   'the record of a machine': 7,
+  'the identity of a BMC': 7,
 };
 
 type Feature = keyof typeof since;

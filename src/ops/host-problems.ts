@@ -12,6 +12,8 @@ export const host_problem_kinds = [
   'writes-at-risk',
   'data-directory-restored',
   'service-failing',
+  'hardware-failing',
+  'bmc-unusable',
 ] as const;
 
 export type HostProblemKind = (typeof host_problem_kinds)[number];

@@ -66,3 +66,8 @@ export function eventText({ kind, text }: { readonly kind: string; readonly text
 export function failureText(message: string): string {
   return withEvidenceTerm(withoutOpcode(message), evidenceTerm);
 }
+
+/**
+ * The item of `node health` that is OK if the BMC has the system UUID or serial number of the node's host.
+ */
+export const bmc_identity_item = 'BMC identity';

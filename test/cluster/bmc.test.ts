@@ -4,8 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
+import { machineIdFile } from '../../cli/lab/record.ts';
 import { horizonMs } from '../../src/config/ha/failover-timeout.ts';
 import {
   ipmi_password,
@@ -92,4 +94,68 @@ test('a BMC is set with one command, and lets a new leader fail over early', {
   assert.match(await run('audit'), /node\.bmc-set +n\d +- +success/);
   await run(`node bmc remove ${second}`);
   assert.equal((await rowOf(lab, third, 'node', second)).bmc, '');
+});
+
+test('a wrong BMC and a failed part are refused or reported, by alerts and by the burn-in', {
+  skip: lacks_programs,
+}, async (t) => {
+  const lab = await withLab(t, { hypervisor: 'kvm', namespaces: false });
+  const first = await leaderOf(lab);
+  const [second = '', third = ''] = othersThan(lab, first);
+  const uuidOf = (name: string) => readFileSync(machineIdFile(lab.node(name)), 'utf8').trim();
+  // IPMI sends the bytes of a GUID in reverse.
+  const guid = Buffer.from(uuidOf(first).replaceAll('-', ''), 'hex').reverse().toString('hex');
+  const sensors = [{ name: 'PS2 Status', type: 8, offsets: [0, 1] }];
+  const [ipmi, redfish] = await Promise.all([startIpmi(t, { guid, sensors }), startRedfish(t)]);
+  async function say(line: string, input = ''): Promise<string> {
+    const { stdout, stderr } = await cli(lab, first, line.split(' '), { input });
+    t.diagnostic(`${line}\n${stdout}${stderr}`.trim());
+    return `${stdout}${stderr}`;
+  }
+  const setIpmi = (node: string) =>
+    say(`node bmc set ${node} ipmi://127.0.0.1:${ipmi.port} --user ${user}`, `${ipmi_password}\n`);
+  const setRedfish = (more = '') =>
+    say(
+      `node bmc set ${second} redfish://127.0.0.1:${redfish.port} --user ${user} --certificate ${redfish.cert}${more}`,
+      `${password}\n`,
+    );
+  const alerts = (wanted: readonly string[]) =>
+    waitUntil(
+      async () => {
+        const { failures } = await lab.node(first).call('alert.list', {});
+        const kinds = failures.map(({ kind }) => kind).filter((kind) => /^(bmc|hardware)-/.test(kind));
+        return kinds.sort().join() === wanted.join();
+      },
+      `the alerts [${wanted}]`,
+      180_000,
+    );
+
+  assert.match(await setIpmi(third), new RegExp(`belongs to the host of node ${first}`));
+  assert.match(await setIpmi(first), /It has the identity of that host/);
+  const healthy = { Status: { Health: 'OK' } };
+  redfish.system = { ...healthy, UUID: '9f3a1c52-7be4-4d08-a6c1-25e0d9b7f481' };
+  assert.match(await setRedfish(), /it reports the machine 9f3a1c52[\s\S]*--accept-identity/);
+  assert.match(await setRedfish(' --accept-identity'), /cannot confirm that it belongs to that host/);
+  assert.match(await say(`node power status ${second}`), / powered/);
+
+  // Somebody gives the BMC of the third host the address of this one.
+  redfish.system = { ...healthy, UUID: uuidOf(third) };
+  const wrong = new RegExp(`belongs to the host of node ${third}`);
+  assert.match(await say(`node power cycle -f ${second}`), wrong);
+  assert.deepEqual(redfish.resets, []);
+  assert.match(await say(`node health ${first}`), /PS2 Status=CRITICAL\s+BMC identity=OK/);
+  await alerts(['bmc-unusable', 'hardware-failing']);
+  assert.match(
+    await say('cluster verify'),
+    /status CRITICAL for "PS2 Status" \(Presence detected, Failure detected\)/,
+  );
+  const report = await say('cluster burnin -t diskless --no-nics --no-migrate --no-failover --no-move');
+  assert.match(report, new RegExp(`hardware: BMC on ${first}.*PS2 Status=CRITICAL`));
+  assert.match(report, wrong);
+  assert.match(report, new RegExp(`Not tested: the BMC of ${third}, because none is set`));
+  assert.ok(![password, ipmi_password].some((secret) => report.includes(secret)));
+
+  redfish.system = { ...healthy, UUID: uuidOf(second) };
+  await say(`node bmc remove ${first}`);
+  await alerts([]);
 });

@@ -59,6 +59,7 @@ export function registerBurnin(cluster: Command, wrap: Wrap): void {
       '--nic-parameters <params>',
       'the link to test instead of the default one, such as link=br1 or network=lan',
     )
+    .option('--no-hardware', 'do not check BMCs, bridges, free space and firmware')
     .option('--no-nics', 'do not test networks')
     .option('--no-private-network', 'do not test a private network')
     .option('--no-migrate', 'do not test live migration')

@@ -19,13 +19,14 @@ interface SetOptions {
   readonly fingerprint?: string;
   readonly certificate?: string;
   readonly cipher?: string;
+  readonly acceptIdentity?: boolean;
 }
 
 /**
- * The timeout allows for test logins to the management controller (BMC) from this node and from six other
- * Raft voters.
+ * The timeout allows for test logins to the management controller (BMC) from three nodes, and then from
+ * six Raft voters.
  */
-const set_timeout_ms = 150_000;
+const set_timeout_ms = 360_000;
 
 /**
  * Parses an address such as `ipmi://HOST:PORT`. The errors do not quote the text, because it may contain a
@@ -59,6 +60,11 @@ function fromFile<T>(session: Session, option: string, path: string, parse: (tex
   }
 }
 
+const identityNote = ({ is_confirmed }: { readonly is_confirmed: boolean }): string =>
+  is_confirmed
+    ? 'It has the identity of that host.'
+    : 'Skein cannot confirm that it belongs to that host, so drain the node once and try a power cycle.';
+
 async function set(session: Session, node: string, address: string, options: SetOptions): Promise<void> {
   const { user, passwordFile, certificate, cipher } = options;
   const where = parseBmcAddress(address);
@@ -69,6 +75,7 @@ async function set(session: Session, node: string, address: string, options: Set
   const settings = {
     ...(fingerprint !== undefined && { fingerprint: fingerprint.replaceAll(':', '').toLowerCase() }),
     ...(cipher !== undefined && { cipher: parseWhole(cipher, '--cipher', 1) }),
+    ...(options.acceptIdentity && { accept_identity: true }),
   };
   const password =
     passwordFile === undefined
@@ -80,7 +87,7 @@ async function set(session: Session, node: string, address: string, options: Set
   if (session.globals.json) session.printJson(answer);
   else
     session.print(
-      `Set the BMC of ${answer.node} to ${answer.url}. It reports that the host is ${answer.powered ? 'on' : 'off'}.`,
+      `Set the BMC of ${answer.node} to ${answer.url}. ${identityNote(answer)} It reports that the host is ${answer.powered ? 'on' : 'off'}.`,
     );
 }
 
@@ -108,6 +115,10 @@ export function registerBmc(node: Command, wrap: Parameters<Register>[1]): void 
       ),
     )
     .option('--cipher <number>', 'IPMI: the cipher suite (default: 17, or else 3)')
+    .option(
+      '--accept-identity',
+      'accept a BMC that reports another system UUID or serial number than the host',
+    )
     .action(wrap(set));
   addExamples(bmc.command('remove').alias('delete'), 'skein node bmc remove n2')
     .description('forget the BMC of a node; its out-of-band script applies again, if it has one')

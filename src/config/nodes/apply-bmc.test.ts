@@ -50,3 +50,15 @@ test('a node keeps its BMC through a reboot, but not on another machine', () => 
   };
   assert.deepEqual([hasBmcAfter(2, 'aa'), hasBmcAfter(3, 'aa'), hasBmcAfter(4, 'bb')], [true, true, false]);
 });
+
+test('serial numbers and an accepted identity need level 7, and a downgrade drops only them', () => {
+  const state = withBmc(ipmi);
+  const accepted = set('node-1', { ...ipmi, accepted_identity: 'abc12' });
+  const serials = { type: 'node-serials', time: 1, uuid: 'node-1', serials: ['CZ2D1X09AB'] };
+  for (const one of [accepted, serials]) assert.throws(() => accept(state, one), /needs feature level 7/);
+  for (const one of [toLevel(7), accepted, serials]) accept(state, one);
+  assert.deepEqual(state.get('nodes', 'node-1').serials, ['CZ2D1X09AB']);
+  accept(state, toLevel(6));
+  const node = state.get('nodes', 'node-1');
+  assert.deepEqual([node.bmc, 'serials' in node], [ipmi, false]);
+});

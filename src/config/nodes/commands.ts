@@ -13,6 +13,7 @@ import { join_commands } from './apply-join.ts';
 import { node_commands } from './apply-node.ts';
 import { hasShutdownState, shutdown_commands } from './apply-shutdown.ts';
 import { setsBallooning } from './balloon-parameters.ts';
+import type { Bmc } from './tables.ts';
 
 export const commands = mergeUnique([
   ballooning_commands,
@@ -37,6 +38,11 @@ export function* blocksDowngrade(draft: Draft, level: number): Iterable<Obstacle
 }
 
 export function forgetAbove(draft: Draft, level: number): void {
+  for (const { serials, ...node } of [...draft.values('nodes')]) {
+    if (level >= 7 || (serials === undefined && node.bmc?.accepted_identity === undefined)) continue;
+    const { accepted_identity: _accepted, ...bmc } = node.bmc ?? {};
+    draft.put('nodes', node.uuid, { ...node, ...(node.bmc && { bmc: bmc as Bmc }) });
+  }
   for (const { machine, ...node } of [...draft.values('nodes')])
     if (level < 6 && machine) draft.put('nodes', node.uuid, node);
   for (const { planned_restart, awaits_instances, ...node } of [...draft.values('nodes')])

@@ -51,8 +51,8 @@ export const cpuSupport = z.strictObject({
 });
 
 /**
- * A restricted text for a BMC setting. Fence agents read one option from each line, and `fence_ipmilan`
- * splits some of them as a shell does, so arbitrary text could inject options.
+ * A restricted text for a BMC setting. Release 0.3.0 passes it to fence agents, in which arbitrary text could
+ * inject options.
  */
 const plainWord = (pattern: RegExp, expected: string) =>
   z.string().max(255).regex(pattern, `expected ${expected}`);
@@ -78,7 +78,15 @@ export const bmc = z.strictObject({
    * For Redfish, the SHA-256 of the only certificate that is trusted. Without it, the host's CAs are trusted.
    */
   fingerprint: z.exactOptional(plainWord(/^[0-9a-f]{64}$/, 'a SHA-256 fingerprint')),
+  /**
+   * What the BMC reports of its machine, if the administrator has accepted that it differs from what the host
+   * reports (feature level 7).
+   */
+  accepted_identity: z.exactOptional(z.string().max(255)),
 });
+
+/** The serial numbers of a host and its board, from its firmware. */
+export const serials = z.array(z.string().max(128)).max(4);
 
 /** The machine that a host runs on, and the boot of its kernel. */
 export const machine = z.strictObject({
@@ -270,6 +278,8 @@ export const node = z.strictObject({
    * parameter `oob_program`.
    */
   bmc: z.exactOptional(bmc),
+  /** They are compared with those that the BMC reports (feature level 7). */
+  serials: z.exactOptional(serials),
   health: nodeHealth,
   health_since: is.time,
   health_reason: is.text,

@@ -12,6 +12,7 @@ import { checkTun } from '../network/tap.ts';
 import { filesIn } from '../storage/storage-files.ts';
 import { lookups } from '../storage/storage-lookups.ts';
 import { checkClock, type Finding } from './host-check.ts';
+import { readSerials } from './machine-id.ts';
 
 export interface DirectoryUsage {
   /** The device number, which is the same for all directories of one file system. */
@@ -52,6 +53,8 @@ export interface HostFacts {
   /** @throws DriverError if this host cannot create tap devices for the NICs of guests */
   checkTun(): void;
   checkClock(): Promise<Pick<Finding, 'status' | 'fix'>>;
+  /** Returns the serial numbers of the machine and its board. */
+  serials(): readonly string[];
   readonly firewall: HostFirewall;
 }
 
@@ -92,6 +95,7 @@ function isWritable(path: string): boolean {
 }
 
 export const host_facts: HostFacts = {
+  serials: readSerials,
   async usage(directory, may_be_shared) {
     const calls = may_be_shared ? filesIn(directory) : lookups;
     const { dev } = await calls.stat(directory);

@@ -43,3 +43,15 @@ export function readMachineId(env: Readonly<Record<string, string | undefined>>)
   }
   return '';
 }
+
+/** Returns the serial numbers that the firmware has for the machine and its board, with any placeholders. */
+export function readSerials(): readonly string[] {
+  return ['product_serial', 'board_serial'].flatMap((name) => {
+    try {
+      return readFileSync(`/sys/class/dmi/id/${name}`, 'latin1').trim().slice(0, 128) || [];
+    } catch {
+      // The machine has no SMBIOS tables, or the agent is not root.
+      return [];
+    }
+  });
+}

@@ -27,6 +27,7 @@ import type { JobWait, LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { CertificateReport, NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
 import type { VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { LeaseGrant, SentRenewal } from '../cluster/ha/ha-types.ts';
+import type { Relayed, RelayedAnswer } from '../local/power/requests.ts';
 import type { Inspection, InspectionRequest } from '../local/sites/checks/types.ts';
 import type { LoginEvent } from '../services/access/login-limits.ts';
 import type { DeliveryFailure } from '../services/alerts/alert-types.ts';
@@ -234,6 +235,8 @@ export interface PeerMethods {
    * reason if it cannot, or null.
    */
   'bmc.check': { params: { node: string }; result: string | null };
+  /** Asks a BMC that the caller cannot reach. Releases up to 0.3.0 do not have this method. */
+  'power.relay': { params: Relayed; result: RelayedAnswer };
   'firewall.enforced': {
     params: { index: number };
     result: { nics: readonly EnforcedNic[]; problems: readonly string[] };

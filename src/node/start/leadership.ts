@@ -9,14 +9,15 @@ import { within } from '../../runtime/within.ts';
 import type { AgentOptions } from '../base/agent-options.ts';
 import type { Drivers } from '../base/host/drivers.ts';
 import { isDestroyed } from '../base/store/destroyed.ts';
+import { askThrough } from '../base/typed-mesh.ts';
 import type { MasterRole } from '../cluster/leader/master-role.ts';
 import { createMasterRole } from '../cluster/leader/master-role.ts';
 import { type MasterWatch, startMasterWatch } from '../cluster/leader/master-watch.ts';
 import type { HostAdmission } from '../cluster/membership/host-admission.ts';
 import type { MemberFile } from '../cluster/membership/member-file.ts';
 import { tellRemoved } from '../cluster/membership/tell-removed.ts';
-import { isPowered, outOfBand } from '../local/admin/out-of-band.ts';
 import type { EventHooks } from '../local/hooks/event-hooks.ts';
+import { isPowered, powerOff } from '../local/power/out-of-band.ts';
 import type { EventLog } from '../services/api/events.ts';
 import type { LeaderDutiesDeps } from './leader-duties.ts';
 import { type LeaderDuties, startLeaderDuties } from './leader-duties.ts';
@@ -94,7 +95,13 @@ export interface Leadership {
 export function startLeadership(deps: LeadershipDeps): Leadership {
   const { env, options, file, keeper, drivers, machine, replica, mesh, events, event_hooks } = deps;
   const { state } = machine;
-  const power_world = { state, drivers, unseal: deps.unseal };
+  const power_world = {
+    state,
+    drivers,
+    unseal: deps.unseal,
+    node_uuid: file.node_uuid,
+    ask: askThrough(mesh, state),
+  };
   let duties: LeaderDuties | null = null;
   let closing = false;
   let leaderless_since_ms: number | null = env.now_ms();
@@ -204,9 +211,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           memberRemoved: (member) => tellRemoved({ env, mesh, state }, member),
           onUnconfirmed: (uuid) => deps.admission.noteUnconfirmed(uuid),
           isPowered: (program, node) => isPowered(power_world, program, node),
-          async powerOff(program, node) {
-            await outOfBand(power_world, program, 'power-off', node, power_off_timeout_ms);
-          },
+          powerOff: (program, node) => powerOff(power_world, program, node, power_off_timeout_ms),
           crash: deps.crash,
           services: deps.services,
           masterIp: () => watch?.view(),

@@ -26,7 +26,7 @@ import { createOsDriver } from '../../drivers/os/os-driver.ts';
 import { createPortDriver } from '../../drivers/paths/port-driver.ts';
 import { target_signs } from '../../drivers/paths/target-signs.ts';
 import { tunnel_driver } from '../../drivers/paths/tunnel-driver.ts';
-import { createBmcDriver } from '../../drivers/power/bmc/bmc-driver.ts';
+import { bmc_driver } from '../../drivers/power/bmc/bmc-driver.ts';
 import { createPowerDriver } from '../../drivers/power/power-driver.ts';
 import { createSiteLinkDriver } from '../../drivers/site-link/link-driver.ts';
 import { createStorageDrivers } from '../../drivers/storage/registry.ts';
@@ -165,7 +165,7 @@ export function createDrivers(
         poweroff_program: options.poweroff_program,
         timeout_ms: power_program_timeout_ms,
       }),
-      bmc: createBmcDriver(join(options.data_dir, 'bmc')),
+      bmc: bmc_driver,
     },
     health: createHealthDriver({
       program: options.health_program,

@@ -18,6 +18,7 @@ import type { ActionWorld } from '../base/steps/types.ts';
 import type { DataDirectory } from '../base/store/data-directory.ts';
 import type { Machine } from '../base/store/machine.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
+import { askThrough } from '../base/typed-mesh.ts';
 import type { LeaderClient } from '../cluster/leader/leader-client.ts';
 import { type NodeLease, startNodeLease } from '../cluster/lease/start.ts';
 import type { HostAdmission } from '../cluster/membership/host-admission.ts';
@@ -58,8 +59,6 @@ import { real_actions } from './actions.ts';
 import type { HostDrivers } from './make-drivers.ts';
 import type { Services } from './supervision/services.ts';
 
-/** The default timeout of a call to another node during a job step. */
-const ask_timeout_ms = 10_000;
 const propose_timeout_ms = 8_000;
 
 export interface NodeServicesDeps {
@@ -141,11 +140,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     const { index } = await leader.call('lead.propose', { command }, once);
     await replica.waitApplied(index, propose_timeout_ms);
   }
-  const ask: ActionWorld['ask'] = async (uuid, method, params, timeout_ms = ask_timeout_ms) => {
-    const other = state.get('nodes', uuid);
-    if (!other) throw new Error(`node ${uuid} is not in the configuration`);
-    return mesh.call(other.member, method, params, { timeout_ms });
-  };
+  const ask = askThrough(mesh, state);
   const leaseRefusal = (): string | null => lease.mayStart();
   const activity: ShutdownActivity = { running: 0, stopping: 0 };
   const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();

@@ -1,71 +1,86 @@
 /**
- * Implements Ganeti's out-of-band commands for a BMC (a server's management controller) that speaks IPMI or
- * Redfish. A host is reported as off only if its BMC has said so after a successful login. Any unclear result
- * is an error. Programs get the password through their standard input or environment, never as an argument.
+ * Controls a BMC (a server's management controller) that speaks IPMI or Redfish. A host is reported as off
+ * only if its BMC has said so after a successful login. Any unclear result is an error.
  */
 import { lookup } from 'node:dns/promises';
 import { requireProgram } from '../../process/program-path.ts';
-import { steadyMs } from '../../process/steady-clock.ts';
 import { DriverError } from '../../types.ts';
-import { type BmcDriver, type BmcLogin, bmc_programs, type OobCommand, type OobPayload } from '../types.ts';
-import type { FenceAction } from './fence-agent.ts';
-import { ipmiHealth, ipmiPower, usual_ciphers } from './ipmi.ts';
-import { findSystem, redfishHealth, redfishPower } from './redfish.ts';
+import { type BmcDriver, type BmcLogin, bmc_programs, type PowerAction, troubleOf } from '../types.ts';
+import { ipmi, usual_ciphers } from './ipmi.ts';
+import { retrying } from './patience.ts';
+import type { BmcProtocol } from './protocol.ts';
+import { findSystem, redfish } from './redfish.ts';
+import { cyclePower, type PowerSwitch, switchPower } from './switch-power.ts';
+
+const protocols: Readonly<Record<BmcLogin['protocol'], BmcProtocol>> = { ipmi, redfish };
 
 const login_timeout_ms = 10_000;
 
-function asDriverError(error: Error): never {
-  throw error instanceof DriverError ? error : new DriverError('failed', error.message);
+async function using<T>(
+  { protocol }: Pick<BmcLogin, 'protocol'>,
+  work: (protocol: BmcProtocol) => Promise<T>,
+): Promise<T> {
+  for (const program of bmc_programs[protocol]) await requireProgram(program);
+  return await work(protocols[protocol]).catch((error: Error) => {
+    throw error instanceof DriverError ? error : new DriverError('failed', error.message);
+  });
 }
 
-/** @param work_dir a private directory in which programs may run */
-export function createBmcDriver(work_dir: string): BmcDriver {
-  const power = (bmc: BmcLogin, action: FenceAction, timeout_ms: number): Promise<boolean> =>
-    bmc.protocol === 'ipmi'
-      ? ipmiPower(bmc, action, timeout_ms, work_dir)
-      : redfishPower(bmc, action, timeout_ms);
+/** A BMC that cannot be reached is not asked again, so that the caller can soon try another host. */
+function reading<T>(
+  read: (protocol: BmcProtocol) => (bmc: BmcLogin, timeout_ms: number) => Promise<T>,
+): (bmc: BmcLogin, timeout_ms: number) => Promise<T> {
+  return (bmc, timeout_ms) =>
+    using(bmc, (protocol) => retrying(['busy'], timeout_ms, (left_ms) => read(protocol)(bmc, left_ms)));
+}
 
-  async function run(bmc: BmcLogin, command: OobCommand, timeout_ms: number): Promise<OobPayload> {
-    for (const program of bmc_programs[bmc.protocol]) await requireProgram(program);
-    if (command === 'health')
-      return await (bmc.protocol === 'ipmi' ? ipmiHealth : redfishHealth)(bmc, timeout_ms);
-    if (command === 'power-status') return { powered: await power(bmc, 'status', timeout_ms) };
-    const deadline_ms = steadyMs() + timeout_ms;
-    // A power cycle is done as "off" and then "on", because the fence agents' own "reboot" reports success
-    // even if the host stays off.
-    if (command !== 'power-on') await power(bmc, 'off', timeout_ms);
-    if (command !== 'power-off')
-      await power(bmc, 'on', Math.max(login_timeout_ms, Math.round(deadline_ms - steadyMs())));
-    return null;
-  }
+const powerState = reading(({ powerState }) => powerState);
 
-  async function candidatesOf(given: Omit<BmcLogin, 'ip'>): Promise<readonly BmcLogin[]> {
-    const { address: ip } = await lookup(given.host).catch(() => {
-      throw new DriverError('not-found', `the name ${given.host} cannot be resolved`);
-    });
-    const bmc = { ...given, ip };
-    if (bmc.protocol === 'redfish') return [{ ...bmc, system: await findSystem(bmc, login_timeout_ms) }];
-    return bmc.cipher === undefined ? usual_ciphers.map((cipher) => ({ ...bmc, cipher })) : [bmc];
-  }
+/** A host that is only about to go off may still run its guests. */
+const isPowered = async (bmc: BmcLogin, timeout_ms: number): Promise<boolean> =>
+  (await powerState(bmc, timeout_ms)) !== 'off';
 
-  async function discover(given: Omit<BmcLogin, 'ip'>): ReturnType<BmcDriver['discover']> {
-    for (const program of bmc_programs[given.protocol]) await requireProgram(program);
-    let refusal: unknown;
-    for (const bmc of await candidatesOf(given)) {
-      try {
-        return { bmc, powered: await power(bmc, 'status', login_timeout_ms) };
-      } catch (error) {
-        // Try the next cipher suite only if this one may have been the problem. Further logins with a wrong
-        // password would only count towards a lockout.
-        if (!(error instanceof DriverError) || error.code !== 'unsupported') throw error;
-        refusal = error;
-      }
+function act(bmc: BmcLogin, action: PowerAction, timeout_ms: number): Promise<void> {
+  return using(bmc, (protocol) => {
+    const power: PowerSwitch = {
+      read: (limit_ms) => protocol.powerState(bmc, limit_ms),
+      send: (wanted, limit_ms) => protocol.sendPower(bmc, wanted, limit_ms),
+    };
+    if (action === 'power-cycle') return cyclePower(power, timeout_ms);
+    return switchPower(power, action === 'power-on' ? 'on' : 'off', timeout_ms);
+  });
+}
+
+async function candidatesOf(given: Omit<BmcLogin, 'ip'>): Promise<readonly BmcLogin[]> {
+  const { address: ip } = await lookup(given.host).catch(() => {
+    throw new DriverError('not-found', `the name ${given.host} cannot be resolved`);
+  });
+  const bmc = { ...given, ip };
+  if (bmc.protocol === 'redfish')
+    return [{ ...bmc, system: await reading(() => findSystem)(bmc, login_timeout_ms) }];
+  return bmc.cipher === undefined ? usual_ciphers.map((cipher) => ({ ...bmc, cipher })) : [bmc];
+}
+
+async function discover(given: Omit<BmcLogin, 'ip'>): ReturnType<BmcDriver['discover']> {
+  let refusal: unknown;
+  for (const bmc of await candidatesOf(given)) {
+    try {
+      return { bmc, powered: await isPowered(bmc, login_timeout_ms) };
+    } catch (error) {
+      // Try the next cipher suite only if this one may have been the problem. Further logins with a wrong
+      // password would only count towards a lockout.
+      if (troubleOf(error) !== 'cipher') throw error;
+      refusal = error;
     }
-    throw refusal;
   }
-
-  return {
-    run: (...args) => run(...args).catch(asDriverError),
-    discover: (given) => discover(given).catch(asDriverError),
-  };
+  throw refusal;
 }
+
+export const bmc_driver: BmcDriver = {
+  discover,
+  isPowered,
+  act,
+  systemUuid: reading(({ systemUuid }) => systemUuid),
+  serials: reading(({ serials }) => serials),
+  sensors: reading(({ sensors }) => sensors),
+};

@@ -1,16 +1,10 @@
-/**
- * IPMI 2.0 over the network: power through `fence_ipmilan`, and sensors through the `ipmitool` that it uses
- * too.
- */
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+/** IPMI 2.0 over the network, through `ipmitool`. It gets the password in its environment. */
 import { default_path } from '../../process/program-path.ts';
-import { runCommand } from '../../process/run-command.ts';
+import { type CommandResult, runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
-import { type BmcLogin, bmc_programs, type OobPayload } from '../types.ts';
-import { agentError, type FenceAction, poweredAfter, runAgent } from './fence-agent.ts';
-
-const [agent, ipmitool] = bmc_programs.ipmi;
+import { type BmcLogin, type BmcTrouble, bmc_programs, type Sensor, troubleOf } from '../types.ts';
+import { parseChassisFaults, parseSensors } from './ipmi-sensors.ts';
+import { type BmcProtocol, bmcError, type PowerState } from './protocol.ts';
 
 /**
  * The IPMI cipher suites to try: 17 (SHA-256), and then 3 (SHA-1), which is all that older BMCs have.
@@ -18,116 +12,115 @@ const [agent, ipmitool] = bmc_programs.ipmi;
  */
 export const usual_ciphers = [17, 3] as const;
 
-/**
- * A wrapper script that `fence_ipmilan` runs instead of `ipmitool`. The fence agent is not given the
- * password, because it would put it into the arguments of `ipmitool`. The wrapper takes the password from the
- * environment instead, and saves the error messages that the fence agent would drop.
- */
-const wrapper = `#!/bin/sh\nexec ${ipmitool} "$@" -E -R 2 -v 2>messages\n`;
-
-const environmentOf = ({ password }: BmcLogin) => ({
-  PATH: default_path,
-  LC_ALL: 'C',
-  IPMI_PASSWORD: password,
-});
+const no_answer = 'it does not answer; IPMI over LAN may be disabled';
 
 /**
  * Patterns in ipmitool's verbose output, and what each means. Without `-v`, ipmitool prints the same message
- * for all of these.
+ * for every failed login. The first match counts.
  */
-const causes: readonly (readonly [RegExp, string])[] = [
-  [/RAKP 2 HMAC is invalid/, 'it refused the password'],
+const causes: readonly (readonly [RegExp, BmcTrouble, string])[] = [
+  [/RAKP 2 HMAC is invalid/, 'login', 'it refused the password'],
+  [/insufficient resources/i, 'busy', 'it has no free session'],
   [
     /unauthorized name|RAKP 2 message indicates an error/i,
+    'login',
     'it refused the user, who must be allowed to log in as an operator',
   ],
-  [/Get Auth Capabilities error|Get Channel Auth/, 'it does not answer; IPMI over LAN may be disabled'],
+  [/Get Auth Capabilities error|Get Channel Auth/, 'unreachable', no_answer],
+  [
+    /no response from RAKP|timeout in open session response/i,
+    'unreachable',
+    'it stopped answering during the login',
+  ],
+  // BMCs refuse a cipher suite in many different ways.
+  [/Unable to establish IPMI v2/, 'cipher', ''],
+  [/Node busy|: Timeout$|Out of space|initialization in progress|in present state/im, 'busy', 'it is busy'],
+  [/No valid response|No response from|Unable to (get|set) Chassis/, 'unreachable', 'it stopped answering'],
 ];
 
-/**
- * Turns ipmitool's messages into an error. An unknown failure gets the code `unsupported`, because it may be
- * a refused cipher suite, which BMCs report in many different ways.
- */
-function failureIn(messages: string, otherwise: string): DriverError {
-  const cause = causes.find(([pattern]) => pattern.test(messages))?.[1];
-  if (cause !== undefined) return new DriverError('failed', cause);
-  const line = messages.split('\n').find((one) => /error|unable|fail/i.test(one));
-  return new DriverError('unsupported', line?.trim() ?? otherwise);
+function failureIn({ stderr }: CommandResult): DriverError {
+  const line = stderr.split('\n').find((one) => /error|unable|failed/i.test(one)) ?? 'ipmitool failed';
+  const cause = causes.find(([pattern]) => pattern.test(stderr));
+  return cause ? bmcError(cause[1], cause[2] || line.trim()) : new DriverError('failed', line.trim());
+}
+
+function ipmitool(bmc: BmcLogin, words: readonly string[], timeout_ms: number): Promise<CommandResult> {
+  const { ip, port, user, password, cipher = usual_ciphers[0] } = bmc;
+  const login = ['-I', 'lanplus', '-H', ip, '-p', String(port), '-U', user, '-E', '-C', String(cipher)];
+  return runCommand([bmc_programs.ipmi[0], ...login, '-L', 'operator', ...words], {
+    timeout_ms,
+    env: { PATH: default_path, LC_ALL: 'C', IPMI_PASSWORD: password },
+    allow_failure: true,
+  }).catch((error: unknown) => {
+    if (!(error instanceof DriverError && error.code === 'timeout')) throw error;
+    throw bmcError('unreachable', `it did not answer within ${timeout_ms / 1000} s`);
+  });
+}
+
+/** These options make `ipmitool` give up after a few seconds, and say why. */
+const briefly = ['-v', '-N', '1', '-R', '2'];
+
+async function ask(bmc: BmcLogin, words: readonly string[], timeout_ms: number): Promise<string> {
+  const result = await ipmitool(bmc, [...briefly, ...words], timeout_ms);
+  if (result.code !== 0) throw failureIn(result);
+  return result.stdout;
+}
+
+export function parsePowerState(output: string): PowerState {
+  const state = /^Chassis Power is (on|off)$/m.exec(output)?.[1];
+  if (state === 'on' || state === 'off') return state;
+  throw new DriverError('failed', 'it did not say whether the host has power');
+}
+
+/** Asks for something that a BMC need not have. Resolves with '' if it answers that it does not. */
+async function askOptional(bmc: BmcLogin, words: readonly string[], timeout_ms: number): Promise<string> {
+  const result = await ipmitool(bmc, [...briefly, ...words], timeout_ms);
+  if (result.code === 0) return result.stdout;
+  const failure = failureIn(result);
+  // "Not supported in present state" is how some BMCs say that the firmware has never given them the value.
+  if (troubleOf(failure) === null || /in present state/.test(result.stderr)) return result.stdout;
+  throw failure;
 }
 
 /**
- * Resolves with whether the host has power afterwards.
- * @param work_dir a directory in which programs may run
+ * Sends "Get System GUID" as a raw command, because `ipmitool mc guid` guesses the order of the bytes, and
+ * its output differs between versions.
  */
-export async function ipmiPower(
-  bmc: BmcLogin,
-  action: FenceAction,
-  timeout_ms: number,
-  work_dir: string,
-): Promise<boolean> {
-  await mkdir(work_dir, { recursive: true, mode: 0o700 });
-  const cwd = await mkdtemp(join(work_dir, 'ipmi-'));
-  try {
-    await writeFile(join(cwd, 'ipmitool'), wrapper, { mode: 0o700 });
-    const options = {
-      action,
-      ip: bmc.ip,
-      ipport: bmc.port,
-      username: bmc.user,
-      lanplus: 1,
-      cipher: bmc.cipher ?? usual_ciphers[0],
-      privlvl: 'operator',
-      ipmitool_path: './ipmitool',
-      ipmitool_timeout: 1,
-    };
-    const result = await runAgent([agent], options, { timeout_ms, cwd, env: environmentOf(bmc) });
-    const messages = await readFile(join(cwd, 'messages'), 'utf8').catch(() => '');
-    return poweredAfter(action, result, failureIn(messages, agentError(result)));
-  } finally {
-    await rm(cwd, { recursive: true, force: true });
-  }
+async function systemUuid(bmc: BmcLogin, timeout_ms: number): Promise<string> {
+  const bytes = (await askOptional(bmc, ['raw', '0x06', '0x37'], timeout_ms)).match(/\b[0-9a-f]{2}\b/g) ?? [];
+  return bytes.length === 16 ? bytes.join('') : '';
 }
 
-const sensor_states = { ok: 'OK', nc: 'WARNING', cr: 'CRITICAL', nr: 'CRITICAL' } as const;
+/** The chassis is left out, because several hosts can share one. */
+async function serials(bmc: BmcLogin, timeout_ms: number): Promise<readonly string[]> {
+  const output = await askOptional(bmc, ['fru', 'print', '0'], timeout_ms);
+  return [...output.matchAll(/^ *(?:Product|Board) Serial *: *(.+)$/gm)].map(([, serial]) => serial!.trim());
+}
 
-/** The faults of the chassis, and the sensors that have a reading. */
-export function parseIpmiHealth(chassis: string, sensors: string): Extract<OobPayload, readonly unknown[]> {
-  const faults = [...chassis.matchAll(/^(.*(?:Fault|Overload))\s*: (true|false)$/gm)];
-  const readings = [...sensors.matchAll(/^(.+?)\s*\|.*\| [lu]?(ok|nc|cr|nr)\s*$/gm)];
+async function sensors(bmc: BmcLogin, timeout_ms: number): Promise<readonly Sensor[]> {
+  const chassis = await ask(bmc, ['chassis', 'status'], 0.25 * timeout_ms);
+  // `-v` would change the format of this list.
+  const list = await ipmitool(bmc, ['sdr', 'elist'], 0.75 * timeout_ms).catch(() => null);
+  const unread: Sensor = {
+    name: 'Sensors',
+    state: 'UNKNOWN',
+    detail: 'they could not all be read',
+    is_unread: true,
+  };
   return [
-    ...faults.map(([, name, is_set]) => [name!, is_set === 'true' ? 'CRITICAL' : 'OK'] as const),
-    ...readings.map(
-      ([, name, state]) => [name!, sensor_states[state as keyof typeof sensor_states]] as const,
-    ),
+    ...parseChassisFaults(chassis),
+    ...parseSensors(list?.stdout ?? ''),
+    ...(list?.code === 0 ? [] : [unread]),
   ];
 }
 
-export async function ipmiHealth(bmc: BmcLogin, timeout_ms: number): Promise<OobPayload> {
-  const { ip, port, user, cipher = usual_ciphers[0] } = bmc;
-  const login = [
-    '-I',
-    'lanplus',
-    '-H',
-    ip,
-    '-p',
-    String(port),
-    '-U',
-    user,
-    '-E',
-    '-C',
-    String(cipher),
-    '-L',
-    'operator',
-  ];
-  const ask = (words: readonly string[], share: number) =>
-    runCommand([ipmitool, ...login, ...words], {
-      timeout_ms: share * timeout_ms,
-      env: environmentOf(bmc),
-      allow_failure: true,
-    });
-  const chassis = await ask(['-v', '-N', '1', '-R', '2', 'chassis', 'status'], 0.25);
-  if (chassis.code !== 0) throw failureIn(chassis.stderr, 'ipmitool failed');
-  const sensors = await ask(['sdr', 'list'], 0.75);
-  const unread = sensors.code === 0 ? [] : [['Sensors', 'UNKNOWN'] as const];
-  return [...parseIpmiHealth(chassis.stdout, sensors.stdout), ...unread];
-}
+export const ipmi: BmcProtocol = {
+  powerState: async (bmc, timeout_ms) =>
+    parsePowerState(await ask(bmc, ['chassis', 'power', 'status'], timeout_ms)),
+  async sendPower(bmc, wanted, timeout_ms) {
+    await ask(bmc, ['chassis', 'power', wanted], timeout_ms);
+  },
+  systemUuid,
+  serials,
+  sensors,
+};

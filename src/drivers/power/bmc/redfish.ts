@@ -1,80 +1,13 @@
-/**
- * Controls a BMC (a server's management controller) over Redfish. Power commands go through the program
- * `fence_redfish`. The computer system's path and its health are read directly from the Redfish service.
- */
-import { default_path } from '../../process/program-path.ts';
+/** Controls a BMC (a server's management controller) over Redfish. */
 import { DriverError } from '../../types.ts';
-import { type BmcLogin, bmc_programs, type OobPayload } from '../types.ts';
-import { agentError, type FenceAction, poweredAfter, runAgent } from './fence-agent.ts';
-import { hostToCall, redfishGet } from './redfish-client.ts';
-
-/**
- * A Python launcher for `fence_redfish`. That agent can only verify certificates against CAs or not at all,
- * and the certificate of a BMC rarely names its address. The launcher patches the agent's HTTP requests to
- * accept one fingerprint, follow no redirect, and fail on an HTTP error. If a later version of the agent
- * bypassed the patch, it would verify certificates as usual and fail safely.
- */
-const launcher = `
-import runpy, sys, requests, urllib3
-agent, fingerprint = sys.argv[1:]
-class Pinned(requests.adapters.HTTPAdapter):
-    def init_poolmanager(self, *args, **more):
-        super().init_poolmanager(*args, assert_fingerprint=fingerprint, **more)
-def sender(method):
-    def send(url, auth, verify, **more):
-        with requests.Session() as session:
-            session.trust_env = False
-            if fingerprint:
-                session.mount('https://', Pinned())
-            login = tuple(part.encode() for part in auth)
-            answer = session.request(method, url, auth=login, verify=not fingerprint, allow_redirects=False, **more)
-        if answer.status_code in (401, 403):
-            raise OSError('it refused the user or the password')
-        if answer.status_code >= 300:
-            raise OSError('it answered with HTTP status %d' % answer.status_code)
-        return answer
-    return send
-urllib3.disable_warnings()
-requests.get, requests.post = sender('GET'), sender('POST')
-sys.argv = [agent]
-runpy.run_path(agent, run_name='__main__')
-`;
-
-/** Resolves with whether the host has power afterwards. */
-export async function redfishPower(bmc: BmcLogin, action: FenceAction, timeout_ms: number): Promise<boolean> {
-  // The system must be named, because the fence agent would otherwise choose the last system of a chassis.
-  if (bmc.system === undefined) throw new DriverError('invalid', 'its Redfish system is not known');
-  const host = hostToCall(bmc);
-  const options = {
-    action,
-    ip: host.includes(':') ? `[${host}]` : host,
-    ipport: bmc.port,
-    username: bmc.user,
-    password: bmc.password,
-    systems_uri: bmc.system,
-  };
-  const argv = [
-    '/usr/bin/python3',
-    '-I',
-    '-X',
-    'utf8',
-    '-c',
-    launcher,
-    bmc_programs.redfish[0],
-    bmc.fingerprint ?? '',
-  ];
-  const result = await runAgent(argv, options, { timeout_ms, env: { PATH: default_path } });
-  const reason = agentError(result).replace(/^Failed: send_\w+_request: /, '');
-  return poweredAfter(action, result, new DriverError('failed', reason));
-}
-
-const field = (value: unknown, ...path: readonly string[]): unknown =>
-  path.reduce((inner, key) => (inner as Record<string, unknown> | null | undefined)?.[key], value);
+import type { BmcLogin } from '../types.ts';
+import { type BmcProtocol, bmcError, type PowerState } from './protocol.ts';
+import { field, linksIn, redfishGet, redfishPost } from './redfish-client.ts';
+import { redfishSensors } from './redfish-sensors.ts';
 
 /** The path of the system that the BMC switches, in the service's own spelling. */
 export async function findSystem(bmc: BmcLogin, timeout_ms: number): Promise<string> {
-  const members = field(await redfishGet(bmc, '/redfish/v1/Systems', timeout_ms), 'Members');
-  const paths = (Array.isArray(members) ? members : []).map((member) => String(field(member, '@odata.id')));
+  const paths = linksIn(field(await redfishGet(bmc, '/redfish/v1/Systems', timeout_ms), 'Members'));
   const plain = (path: string): string => path.replace(/\/$/, '');
   const [only, ...others] = paths.filter(
     (path) => bmc.system === undefined || plain(path) === plain(bmc.system),
@@ -88,17 +21,49 @@ export async function findSystem(bmc: BmcLogin, timeout_ms: number): Promise<str
   );
 }
 
-const health_states = { OK: 'OK', Warning: 'WARNING', Critical: 'CRITICAL' } as const;
-
-export async function redfishHealth(bmc: BmcLogin, timeout_ms: number): Promise<OobPayload> {
-  const system = await redfishGet(bmc, bmc.system ?? '', timeout_ms);
-  const parts = {
-    System: system,
-    Processors: field(system, 'ProcessorSummary'),
-    Memory: field(system, 'MemorySummary'),
-  };
-  return Object.entries(parts).map(([name, part]) => {
-    const state = field(part, 'Status', 'HealthRollup') ?? field(part, 'Status', 'Health');
-    return [name, Object.entries(health_states).find(([key]) => key === state)?.[1] ?? 'UNKNOWN'] as const;
-  });
+async function readSystem(bmc: BmcLogin, timeout_ms: number): Promise<unknown> {
+  if (bmc.system === undefined) throw new DriverError('invalid', 'its Redfish system is not known');
+  return await redfishGet(bmc, bmc.system, timeout_ms);
 }
+
+const power_states: ReadonlyMap<string, PowerState> = new Map([
+  ['Off', 'off'],
+  ['PoweringOn', 'powering-on'],
+  ['PoweringOff', 'powering-off'],
+]);
+
+/** A state that a later version of Redfish has added, such as `Paused`, counts as on. */
+async function powerState(bmc: BmcLogin, timeout_ms: number): Promise<PowerState> {
+  const state = field(await readSystem(bmc, timeout_ms), 'PowerState');
+  if (typeof state === 'string' && !/^(Unknown)?$/.test(state)) return power_states.get(state.trim()) ?? 'on';
+  // A BMC that is starting, or whose host is changing its state, has no value yet.
+  throw bmcError('busy', 'it did not say whether the host has power');
+}
+
+async function sendPower(bmc: BmcLogin, wanted: 'on' | 'off', timeout_ms: number): Promise<void> {
+  const reset = field(await readSystem(bmc, timeout_ms), 'Actions', '#ComputerSystem.Reset');
+  const target = field(reset, 'target');
+  if (typeof target !== 'string')
+    throw new DriverError('unsupported', 'it offers no action that switches the power');
+  const allowed = field(reset, 'ResetType@Redfish.AllowableValues');
+  const is_forced = Array.isArray(allowed) && !allowed.includes('On') && allowed.includes('ForceOn');
+  const on = is_forced ? 'ForceOn' : 'On';
+  await redfishPost(bmc, target, { ResetType: wanted === 'on' ? on : 'ForceOff' }, timeout_ms);
+}
+
+async function texts(
+  bmc: BmcLogin,
+  names: readonly string[],
+  timeout_ms: number,
+): Promise<readonly string[]> {
+  const system = await readSystem(bmc, timeout_ms);
+  return names.map((name) => field(system, name)).filter((value) => typeof value === 'string');
+}
+
+export const redfish: BmcProtocol = {
+  powerState,
+  sendPower,
+  systemUuid: async (bmc, timeout_ms) => (await texts(bmc, ['UUID'], timeout_ms))[0] ?? '',
+  serials: (bmc, timeout_ms) => texts(bmc, ['SerialNumber'], timeout_ms),
+  sensors: redfishSensors,
+};

@@ -4,7 +4,7 @@
  * since then, and does nothing.
  */
 import type { Actions } from '../../base/steps/types.ts';
-import { outOfBand } from './out-of-band.ts';
+import { outOfBand } from '../power/out-of-band.ts';
 
 export const rebootNode: Actions['node.reboot'] = async (world, { boot, hard }) => {
   if (world.boot > boot) return { rebooted: true };
@@ -18,13 +18,4 @@ export const testFence: Actions['node.fence-test'] = async (world, { boot }) => 
   return null;
 };
 
-export const runOutOfBand: Actions['node.oob'] = async (
-  world,
-  { program, command, node, boot, timeout_ms },
-) => {
-  const target = world.state.get('nodes', node);
-  if (target === undefined) throw new Error(`node ${node} is no longer in the configuration`);
-  if (boot !== null && target.boot > boot) return { ran: false, payload: null };
-  const payload = await outOfBand(world, program, command, target.name, timeout_ms);
-  return { ran: true, payload };
-};
+export const runOutOfBand: Actions['node.oob'] = outOfBand;

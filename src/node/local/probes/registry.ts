@@ -1,6 +1,7 @@
 /** The list of all probes (background health checks) that a host runs. */
 
 import { createBridgeProbe } from './bridges/bridge-probe.ts';
+import { createBmcProbe } from './host/bmc-probe.ts';
 import { createDirectoryProbe } from './host/directories.ts';
 import { createFirewallProbe } from './host/firewall-probe.ts';
 import { createSettingsProbe } from './host/settings.ts';
@@ -19,6 +20,7 @@ export const probe_factories: readonly ProbeFactory[] = [
   createSettingsProbe,
   createFirewallProbe,
   createSyncProbe,
+  createBmcProbe,
   startProbe,
   createBridgeProbe,
   createPortProbe,

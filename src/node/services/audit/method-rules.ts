@@ -55,7 +55,7 @@ export const recorded_methods: Readonly<Record<string, MethodRule>> = {
   'node.bmc-remove': { objects: ['node'] },
   'node.bmc-set': {
     objects: ['node'],
-    details: ['protocol', 'host', 'port', 'system', 'user', 'fingerprint'],
+    details: ['protocol', 'host', 'port', 'system', 'user', 'fingerprint', 'accept_identity'],
   },
   'node.command': { objects: ['node'] },
   'node.copy-file': { objects: ['node'], details: ['path'] },

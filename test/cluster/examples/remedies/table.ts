@@ -110,6 +110,8 @@ const of_nodes = {
   'node-fenced': untested(
     'It needs a BMC. The scenario silent-host-is-switched-off ends it in the simulator.',
   ),
+  'bmc-unusable': testedIn('test/cluster/bmc.test.ts'),
+  'hardware-failing': testedIn('test/cluster/bmc.test.ts'),
   'node-unchecked': untested('Only cluster verify reports it.'),
   'node-degraded': ends_by_itself,
   'node-copied': [

@@ -19,12 +19,11 @@ interface CleanUp {
 }
 
 export const user = 'skein';
-/** This password has characters that a shell or a fence agent might misinterpret. */
+/** This password has characters that a shell might misinterpret. */
 export const password = `"s3 $c'r=t"`;
 
 export const lacks_programs =
-  ![...bmc_programs.ipmi, ...bmc_programs.redfish, '/usr/bin/ipmi_sim'].every(existsSync) &&
-  'needs fence-agents, ipmitool and openipmi';
+  ![...bmc_programs.ipmi, '/usr/bin/ipmi_sim'].every(existsSync) && 'needs ipmitool and openipmi';
 
 export function scratch(t: CleanUp): string {
   const dir = mkdtempSync(join(tmpdir(), 'skein-bmc-'));
@@ -43,7 +42,49 @@ async function freeUdpPort(): Promise<number> {
 /** IPMI uses a simpler password, because the simulator's configuration cannot quote every character. */
 export const ipmi_password = 's3;c=ret';
 
-export async function startIpmi(t: CleanUp) {
+/** A discrete sensor of a type of IPMI 2.0's table 42-3, with the offsets of the states that are set. */
+export interface DiscreteSensor {
+  readonly name: string;
+  readonly type: number;
+  readonly offsets: readonly number[];
+}
+
+function sensorCommands({ name, type, offsets }: DiscreteSensor, index: number): readonly string[] {
+  const number = index + 1;
+  const masks = [0xff, 0, 0xff, 0, 0xff, 0];
+  const body = [
+    0x20,
+    0,
+    number,
+    10,
+    number,
+    0x67,
+    0x40,
+    type,
+    0x6f,
+    ...masks,
+    0xc0,
+    0,
+    0,
+    1,
+    ...Array(7).fill(0),
+  ];
+  const record = [...body, 0xc0 + name.length, ...Buffer.from(name)];
+  return [
+    `sensor_add 0x20 0 ${number} ${type} 0x6f`,
+    `sensor_set_event_support 0x20 0 ${number} enable scanning per-state ${'000000011111111 '.repeat(4)}`,
+    ...offsets.map((offset) => `sensor_set_bit 0x20 0 ${number} ${offset} 1 0`),
+    `main_sdr_add 0x20 ${[number, 0, 0x51, 2, record.length, ...record].join(' ')}`,
+  ];
+}
+
+interface IpmiSettings {
+  /** The system GUID as 32 hexadecimal digits. The default is a placeholder. */
+  readonly guid?: string;
+  readonly sensors?: readonly DiscreteSensor[];
+}
+
+export async function startIpmi(t: CleanUp, { guid = 'a1'.repeat(16), sensors = [] }: IpmiSettings = {}) {
   const dir = scratch(t);
   const port = await freeUdpPort();
   const power = join(dir, 'power');
@@ -57,7 +98,7 @@ export async function startIpmi(t: CleanUp) {
     `addr 127.0.0.1 ${port}`,
     'priv_limit admin',
     ...auths,
-    `guid ${'a1'.repeat(16)}`,
+    `guid ${guid}`,
     'endlan',
   ];
   const users = [`user 2 true "${user}" "${ipmi_password}" operator 10 md5`];
@@ -66,6 +107,9 @@ export async function startIpmi(t: CleanUp) {
   const commands = [
     'mc_setbmc 0x20',
     'mc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02 persist_sdr',
+    `mc_set_guid 0x20 ${guid}`,
+    'sel_enable 0x20 100 0x0a',
+    ...sensors.flatMap(sensorCommands),
     'mc_enable 0x20',
   ];
   writeFileSync(join(dir, 'commands'), `${commands.join('\n')}\n`);
@@ -92,7 +136,21 @@ export async function startRedfish(t: CleanUp, systems: readonly string[] = ['1'
   const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=bmc'];
   execFileSync('openssl', ['req', '-x509', ...kind, '-keyout', key, '-out', cert], { stdio: 'ignore' });
   const paths = systems.map((name) => `/redfish/v1/Systems/${name}`);
-  const bmc = { power: 'On', password, hangs: false, status: 200, requests: 0, resets: [] as string[] };
+  const bmc = {
+    power: 'On',
+    password,
+    hangs: false,
+    status: 200,
+    requests: 0,
+    resets: [] as string[],
+    /** Further properties of the systems, and further resources by their path. */
+    system: {} as object,
+    resources: {} as Record<string, object>,
+    /** Returns where to redirect a path, or null. */
+    redirect: (_path: string): string | null => null,
+    /** The number of requests that are still to get the answer 503. */
+    busy_for: 0,
+  };
   const server = createServer(
     { key: readFileSync(key), cert: readFileSync(cert) },
     async (request, response) => {
@@ -100,7 +158,14 @@ export async function startRedfish(t: CleanUp, systems: readonly string[] = ['1'
       if (bmc.hangs) return;
       const answer = (status: number, body: object) =>
         void response.writeHead(status).end(JSON.stringify(body));
-      const { url = '', headers } = request;
+      const { headers } = request;
+      const location = bmc.redirect(request.url ?? '');
+      if (location !== null) return void response.writeHead(308, { location }).end();
+      const url = (request.url ?? '').replace(/\/$/, '');
+      if (bmc.busy_for > 0) {
+        bmc.busy_for -= 1;
+        return answer(503, {});
+      }
       if (headers.authorization !== `Basic ${Buffer.from(`${user}:${bmc.password}`).toString('base64')}`)
         return answer(401, { error: {} });
       if (url === '/redfish/v1/Systems')
@@ -109,13 +174,15 @@ export async function startRedfish(t: CleanUp, systems: readonly string[] = ['1'
         const { ResetType } = (await json(request)) as { ResetType: string };
         bmc.resets.push(ResetType);
         bmc.power = ResetType === 'ForceOff' ? 'Off' : 'On';
-        return answer(200, {});
+        return void response.writeHead(204).end();
       }
+      if (bmc.resources[url]) return answer(200, bmc.resources[url]);
       answer(paths.includes(url) ? bmc.status : 404, {
         PowerState: bmc.power,
         Status: { Health: 'OK', HealthRollup: 'Warning' },
         MemorySummary: { Status: { Health: 'OK' } },
         Actions: { '#ComputerSystem.Reset': { target: `${url}/Actions/ComputerSystem.Reset` } },
+        ...bmc.system,
       });
     },
   ).listen(0, '127.0.0.1');

@@ -90,7 +90,7 @@ async function* outOfBand(world: CheckWorld): AsyncIterable<Difference> {
     severity: 'critical',
     text: `cannot power off failed hosts as the leader: the out-of-band script ${paths.join(', ')} is missing or not executable`,
     remedy:
-      'Install the script on that host, or change the node parameter oob_program. A BMC needs the packages fence-agents and ipmitool.',
+      'Install the script on that host, or change the node parameter oob_program. A BMC with IPMI needs the package ipmitool.',
     has_verify_check: true,
   };
 }

@@ -38,6 +38,15 @@ const kinds = {
   'writes-at-risk': probed('has disks whose writes may not be durable', 'ENODEHEALTH'),
   'data-directory-restored': probed('was started with an old copy of its data directory', 'ENODEHEALTH'),
   'service-failing': probed('has a service that has failed', 'ENODEHEALTH', { runbook: 'agent-fails' }),
+  'hardware-failing': probed('has hardware that its BMC reports as not healthy', 'ENODEHEALTH', {
+    meaning: "A sensor of a node's [BMC](../guide/watchdog.md#use-a-bmc) has the status WARNING or CRITICAL.",
+    remedy: 'Drain the node, and repair the part.',
+  }),
+  'bmc-unusable': probed('has a BMC that cannot be used', 'ENODESETUP', {
+    meaning:
+      "A node's BMC does not answer, refuses the login, or belongs to another machine, which is critical.",
+    remedy: 'Repair the BMC, or set it again.',
+  }),
   'network-unused': probed('does not use its secondary network for the agents', 'ENODENET', {
     meaning: 'A node has a secondary IP, but its agent has never reached the others over that network.',
     remedy: "Open the agents' port on the secondary network.",
