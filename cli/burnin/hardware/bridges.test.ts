@@ -4,7 +4,8 @@ import { Run } from '../run.ts';
 import { testBridges } from './bridges.ts';
 
 async function runWith(answers, settings = {}) {
-  const run = new Run({ terminal: { err: () => undefined } }, { nics: true, nic_params: {}, ...settings });
+  const defaults = { nics: true, nic_params: {}, disk_params: {}, hvparams: {} };
+  const run = new Run({ terminal: { err: () => undefined } }, { ...defaults, ...settings });
   const asked = [];
   run.ask = (call) =>
     call({
