@@ -58,6 +58,8 @@ export const needs = {
   tofu: { packages: [], conda: { program: 'tofu', spec: 'opentofu=1.11.5' } },
   uefi: { packages: ['ovmf', 'swtpm', 'swtpm-tools'] },
   uml: { packages: ['user-mode-linux', 'lvm2', 'thin-provisioning-tools', 'socat', 'kmod'] },
+  /** The tests unpack `virt-fw-vars` itself, which Debian 12 has only as a backport. */
+  virt_firmware: { packages: ['debian-archive-keyring', 'python3-cryptography', 'python3-pkg-resources'] },
   xfs: { packages: ['xfsprogs'] },
 } as const satisfies Record<string, Need>;
 
@@ -334,6 +336,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/package/client.test.ts': { covers: ['packaging', 'remote'] },
   'test/package/npm.test.ts': { covers: ['packaging'], alone: true },
   'test/package/repository.test.ts': { covers: ['packaging'], pages: ['docs/guide/install.md'], needs: ['apt'] },
+  'test/package/size.test.ts': { covers: ['packaging'] },
   'test/hosts/package.test.ts': { covers: ['packaging'], needs: ['apt', 'containers'], alone: true },
   'test/hosts/acceptance/acceptance.test.ts': { covers: ['mirror', 'packaging'], needs: ['apt', 'containers', 'postgresql'], alone: true, release_only: true },
   'test/hosts/life-cycle.test.ts': { covers: ['packaging', 'upgrades'], needs: ['apt', 'containers'], alone: true, release_only: true },
@@ -495,6 +498,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/firewall-reports.test.ts': { covers: ['networks'], needs: ['socat'] },
   'test/hosts/firewall-bridge-tracking.test.ts': { covers: ['networks'], needs: ['uml'], alone: true },
   'test/hosts/firmware.test.ts': { covers: ['kvm'], needs: ['uefi'], alone: true },
+  'test/hosts/secure-boot.test.ts': { covers: ['kvm', 'instances'], needs: ['uefi', 'virt_firmware'] },
   'test/hosts/kept-firmware.test.ts': { covers: ['kvm'], needs: ['uefi'] },
   'test/hosts/kept-hardware.test.ts': { covers: ['kvm'], needs: ['kernel'] },
   'test/hosts/gluster.test.ts': { covers: ['gluster'], needs: ['gluster'] },

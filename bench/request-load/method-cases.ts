@@ -106,6 +106,8 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'instance.why': read({ instance: stopped }),
   'instance.dry-start': send({ instance: running }),
   'instance.console': send({ instance: running, attach: false }),
+  'instance.secure-boot': send({ instance: running }),
+  'node.secure-boot': read(({ leader }) => ({ node: leader, hypervisor: 'kvm' })),
   'instance.consoles': send({ instance: running }),
   'instance.console-log': refused('unavailable', { instance: running }),
   'firewall.status': read(),

@@ -207,6 +207,7 @@ export const route_cases: Readonly<Record<string, readonly RouteCase[]>> = {
   'GET /skein/v1/storage': plain(),
   'GET /skein/v1/failovers': plain(),
   'GET /skein/v1/instance-choices': plain({ query: 'os=1' }),
+  'GET /skein/v1/instances/{name}/secure-boot': guest(),
   'GET /skein/v1/instances/{name}/why': guest(),
   'GET /skein/v1/instances/{name}/console': guest(),
   'GET /skein/v1/instances/{name}/console.vv': guest({ expect: ['400'] }),

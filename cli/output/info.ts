@@ -29,6 +29,7 @@ function readable(row: Row): Record<string, unknown> {
  * @param all whether an empty list of names is allowed, and means all objects
  * @param shown returns the lines for one object
  * @param between the lines to print between two objects
+ * @param complete adds to a row what the query cannot answer
  */
 export async function printInfo(
   session: Session,
@@ -38,6 +39,7 @@ export async function printInfo(
   stale: boolean,
   shown: (row: Row) => readonly string[] = (row) => dumpLines(readable(row)),
   between: readonly string[] = [''],
+  complete: (row: Row) => Promise<Row> = async (row) => row,
 ): Promise<void> {
   if (names.length === 0 && !all) {
     throw usageError(`no ${resource} was given`, `${resourceCommand(resource)} info NAME, or --all`);
@@ -50,11 +52,13 @@ export async function printInfo(
   if (missing !== undefined && rows.length < names.length) {
     throw new CliError(`there is no ${resource} "${missing}"`, `${resourceCommand(resource)} list`);
   }
+  const complete_rows: Row[] = [];
+  for (const row of rows) complete_rows.push(await complete(row));
   if (session.globals.json) {
-    session.printJson(rows);
+    session.printJson(complete_rows);
     return;
   }
-  rows.forEach((row, at) => {
+  complete_rows.forEach((row, at) => {
     for (const line of at > 0 ? between : []) session.print(line);
     session.printLines(shown(row));
   });

@@ -11,6 +11,13 @@ function migrated({ instance_name, target_node, cleanup, allow_failover }: OpInp
   return `${allow_failover ? 'moved' : 'migrated'} ${instance_name}${toNode(target_node)}`;
 }
 
+function modified({ instance_name, skein_enroll_certificates }: OpInput, result: unknown): string {
+  if (!skein_enroll_certificates) return `modified ${instance_name}`;
+  return Array.isArray(result) && result.length === 0
+    ? `left ${instance_name} unchanged: it has the Secure Boot certificates of 2023`
+    : `added Secure Boot certificates to ${instance_name}`;
+}
+
 export const instance = {
   columns: {
     instance: ['name', 'hypervisor', 'os', 'pnode', 'status', 'oper_ram'],
@@ -30,7 +37,7 @@ export const instance = {
     OP_INSTANCE_RELEASE: (op) => `released ${op.instance_name}; its volumes are kept`,
     OP_INSTANCE_RENAME: (op) => `renamed ${op.instance_name} to ${op.new_name}`,
     OP_INSTANCE_REINSTALL: (op) => `reinstalled ${op.instance_name}`,
-    OP_INSTANCE_SET_PARAMS: (op) => `modified ${op.instance_name}`,
+    OP_INSTANCE_SET_PARAMS: modified,
     OP_INSTANCE_FAILOVER: (op) =>
       op.cleanup ? migrated(op) : `completed the failover of ${op.instance_name}${toNode(op.target_node)}`,
     OP_INSTANCE_MOVE: (op) => `moved ${op.instance_name}${toNode(op.target_node)}`,

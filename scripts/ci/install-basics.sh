@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 export DEBIAN_FRONTEND=noninteractive
 
 packages=$(sed -e 's/#.*//' -e '/^[[:space:]]*$/d' scripts/debian-packages.txt | awk '{print $1}')
-for_tests="fence-agents ipmitool openipmi
+for_tests="ipmitool openipmi
   gcc libc6-dev dump iputils-ping libfaketime lzop mount openvswitch-switch ovmf rclone swtpm swtpm-tools systemd util-linux-extra zsh fish"
 missing=()
 for package in $packages $for_tests; do

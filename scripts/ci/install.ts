@@ -3,7 +3,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { debianMirror, qemu10Programs } from '../../test/hosts/qemu10.ts';
+import { qemu10Programs } from '../../test/hosts/qemu10.ts';
+import { debianMirror } from '../../test/hosts/support/debian-suite.ts';
 import { type CondaProgram, type Need, type NeedName, needs } from '../../test/plan.ts';
 import { installPackages, notInstalled } from '../packages.ts';
 

@@ -112,6 +112,7 @@ const since = {
   'a migration to a node without a replica': 7,
   'the record of a machine': 7,
   'the identity of a BMC': 7,
+  'adding Secure Boot certificates': 7,
 };
 
 type Feature = keyof typeof since;

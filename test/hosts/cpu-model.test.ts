@@ -13,7 +13,8 @@ import { findProgram } from '../../src/drivers/process/program-path.ts';
 import { withHookedLab } from '../cluster/jobs-support.ts';
 import { cli, cliOk, commandLine, patience_ms, rowOf, rows, waitUntil } from '../cluster/support.ts';
 import { addGuest, countedOn, countOnConsole, runsOnce } from '../cluster/support-guest.ts';
-import { debianMirror, programDirectory, qemu10Programs } from './qemu10.ts';
+import { programDirectory, qemu10Programs } from './qemu10.ts';
+import { debianMirror } from './support/debian-suite.ts';
 
 const own_qemu = await findProgram('qemu-system-x86_64');
 const mirror = own_qemu !== null && (await findProgram('apt-get')) !== null ? debianMirror() : undefined;

@@ -13,7 +13,8 @@ import { findProgram, requireProgram } from '../../src/drivers/process/program-p
 import { withHookedLab } from '../cluster/jobs-support.ts';
 import { cli, cliOk, rowOf, waitUntil } from '../cluster/support.ts';
 import { addGuest, countedOn, countOnConsole, runInGuest } from '../cluster/support-guest.ts';
-import { debianMirror, programDirectory, qemu10Programs } from './qemu10.ts';
+import { programDirectory, qemu10Programs } from './qemu10.ts';
+import { debianMirror } from './support/debian-suite.ts';
 
 type Hosts = 'QEMU 10' | 'QEMU 7.2 to 10';
 

@@ -15,39 +15,25 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
+import { debianMirror, openSuites } from './support/debian-suite.ts';
 
 const programs = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img', 'qemu-nbd'];
 /** A sandboxed guest can run only programs in the system's directories. */
 const target = '/opt/skein-test-cache/qemu10';
-const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
 const run = (program: string, ...args: string[]): string =>
   execFileSync(program, args, { encoding: 'utf8', timeout: 240_000, stdio: ['ignore', 'pipe', 'pipe'] });
 
-/** The Debian mirror in apt's configuration, or undefined if this machine has none. */
-export function debianMirror(): string | undefined {
-  if (!existsSync(keyring) || !existsSync('/usr/bin/apt-get')) return undefined;
-  const found = run('apt-get', 'indextargets', '--format', '$(REPO_URI)', 'Label: Debian');
-  return found.split('\n')[0] || undefined;
-}
-
 function unpack(mirror: string, work: string): void {
   const apt = join(work, 'apt');
-  for (const name of ['lists/partial', 'archives/partial', 'empty'])
-    mkdirSync(join(apt, name), { recursive: true });
-  writeFileSync(join(apt, 'status'), '');
-  writeFileSync(join(apt, 'sources.list'), `deb [signed-by=${keyring}] ${mirror} trixie main\n`);
-  const options = [
-    `Dir::State=${apt}`,
-    `Dir::State::status=${apt}/status`,
-    `Dir::Cache=${apt}`,
-    `Dir::Etc::sourcelist=${apt}/sources.list`,
-    `Dir::Etc::sourceparts=${apt}/empty`,
-    'Acquire::Languages=none',
-  ].flatMap((option) => ['-o', option]);
-  run('apt-get', ...options, 'update');
   const packages = ['qemu-system-x86', 'qemu-utils'];
-  run('apt-get', ...options, 'install', '--yes', '--download-only', '--no-install-recommends', ...packages);
+  openSuites(apt, mirror, 'trixie')(
+    'install',
+    '--yes',
+    '--download-only',
+    '--no-install-recommends',
+    ...packages,
+  );
   for (const name of readdirSync(join(apt, 'archives')).filter((each) => each.endsWith('.deb')))
     run('dpkg-deb', '--extract', join(apt, 'archives', name), join(work, 'root'));
   rmSync(apt, { recursive: true });

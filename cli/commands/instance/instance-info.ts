@@ -17,6 +17,7 @@ import {
   section,
   size,
 } from '../../output/sections.ts';
+import { certificateFacts } from './instance-certificates.ts';
 
 /** Plain descriptions of Ganeti's status values, which `instance list` shows. */
 const states: Readonly<Record<string, string>> = {
@@ -226,6 +227,7 @@ export function instanceInfoLines(row: Row): readonly string[] {
     ...section('Storage', disks(row)),
     ...section('Network', nics(row)),
     ...section('Machine that the guest sees', machine(row)),
+    ...section('Secure Boot certificates', certificateFacts(row)),
     ...section('Hypervisor', [
       ['Type', row.hypervisor],
       ['Accelerator', row.accelerator],

@@ -13,6 +13,7 @@ import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { plainText } from './console.ts';
+import { withCertificates } from './instance-certificates.ts';
 import { instanceInfoLines } from './instance-info.ts';
 
 /**
@@ -55,6 +56,8 @@ export function registerInstanceShow(parent: Command, wrap: Wrap): void {
           options.all === true,
           options.stale === true,
           instanceInfoLines,
+          [''],
+          async (row) => (options.stale ? row : withCertificates(session, row)),
         ),
       ),
     );

@@ -4,6 +4,7 @@ import type { Register } from '../../runtime/register.ts';
 import { registerConsole } from './console.ts';
 import { registerInstanceAdd } from './instance-add.ts';
 import { registerBatchCreate } from './instance-batch.ts';
+import { registerEnrollCertificates } from './instance-certificates.ts';
 import { registerInstanceChange } from './instance-change.ts';
 import { registerClone } from './instance-clone.ts';
 import { registerInstanceDisks } from './instance-disks.ts';
@@ -39,5 +40,6 @@ export const register: Register = (program, wrap) => {
   registerInstanceRemake(instance, wrap);
   registerInstanceDisks(instance, wrap);
   registerEject(instance, wrap);
+  registerEnrollCertificates(instance, wrap);
   registerConsole(instance, wrap);
 };

@@ -10,6 +10,7 @@ import type { AttachedNic } from '../network/filter/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
 import type { DiskCapture } from './capture-types.ts';
+import type { SecureBootDriver } from './secure-boot-types.ts';
 import type { StorageHang } from './storage-hangs.ts';
 import type { GuestCounters } from './usage-types.ts';
 
@@ -851,8 +852,16 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   // optional. A driver omits those that do not apply to it.
 
   readonly remains?: Remains;
-  /** The contents of a new UEFI variable store. */
-  variableTemplate?(role: DiskRole, hvparams: GuestSpec['hvparams']): Promise<Uint8Array>;
+  /**
+   * The contents of a new UEFI variable store.
+   * @param onMissing Gets the reason if a store for Secure Boot has to do without the certificates of 2023.
+   */
+  variableTemplate?(
+    role: DiskRole,
+    hvparams: GuestSpec['hvparams'],
+    onMissing?: (error: Error) => void,
+  ): Promise<Uint8Array>;
+  readonly secure_boot?: SecureBootDriver;
   /** Rejects if this host lacks a file that the parameters name. */
   checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**

@@ -24,8 +24,6 @@ const debian_packages: Readonly<Record<string, string>> = {
   dnsmasq: 'dnsmasq-base',
   drbdmeta: 'drbd-utils',
   drbdsetup: 'drbd-utils',
-  fence_ipmilan: 'fence-agents',
-  fence_redfish: 'fence-agents',
   genisoimage: 'genisoimage',
   gzip: 'gzip',
   ip: 'iproute2',
@@ -51,11 +49,17 @@ const debian_packages: Readonly<Record<string, string>> = {
   tc: 'iproute2',
   tcpdump: 'tcpdump',
   unshare: 'util-linux',
+  'virt-fw-vars': 'python3-virt-firmware',
   xz: 'xz-utils',
   zstd: 'zstd',
   'xenstore-read': 'xenstore-utils',
   'xenstore-write': 'xenstore-utils',
   xl: 'xen-system-amd64',
+};
+
+/** Where Debian 12 has the packages above that it lacks under their name. */
+const on_debian_12: Readonly<Record<string, string>> = {
+  'python3-virt-firmware': 'it is in bookworm-backports',
 };
 
 /** Returns the Debian package that provides a program, or undefined if none is known. */
@@ -66,10 +70,12 @@ export function debianPackageOf(program: string): string | undefined {
 /** The error for a program that is not there: names the program and its package. */
 export function missingProgram(program: string): DriverError {
   const package_name = debianPackageOf(program);
+  const elsewhere = on_debian_12[package_name ?? ''];
+  const note = elsewhere === undefined ? '' : ` (on Debian 12, ${elsewhere})`;
   const hint =
     package_name === undefined
       ? `install "${basename(program)}", or correct its path`
-      : `install the Debian package ${package_name}: apt-get install ${package_name}`;
+      : `install the Debian package ${package_name}: apt-get install ${package_name}${note}`;
   return new DriverError('missing-program', `program "${program}" was not found`, hint);
 }
 

@@ -10,6 +10,7 @@
 import type { Command } from '../../config/commands.ts';
 import type { CopyQuestion } from '../../config/copies/questions.ts';
 import type { Answer } from '../../config/copies/rule.ts';
+import type { SecureBootReport } from '../../config/hypervisors/secure-boot-report.ts';
 import type { Job, OpInput } from '../../config/model.ts';
 import type { RemoteDirectory } from '../../drivers/backup-store/types.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
@@ -288,6 +289,8 @@ export interface PeerMethods {
    */
   'console.last-words': { params: OfInstance; result: string };
   'guest.details': { params: None; result: readonly GuestDetails[] };
+  /** The certificates of one guest, or of a hypervisor's new guests. Older releases lack this method. */
+  'secure-boot.report': { params: OfInstance | { hypervisor: string }; result: SecureBootReport };
   /** Returns the alert deliveries that fail on this node as the leader, by the UUID of the alert target. */
   'alerts.failures': { params: None; result: readonly (readonly [string, DeliveryFailure])[] };
   /** Opens the port for the ACME order that is open at this index. Returns why it cannot, or null. */

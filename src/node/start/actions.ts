@@ -71,6 +71,7 @@ import {
   unreceiveInstance,
 } from '../local/guests/migration.ts';
 import { awaitReady } from '../local/guests/readiness.ts';
+import { enrollCertificates } from '../local/guests/secure-boot.ts';
 import { runHooks } from '../local/hooks/hooks.ts';
 import { copyImage, fetchChecksum, fetchImage, pruneImages } from '../local/images/images.ts';
 import { ejectMedium } from '../local/images/media.ts';
@@ -162,6 +163,7 @@ export const real_actions: Actions = {
   'os.image': writeOsImage,
   'os.create': createOs,
   'os.rename': renameOs,
+  'instance.enroll-certificates': enrollCertificates,
   'instance.state': stateOfInstance,
   'instance.may-plug': mayPlug,
   'instance.plug': plugDevices,

@@ -15,6 +15,7 @@ import { serveExports } from '../local/exports/export-server.ts';
 import { serveConsoles } from '../local/guests/console-server.ts';
 import { serveDryStarts } from '../local/guests/dry-start.ts';
 import { serveMigrationEndpoints } from '../local/guests/migration-endpoint.ts';
+import { reportGuest, reportNewGuests } from '../local/guests/secure-boot.ts';
 import { serveImageReads } from '../local/images/images.ts';
 import { serveHashes } from '../local/mirror/compare.ts';
 import { type FollowDeps, serveFollow } from '../local/mirror/follow.ts';
@@ -73,6 +74,11 @@ export function serveNodeMethods({
   );
   mesh.handle('guest.details', async () =>
     (await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.details?.() ?? []))).flat(),
+  );
+  mesh.handle('secure-boot.report', (_from, question) =>
+    'instance' in question
+      ? reportGuest(world, question.instance)
+      : reportNewGuests(world, question.hypervisor),
   );
   mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
   serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });

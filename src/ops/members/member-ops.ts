@@ -138,7 +138,7 @@ const table: Readonly<Record<string, MemberOp>> = {
   },
   OP_INSTANCE_SET_PARAMS: onInstance({
     ...instance_settings,
-    ...all(['runtime_mem', 'hotplug', 'hotplug_if_possible']),
+    ...all(['runtime_mem', 'hotplug', 'hotplug_if_possible', 'skein_enroll_certificates']),
     disks: settings.diskChanges,
     nics: settings.nicChanges,
   }),

@@ -82,6 +82,8 @@ interface InstanceOptions {
   readonly template?: string;
   readonly up?: boolean;
   readonly burnin?: string;
+  /** Adds the state disk for Secure Boot. */
+  readonly secure_boot?: true;
   /** Guests of `lxc` cannot be migrated. */
   readonly hypervisor?: 'fake' | 'lxc' | 'kvm';
 }
@@ -329,7 +331,7 @@ function addInstance(world: FakeWorld, name: string, options: InstanceOptions): 
   const { node = node_uuid(1), template = 'sharedfile', up = true, hypervisor = 'fake' } = options;
   const uuid = `inst-${name}`;
   const disk = `disk-${name}`;
-  const disks = template === 'diskless' ? [] : [disk];
+  const disks = template === 'diskless' ? [] : [disk, ...(options.secure_boot ? [`${disk}-vars`] : [])];
   const second = isReplicated(template) ? node_uuid(2) : null;
   if (usesDrbd(template)) enableDrbd(world);
   const port = 11_000 + state.count('disks');
@@ -364,8 +366,9 @@ function addInstance(world: FakeWorld, name: string, options: InstanceOptions): 
       logical_id: usesDrbd(template)
         ? [node, second!, port, port, port, 'secret']
         : ['loop', `/srv/${name}/${id}`],
-      iv_name: 'disk/0',
+      iv_name: `disk/${disks.indexOf(id)}`,
       instance: uuid,
+      ...(id !== disk && { role: 'secure_boot' as const }),
     })),
   });
   for (const id of disks) for (const on of [node, second]) if (on !== null) nodes.get(on)!.disks.add(id);

@@ -84,6 +84,12 @@ export const instance_scenarios: readonly Scenario[] = [
     check: (w) => assert.deepEqual([web(w)?.uuid, w.job(1).ops[0]!.result], ['inst-other', 'web']),
   },
   {
+    name: 'enroll certificates',
+    op: { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web', skein_enroll_certificates: true },
+    prepare: withWeb({ template: 'mirror', up: false, secure_boot: true }),
+    check: (w) => assert.deepEqual(w.job(1).ops[0]!.result, [['certificate', 'Windows UEFI CA 2023']]),
+  },
+  {
     name: 'eject',
     op: { OP_ID: 'OP_INSTANCE_EJECT', instance_name: 'web' },
     prepare(w) {

@@ -33,6 +33,14 @@ export const guest_verbs = {
     abortable: true,
     attempt_minutes: 60,
   }),
+  /**
+   * Adds the Secure Boot certificates of 2023 to the UEFI variables of a stopped instance, and returns the
+   * names of those that were missing. It needs feature level 7.
+   */
+  'instance.enroll-certificates': verb<{ instance: string }, { added: readonly string[] }>({
+    lease: true,
+    writes: true,
+  }),
   /** Returns whether the instance has a guest on this node, even a paused one. */
   'instance.state': verb<{ instance: string; hypervisor: string }, { runs: boolean }>({
     lease: false,

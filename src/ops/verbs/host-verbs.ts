@@ -158,6 +158,8 @@ export const host_verbs = {
       os_untrusted?: true;
       /** The bridge that one of the problems is about. Jobs store it from feature level 6. */
       missing_bridge?: string;
+      /** What new Secure Boot variables would lack on this node. It does not keep a guest from starting. */
+      secure_boot_warning?: string;
       free_memory_mib: number;
     }
   >({ lease: false, read_only: true }),

@@ -15,7 +15,7 @@ hasVerbs(
   true,
   `backup.create backup.load backup.restore disk.adopt disk.copy disk.create disk.extend
     disk.grow disk.make disk.mirror disk.reopen export.restore export.send helper.run instance.arrive
-    instance.clone instance.receive instance.start os.create os.image os.rename
+    instance.clone instance.enroll-certificates instance.receive instance.start os.create os.image os.rename
     replica.compact replica.load replica.seed replica.send replica.verify
     snapshot.restore snapshot.take takeover.clear-ends transfer.receive transfer.send`,
 );
@@ -23,7 +23,8 @@ hasVerbs(
   'writes',
   true,
   `backup.create backup.load backup.restore disk.copy disk.extend export.restore helper.run
-    instance.clone os.create os.image os.rename replica.compact replica.load replica.seed replica.send replica.verify
+    instance.clone instance.enroll-certificates
+    os.create os.image os.rename replica.compact replica.load replica.seed replica.send replica.verify
     snapshot.restore snapshot.take transfer.receive transfer.send`,
 );
 hasVerbs(

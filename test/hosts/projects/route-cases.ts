@@ -35,6 +35,7 @@ const expectations = {
     POST ~/backup-schedules ~/backup-schedules/{name}/run
     GET,PUT,DELETE ~/backup-schedules/{name}
     GET /2/instances/{name}/console ~/instances/{name}/history ~/instances/{name}/console ~/instances/{name}/why
+    GET ~/instances/{name}/secure-boot
     GET /2/jobs/{#id}/wait ~/jobs/{#id}/events ~/jobs/{#id}/why ~/instance-choices ~/firewall-check`,
   /** These routes are refused for every object, with the same message. */
   refused: `
@@ -193,6 +194,7 @@ export const method_routes: Readonly<Record<string, string>> = {
   'api-token.remove': 'DELETE ~/tokens/{name}',
   'instance.consoles': 'GET ~/instances/{name}/console',
   'instance.choices': 'GET ~/instance-choices',
+  'instance.secure-boot': 'GET ~/instances/{name}/secure-boot',
   'instance.why': 'GET ~/instances/{name}/why',
   'firewall.counters': 'GET ~/instances/{name}/firewall/counters',
   'firewall.log': 'GET ~/instances/{name}/firewall/log',
@@ -219,6 +221,7 @@ export const refused_methods: readonly string[] = `
   placement.cluster ha.status raft.status status acme.enable acme.renew
   acme.disable config-backup.set config-backup.list site.remove queue.drain job.autoarchive job.priority job.archive
   user.totp-offer ha.disarm ha.lift-brake ha.arm node.vouch-look node.vouch raft.transfer site.set config.get
-  node.bmc-set node.bmc-remove node.report alert.list config-backup.restore site.add site.join realm.test`
+  node.bmc-set node.bmc-remove node.report node.secure-boot
+  alert.list config-backup.restore site.add site.join realm.test`
   .trim()
   .split(/\s+/);

@@ -97,6 +97,7 @@ const refusals = `
   node health n3 !! unavail
   instance verify-disks web !! web
   instance eject web !! CD-ROM
+  instance enroll-certificates -f web !! no Secure Boot variables
   node powercycle -f ghost !! ghost
   node bmc set ghost ipmi://127.0.0.1 --user admin --password-file $DIR/key !! ghost
   node bmc remove n2 !! has no BMC

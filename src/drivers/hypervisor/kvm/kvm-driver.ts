@@ -22,7 +22,7 @@ import { SkippedSyncWatch } from './disks/skipped-sync-watch.ts';
 import { changeLimits } from './disks/throttle.ts';
 import { dryStart } from './dry-start.ts';
 import { checkFirmwarePackages } from './firmware/firmware-checks.ts';
-import { variableTemplate } from './firmware/ovmf.ts';
+import { secure_boot, variableTemplate } from './firmware/ovmf.ts';
 import { exportTpmDisk } from './firmware/tpm.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import { isStartedPaused, readConsoleLog, readLastWords } from './guest-console.ts';
@@ -263,6 +263,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     ...hostChecks(options, choice, models, hardware),
     resources: linuxResources,
     variableTemplate,
+    secure_boot,
     start: (guest, how) => starter.boot(guest, how),
     stop: (name, ...how) => sent.quit(name).then(() => stopGuest(stopping, name, ...how)),
     endHelper: (name, id, stop_timeout_ms) => stopHelper(stopping, name, id, stop_timeout_ms),

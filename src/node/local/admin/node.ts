@@ -14,6 +14,7 @@ import { sizesHere } from '../disks/volume-groups.ts';
 import { hostResources } from '../guests/host-resources.ts';
 import { switchProblem } from '../guests/host-switch.ts';
 import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
+import { newGuestWarning } from '../guests/secure-boot.ts';
 import { checkLink, isUntrusted, osProblem } from './lacks.ts';
 import { checkHypervisor, checkParameters, checkStorage } from './start-checks.ts';
 
@@ -59,8 +60,11 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     (await world.memory.obtainable()) ??
     (await hostResources(world.drivers.hypervisors, args.hypervisor)).free_memory_mib;
   if (free < args.memory_mib) problems.push(`needs ${args.memory_mib} MiB of memory, ${free} MiB are free`);
+  const secure_boot_warning =
+    args.hvparams['secure_boot'] === true ? await newGuestWarning(world, args.hypervisor) : null;
   return {
     problems: problems.map(remarkText),
+    ...(secure_boot_warning !== null && { secure_boot_warning }),
     ...(problems.length > 0 && storesReasons(world.state) && { reasons: problems.map(remarkReason) }),
     ...(os_problem === null ? {} : { os_problem }),
     ...(untrusted && { os_untrusted: true as const }),

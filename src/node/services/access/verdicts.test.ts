@@ -93,8 +93,8 @@ const methods: Verdicts = {
     config-backup.restore token.create unknown constructor`,
   'admin*': 'api-token.add+reader',
   admin: `api-token.remove+reader user.add+reader user.remove+reader user.set+reader user.totp-offer+reader
-    backup.browse backup.extract config.get node.report`,
-  'admin* reader* planner* shop*': 'backup.list instance.consoles instance.why',
+    backup.browse backup.extract config.get node.report node.secure-boot`,
+  'admin* reader* planner* shop*': 'backup.list instance.consoles instance.secure-boot instance.why',
   'admin reader planner': 'balance.plan evacuation.plan ha.history ha.what-if maintenance.plan',
   'admin reader* planner*': 'ha.protect-plan',
   'admin reader planner* nodes* jobs* shop* bank*': 'events',

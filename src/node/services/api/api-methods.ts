@@ -38,6 +38,7 @@ import { queue_methods } from './methods/queue-methods.ts';
 import { raft_methods } from './methods/raft-methods.ts';
 import { remote_methods } from './methods/remote-methods.ts';
 import { report_methods } from './methods/report-methods.ts';
+import { secure_boot_methods } from './methods/secure-boot-methods.ts';
 import { storage_methods, storageDeps } from './methods/storage-methods.ts';
 import { support_methods } from './methods/support-methods.ts';
 import { token_methods } from './methods/token-methods.ts';
@@ -69,6 +70,7 @@ const member_methods = {
   ...realm_methods,
   ...bmc_methods,
   ...console_methods,
+  ...secure_boot_methods,
   ...firewall_methods,
   ...ha_methods,
   ...protect_methods,

@@ -197,3 +197,16 @@ test('a drain moves the state disks in a job of their own, because only they nee
     .filter(({ OP_ID }) => OP_ID === 'OP_INSTANCE_MOVE_DISK');
   assert.deepEqual(moves.map(({ disks }) => (disks as string[]).length).sort(), [1, 2]);
 });
+
+test('certificates are added only to a stopped instance with Secure Boot, and with no other change', async () => {
+  const world = await led();
+  const enroll = (more: Fields = {}) => modify(world, { skein_enroll_certificates: true, ...more });
+  await create(world, { hvparams: { uefi: true } });
+  assert.match(String(await enroll()), /vm has no Secure Boot variables/);
+  await modify(world, { hvparams: { secure_boot: true } });
+  assert.match(String(await enroll({ offline: true })), /cannot be combined with other changes/);
+  assert.deepEqual(await enroll(), [['certificate', 'Windows UEFI CA 2023']]);
+  await runOp(world, { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'vm' });
+  assert.match(String(await enroll()), /is running; stop it first/);
+  assert.deepEqual(leftovers(world), []);
+});

@@ -149,6 +149,10 @@ export const guest_verbs = {
     disk_bytes: 64 << 20,
   }),
   'instance.eject': () => null,
+  'instance.enroll-certificates'({ node, instance }) {
+    if (instance && node.guests.has(instance.name)) throw new Error(`${instance.name} uses its disks`);
+    return { added: ['Windows UEFI CA 2023'] };
+  },
   'image.checksum': () => `sha256:${'0'.repeat(64)}`,
   'image.copy': () => null,
   'image.prune': () => null,

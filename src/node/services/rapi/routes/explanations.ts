@@ -1,4 +1,4 @@
-/** Routes that explain why an instance runs where it does, and what a job waits for. */
+/** Routes that explain why an instance runs where it does, which loaders it trusts, and what a job waits for. */
 import { having, listOf, text } from '../answer-schema.ts';
 import { get, type Resource } from '../resource.ts';
 
@@ -16,6 +16,16 @@ export const explanation_resources: readonly Resource[] = [
     'Explains how an instance came to its node, and what keeps it from failing over',
     ({ path, signal }, cluster) => cluster.call('instance.why', { instance: path['name']! }, signal),
     { access: 'read', result: () => having({ lines: listOf(text), log: listOf(owner_change) }) },
+  ),
+  get(
+    '/skein/v1/instances/{name}/secure-boot',
+    'Lists the Secure Boot certificates that an instance has, and those of 2023 that it lacks',
+    ({ path, signal }, cluster) => cluster.call('instance.secure-boot', { instance: path['name']! }, signal),
+    {
+      access: 'read',
+      result: () =>
+        having({ certificates: { type: ['object', 'null'] }, problem: { type: ['string', 'null'] } }),
+    },
   ),
   get(
     '/skein/v1/jobs/{#id}/why',

@@ -178,6 +178,9 @@ async function checkNode(ctx: RunContext, plan: CheckedPlan, given: CreateParams
   if (problems.length > 0) throw cannotTake(node_name, instance.name, checkRemarks(answer));
   if (asks_again)
     await ctx.log(`the instance cannot start on its node: ${first.problems.join('; ')}`, 'warning');
+  // A copy of an instance keeps the variables of the original.
+  const is_copy = restores || ['clone', 'remote-import'].includes(given.data_source.kind);
+  if (answer.secure_boot_warning && !is_copy) await ctx.log(answer.secure_boot_warning, 'warning');
   const by_helper = os_untrusted === true && runsScripts(plan, given) && !given.forthcoming;
   if ((given.start || by_helper) && free_memory_mib < memory_mib) {
     throw noCapacity(

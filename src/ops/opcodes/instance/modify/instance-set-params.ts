@@ -94,6 +94,7 @@ import { unusedNicSettings } from '../unused-nic-settings.ts';
 import { admitModified } from './admit-growth.ts';
 import { later, type PlugWish, whenToPlug } from './device-plug.ts';
 import { toChangeDisks } from './disk-intention.ts';
+import { enrollCertificates } from './enroll-certificates.ts';
 import { planResize, resizeGuest } from './live-resize.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
 import { changedHvParams, checkSettings, planTrial } from './settings-check.ts';
@@ -131,6 +132,7 @@ const parse = parser({
   hotplug: nullable(flag),
   hotplug_if_possible: optional(flag, false),
   instance_communication: nullable(flag),
+  skein_enroll_certificates: optional(flag, false),
 });
 
 interface SetParams extends DeviceChanges, PlugWish {
@@ -157,6 +159,8 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly conversion: Conversion | null;
   /** The new primary node, or null if the instance stays on its node. */
   readonly pnode: string | null;
+  /** Whether to add the Secure Boot certificates of 2023. */
+  readonly skein_enroll_certificates: boolean;
 }
 
 type Changes = Omit<Extract<Command, { type: 'instance-set' }>['changes'], 'home'>;
@@ -189,6 +193,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       'force_variant',
       'os_name',
       'skein_description',
+      'skein_enroll_certificates',
       'runtime_mem',
       'hotplug',
       'hotplug_if_possible',
@@ -247,9 +252,11 @@ export const instanceSetParams: Opcode<SetParams> = {
     const no_set = nothing && no_device && values.every((value) => value === null);
     if (given.pnode !== null && (!no_set || given.conversion !== null))
       throw wrongInput('a new primary node cannot be combined with other changes');
-    if (no_set && given.conversion === null && given.pnode === null) {
+    const is_empty = no_set && given.conversion === null && given.pnode === null;
+    if (given.skein_enroll_certificates && !is_empty)
+      throw wrongInput('adding Secure Boot certificates cannot be combined with other changes');
+    if (is_empty && !given.skein_enroll_certificates)
       throw wrongInput('nothing to change: give at least one setting');
-    }
     if (!no_set && given.conversion !== null)
       throw wrongInput('a disk template conversion cannot be combined with other changes');
     return given;
@@ -264,6 +271,8 @@ export const instanceSetParams: Opcode<SetParams> = {
   locksLeft: chosenLocks,
   effectOnGuest: ({ pnode }) => (pnode === null ? 'none' : 'ownership'),
   async run(ctx: RunContext, asked) {
+    if (asked.skein_enroll_certificates)
+      return (await enrollCertificates(ctx, asked.instance)).map((added) => ['certificate', added]);
     const given = await withAddedSizes(ctx, await withNicChanges(ctx, asked));
     if (given.pnode !== null) {
       await changePrimary(ctx, given.instance, given.pnode, given.ignore_ipolicy);

@@ -91,10 +91,11 @@ async function askHost(
 ): Promise<Findings> {
   if (Object.keys(start.hvparams).length + start.nics.length === 0 && start.os === '')
     return { introduced: [], earlier: [] };
-  const { problems, os_problem, missing_bridge } = await ctx.step('check', node, 'node.check', {
-    ...start,
-    memory_mib: 0,
-  });
+  const answer = await ctx.step('check', node, 'node.check', { ...start, memory_mib: 0 });
+  const { problems, os_problem, missing_bridge, secure_boot_warning } = answer;
+  // `paths_of` has only the parameters that change.
+  if (secure_boot_warning && start.paths_of?.['secure_boot'] === true)
+    await ctx.log(secure_boot_warning, 'warning');
   // A changed packet filter of a NIC applies at once, so it is never accepted on a host that cannot enforce
   // it, even if the problem existed before.
   const filters = start.nics.some(({ filtered }) => filtered);

@@ -35,7 +35,8 @@ const conditional: Readonly<Record<string, Rule>> = {
   OP_BACKUP_RESTORE: ({ new_name }) => Boolean(new_name),
   OP_BACKUP_EXPORT: ({ zero_free_space }) => !zero_free_space,
   // An instance that is marked offline could not be started when it has to take over.
-  OP_INSTANCE_SET_PARAMS: ({ disks, offline }) => isEmpty(disks) && !offline,
+  OP_INSTANCE_SET_PARAMS: ({ disks, offline, skein_enroll_certificates }) =>
+    isEmpty(disks) && !offline && !skein_enroll_certificates,
   // A standby cannot have snapshots taken, because the backups that it receives from the other cluster
   // already serve as its history.
   OP_SNAPSHOT_CREATE: (_input, { role }) => role === 'diverged',

@@ -70,6 +70,7 @@ test('every opcode on an instance is either allowed or refused on a standby', as
     { OP_ID: 'OP_INSTANCE_STARTUP', no_remember: true },
     { OP_ID: 'OP_INSTANCE_REINSTALL' },
     { OP_ID: 'OP_INSTANCE_SET_PARAMS', disks: [['detach', 0, {}]] },
+    { OP_ID: 'OP_INSTANCE_SET_PARAMS', skein_enroll_certificates: true },
   ])
     for (const subject of [{ instance_name: 'web' }, { instance_uuid: 'inst-web' }])
       await refuses(w, { ...op, ...subject }, advice);

@@ -91,6 +91,10 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
     no_snapshot,
   ],
   [onOwn('INSTANCE_SET_PARAMS', { disk_template: 'sharedfile' }), no_snapshot],
+  [
+    onOwn('INSTANCE_SET_PARAMS', { skein_enroll_certificates: true }),
+    onOwn('INSTANCE_SET_PARAMS', { hvparams: { secure_boot: true } }),
+  ],
   [onOwn('INSTANCE_SET_PARAMS', { runtime_mem: 128 }), running],
   [
     onOwn('INSTANCE_CLONE', {

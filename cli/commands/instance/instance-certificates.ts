@@ -1,0 +1,91 @@
+/** `skein instance enroll-certificates`, and the Secure Boot certificates in `skein instance info`. */
+import type { Command } from 'commander';
+import type { SecureBootReport } from '../../../src/config/hypervisors/secure-boot-report.ts';
+import { levelHas } from '../../../src/config/levels.ts';
+import type { Job } from '../../../src/config/model.ts';
+import { counted } from '../../../src/text/quantities.ts';
+import type { Row } from '../../output/fields.ts';
+import { type Fact, list, record } from '../../output/sections.ts';
+import { confirm } from '../../runtime/confirm.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { CliError } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+
+interface EnrollOptions extends SubmitOptions {
+  readonly force?: boolean;
+}
+
+const report_timeout_ms = 15_000;
+
+const unknown = (problem: string): SecureBootReport => ({ certificates: null, problem });
+
+async function reportOf(session: Session, { uuid, status }: Row): Promise<SecureBootReport> {
+  if (status === 'ERROR_nodedown' || status === 'ERROR_nodeoffline')
+    return unknown('its node is unreachable');
+  // The other details are useful without the certificates, which an older agent cannot report.
+  return await session
+    .call('instance.secure-boot', { instance: String(uuid) }, { timeout_ms: report_timeout_ms })
+    .catch(({ message }: Error) => unknown(message));
+}
+
+/** Adds the field `secure_boot` to the row of an instance that has Secure Boot variables. */
+export async function withCertificates(session: Session, row: Row): Promise<Row> {
+  const has_store = list(row.state_disks).some((disk) => record(disk).role === 'secure_boot');
+  return has_store && row.forthcoming !== true ? { ...row, secure_boot: await reportOf(session, row) } : row;
+}
+
+export function certificateFacts({ name, secure_boot }: Row): readonly Fact[] {
+  if (secure_boot === undefined) return [];
+  const { certificates, problem } = secure_boot as SecureBootReport;
+  if (certificates === null) return [['Certificates', `not known: ${problem}`]];
+  const namesIn = (variable: string): readonly string[] | string => {
+    const all = certificates.present.filter((each) => each.variable === variable);
+    const named = all.flatMap((each) => each.name ?? []);
+    const others = all.length > named.length ? [counted(all.length - named.length, 'other certificate')] : [];
+    return all.length === 0 ? 'none' : [...named, ...others];
+  };
+  const present: readonly Fact[] = [
+    ['Boot loaders (db)', namesIn('db')],
+    ['Updates (KEK)', namesIn('KEK')],
+  ];
+  if (certificates.missing.length === 0) return present;
+  return [
+    ...present,
+    ['Missing', certificates.missing],
+    ['On its node', problem],
+    ['To add them', `skein instance enroll-certificates ${name}`],
+  ];
+}
+
+const warning = (name: string): string =>
+  `This will add Microsoft's Secure Boot certificates of 2023 to instance ${name}, and keep its other keys. ` +
+  'BitLocker, and any other disk encryption that relies on the TPM, may then ask for its recovery key. ' +
+  'Have that key at hand, or first suspend BitLocker in the guest: manage-bde -protectors -disable C:';
+
+function printAdded(session: Session, job: Job): void {
+  for (const change of list(job.ops[0]?.result)) session.print(` - ${list(change)[1]}`);
+}
+
+export function registerEnrollCertificates(parent: Command, wrap: Wrap): void {
+  addSubmitOptions(
+    addExamples(parent.command('enroll-certificates'), 'skein instance enroll-certificates win1'),
+  )
+    .description("add Microsoft's Secure Boot certificates of 2023 to a stopped instance")
+    .argument('<instance>')
+    .option('-f, --force', 'do not ask for confirmation')
+    .action(
+      wrap(async (session, instance_name: string, options: EnrollOptions) => {
+        // A leader of an earlier release would only say that it does not know the parameter.
+        if (!levelHas(await session.featureLevel(), 'adding Secure Boot certificates'))
+          throw new CliError(
+            'adding Secure Boot certificates needs feature level 7, which all hosts must support',
+            'skein cluster upgrade',
+          );
+        await confirm(session, warning(instance_name), options.force === true);
+        const op = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, skein_enroll_certificates: true };
+        return submitJobs(session, [[op]], options, { onSuccess: (job) => printAdded(session, job) });
+      }),
+    );
+}

@@ -1,0 +1,182 @@
+/** Tests Microsoft's certificates of 2023 with real OVMF, `virt-fw-vars` and Debian's signed shim. */
+
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { secure_boot, variableTemplate } from '../../src/drivers/hypervisor/kvm/firmware/ovmf.ts';
+import { afterWrites } from '../../src/drivers/hypervisor/kvm/firmware/variable-store.ts';
+import { findProgram } from '../../src/drivers/process/program-path.ts';
+import { allMembers, cli, cliOk, rowOf, suiteLab, waitUntil } from '../cluster/support.ts';
+import { consoleLog } from '../cluster/support-guest.ts';
+import { debianMirror } from './support/debian-suite.ts';
+import { launcherOf, signed_loaders, unpackSuite, writeSignedImage } from './support/signed-loaders.ts';
+
+const timeout_ms = 180_000;
+const mirror = debianMirror();
+const skip = mirror === undefined && 'needs a Debian mirror in the configuration of apt';
+const is_installed = (await findProgram('virt-fw-vars')) !== null;
+const of_2023 = ['Microsoft Corporation KEK 2K CA 2023', 'Windows UEFI CA 2023', 'Microsoft UEFI CA 2023'];
+
+const dir = mkdtempSync(join(tmpdir(), 'skein-secure-boot-'));
+const [program, image] = [join(dir, 'bin/virt-fw-vars'), join(dir, 'loaders.img')];
+const roots = { trixie: '', 'bookworm-backports': '' };
+mkdirSync(join(dir, 'bin'));
+// The agents of the lab inherit this path.
+process.env['PATH'] = `${join(dir, 'bin')}${delimiter}${process.env['PATH']}`;
+
+const setProgram = (script: string): void => writeFileSync(program, script, { mode: 0o755 });
+const breakProgram = (): void => setProgram('#!/bin/sh\nexit 1\n');
+/** An installed program cannot be hidden, so one that fails takes its place. */
+const removeProgram = (): void => (is_installed ? breakProgram() : rmSync(program, { force: true }));
+
+before(() => {
+  if (mirror === undefined) return;
+  for (const suite of ['trixie', 'bookworm-backports'] as const)
+    roots[suite] = unpackSuite(dir, mirror, suite);
+  writeSignedImage(image, roots.trixie);
+});
+after(() => rmSync(dir, { recursive: true }));
+
+for (const suite of ['trixie', 'bookworm-backports'] as const)
+  test(`virt-fw-vars of ${suite} supplies the three certificates, and no others are added`, {
+    skip,
+  }, async () => {
+    breakProgram();
+    const errors: Error[] = [];
+    const old = secure_boot.certificatesIn(await variableTemplate('secure_boot', {}, (e) => errors.push(e)));
+    assert.deepEqual([old.missing, errors.length], [of_2023, 1]);
+    setProgram(launcherOf(roots[suite]));
+    const { present, missing } = secure_boot.certificatesIn(await variableTemplate('secure_boot'));
+    const isNew = ({ name }: { readonly name: string | null }): boolean => of_2023.includes(name ?? '');
+    assert.deepEqual([missing, present.filter((each) => !isNew(each))], [[], old.present]);
+    assert.deepEqual(
+      present.filter(isNew).map(({ variable }) => variable),
+      ['KEK', 'db', 'db'],
+    );
+  });
+
+describe('Secure Boot certificates', { skip }, () => {
+  const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
+  const run = (...args: readonly string[]) => cliOk(lab(), 'n3', args, { timeout_ms });
+  const attempt = (...args: readonly string[]) => cli(lab(), 'n3', args, { timeout_ms });
+  const row = (name: string) => rowOf(lab(), 'n3', 'instance', name);
+  const stop = (name: string) => run('instance', 'shutdown', '--timeout', '0', name);
+  const enroll = (name: string) => attempt('instance', 'enroll-certificates', '-f', name);
+  const inSync = (name: string) =>
+    waitUntil(async () => (await row(name)).mirror === 'in sync', 'the replicas', timeout_ms);
+
+  async function missing(name: string): Promise<unknown> {
+    const [shown] = JSON.parse(await run('instance', 'info', '--json', name));
+    return shown.secure_boot.certificates.missing;
+  }
+
+  async function storePath(name: string): Promise<string> {
+    return ((await row(name))['state_disks'] as readonly { readonly path: string }[])[0]!.path;
+  }
+
+  /** Creates a stopped instance, and returns what the command has printed. */
+  async function add(name: string, ...options: readonly string[]): Promise<string> {
+    await allMembers(lab(), 'n3');
+    const guest = ['--disk', '0:size=8m', '-B', 'memory=256m', '--no-nics', '-O', `os-image=${image}`];
+    const firmware = ['-H', `secure_boot=true,uefi_loaders=${signed_loaders}`];
+    const { code, stdout, stderr } = await attempt(
+      'instance',
+      'add',
+      '--no-start',
+      ...guest,
+      ...firmware,
+      ...options,
+      name,
+    );
+    assert.equal(code, 0, stderr);
+    return stdout + stderr;
+  }
+
+  /** Starts the guest, and returns the year of the first loader that the firmware accepts. */
+  async function boot(name: string): Promise<string> {
+    await run('instance', 'startup', name);
+    const node = String((await row(name)).pnode);
+    // The shim looks for GRUB, which the image does not have.
+    const pattern = /starting Boot\w+ "\/(\d+)\.efi".*?grubx64\.efi/s;
+    await waitUntil(() => pattern.test(consoleLog(lab(), node, name)), 'a loader', timeout_ms, 250);
+    const output = consoleLog(lab(), node, name);
+    const year = pattern.exec(output)![1]!;
+    assert.equal(/2023\.efi: Access Denied/.test(output), year !== '2023', output);
+    return year;
+  }
+
+  test('an older guest starts a loader of 2023 only after the command, also on its other replica', async () => {
+    removeProgram();
+    const output = await add('old', '-t', 'mirror', '-n', 'n1:n2');
+    if (!is_installed) assert.match(output, /certificates of 2023.*apt-get install python3-virt-firmware/);
+    assert.match(await run('instance', 'info', 'old'), /gets its certificates at its first start/);
+    assert.equal(await boot('old'), '2011');
+    assert.match(
+      await run('instance', 'info', 'old'),
+      /\(db\).*PCA 2011.*\(KEK\).*KEK CA 2011.*Missing.*UEFI CA 2023.*enroll-certificates old/s,
+    );
+    assert.match((await enroll('old')).stderr, /is running; stop it first/);
+    await stop('old');
+    await inSync('old');
+    assert.match((await enroll('old')).stderr, /virt-fw-vars/);
+    assert.equal((await row('old')).mirror, 'in sync');
+
+    setProgram(launcherOf(roots.trixie));
+    assert.equal(await boot('old'), '2011');
+    await stop('old');
+    await run('snapshot', 'create', 'old', 'before');
+    assert.match((await attempt('instance', 'enroll-certificates', 'old')).stderr, /BitLocker/);
+    await run('instance', 'enroll-certificates', '--dry-run', 'old');
+    assert.deepEqual(await missing('old'), of_2023);
+    const added = await enroll('old');
+    assert.deepEqual([added.code, added.stdout.match(/(?<=^ - ).*/gm)], [0, of_2023]);
+    await inSync('old');
+    const store = readFileSync(await storePath('old'));
+    const again = await enroll('old');
+    assert.match(again.stdout + again.stderr, /old unchanged/);
+    assert.ok(store.equals(readFileSync(await storePath('old'))));
+    await run('instance', 'failover', '-f', 'old');
+    assert.equal(await boot('old'), '2023');
+    assert.deepEqual(await missing('old'), []);
+
+    await stop('old');
+    await run('snapshot', 'rollback', '-f', 'old', 'before');
+    assert.deepEqual(await missing('old'), of_2023);
+  });
+
+  test('a new guest starts a loader of 2023, as its node has foretold', async () => {
+    setProgram(launcherOf(roots.trixie));
+    const report = await lab().node('n3').call('node.secure-boot', { node: 'n1', hypervisor: 'kvm' });
+    assert.deepEqual([report.certificates?.missing, report.problem], [[], null]);
+    assert.doesNotMatch(await add('new', '-t', 'file', '-n', 'n1'), /2023/);
+    assert.equal(await boot('new'), '2023');
+    await stop('new');
+  });
+
+  test('the firmware and a second attempt both cope with an interrupted command', async () => {
+    await add('cut', '-t', 'sharedfile', '-n', 'n1');
+    const path = await storePath('cut');
+    breakProgram();
+    const old = Buffer.from(await variableTemplate('secure_boot', { uefi_loaders: signed_loaders }));
+    setProgram(launcherOf(roots.trixie));
+    const { writes } = await secure_boot.planEnrollment(old);
+    // The last three writes are the new record of `db`, its first two bytes, and the deletion of the old one.
+    const body = writes.at(-3)!;
+    const torn = [...writes.slice(0, -3), { ...body, bytes: body.bytes.subarray(0, 1_000) }];
+    for (const [done, repeats, year] of [
+      [torn, false, '2011'],
+      [torn, true, '2023'],
+      [writes.slice(0, -1), false, '2023'],
+    ] as const) {
+      writeFileSync(path, afterWrites(old, done), { flag: 'r+' });
+      if (repeats) await run('instance', 'enroll-certificates', '-f', 'cut');
+      assert.equal(await boot('cut'), year);
+      await stop('cut');
+    }
+    writeFileSync(path, Buffer.alloc(512), { flag: 'r+' });
+    await run('instance', 'enroll-certificates', '-f', 'cut');
+    assert.deepEqual(await missing('cut'), []);
+  });
+});
