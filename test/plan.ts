@@ -498,7 +498,7 @@ export const plan: Readonly<Record<string, Row>> = {
   'test/hosts/firewall-reports.test.ts': { covers: ['networks'], needs: ['socat'] },
   'test/hosts/firewall-bridge-tracking.test.ts': { covers: ['networks'], needs: ['uml'], alone: true },
   'test/hosts/firmware.test.ts': { covers: ['kvm'], needs: ['uefi'], alone: true },
-  'test/hosts/secure-boot.test.ts': { covers: ['kvm', 'instances'], needs: ['uefi', 'virt_firmware'] },
+  'test/hosts/secure-boot.test.ts': { covers: ['kvm', 'instances', 'upgrades'], needs: ['uefi', 'virt_firmware'] },
   'test/hosts/kept-firmware.test.ts': { covers: ['kvm'], needs: ['uefi'] },
   'test/hosts/kept-hardware.test.ts': { covers: ['kvm'], needs: ['kernel'] },
   'test/hosts/gluster.test.ts': { covers: ['gluster'], needs: ['gluster'] },

@@ -8,12 +8,15 @@ import { after, before, describe, test } from 'node:test';
 import { secure_boot, variableTemplate } from '../../src/drivers/hypervisor/kvm/firmware/ovmf.ts';
 import { afterWrites } from '../../src/drivers/hypervisor/kvm/firmware/variable-store.ts';
 import { findProgram } from '../../src/drivers/process/program-path.ts';
-import { allMembers, cli, cliOk, rowOf, suiteLab, waitUntil } from '../cluster/support.ts';
+import { allMembers, cli, cliOk, type Lab, rowOf, suiteLab, waitUntil } from '../cluster/support.ts';
 import { consoleLog } from '../cluster/support-guest.ts';
+import { installCheckout, raiseLevel, restartAgent, withReleasedLab } from '../cluster/support-upgrade.ts';
 import { debianMirror } from './support/debian-suite.ts';
 import { launcherOf, signed_loaders, unpackSuite, writeSignedImage } from './support/signed-loaders.ts';
 
 const timeout_ms = 180_000;
+/** Release 0.3.0. */
+const release_without_certificates = '175f6674';
 const mirror = debianMirror();
 const skip = mirror === undefined && 'needs a Debian mirror in the configuration of apt';
 const is_installed = (await findProgram('virt-fw-vars')) !== null;
@@ -57,11 +60,11 @@ for (const suite of ['trixie', 'bookworm-backports'] as const)
     );
   });
 
-describe('Secure Boot certificates', { skip }, () => {
-  const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
-  const run = (...args: readonly string[]) => cliOk(lab(), 'n3', args, { timeout_ms });
-  const attempt = (...args: readonly string[]) => cli(lab(), 'n3', args, { timeout_ms });
-  const row = (name: string) => rowOf(lab(), 'n3', 'instance', name);
+/** Returns what the tests do with guests. All commands are given on the node `via`. */
+function guestsOf(lab: () => Lab, via: string) {
+  const run = (...args: readonly string[]) => cliOk(lab(), via, args, { timeout_ms });
+  const attempt = (...args: readonly string[]) => cli(lab(), via, args, { timeout_ms });
+  const row = (name: string) => rowOf(lab(), via, 'instance', name);
   const stop = (name: string) => run('instance', 'shutdown', '--timeout', '0', name);
   const enroll = (name: string) => attempt('instance', 'enroll-certificates', '-f', name);
   const inSync = (name: string) =>
@@ -78,7 +81,7 @@ describe('Secure Boot certificates', { skip }, () => {
 
   /** Creates a stopped instance, and returns what the command has printed. */
   async function add(name: string, ...options: readonly string[]): Promise<string> {
-    await allMembers(lab(), 'n3');
+    await allMembers(lab(), via);
     const guest = ['--disk', '0:size=8m', '-B', 'memory=256m', '--no-nics', '-O', `os-image=${image}`];
     const firmware = ['-H', `secure_boot=true,uefi_loaders=${signed_loaders}`];
     const { code, stdout, stderr } = await attempt(
@@ -106,6 +109,13 @@ describe('Secure Boot certificates', { skip }, () => {
     assert.equal(/2023\.efi: Access Denied/.test(output), year !== '2023', output);
     return year;
   }
+
+  return { run, attempt, row, stop, enroll, inSync, missing, storePath, add, boot };
+}
+
+describe('Secure Boot certificates', { skip }, () => {
+  const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
+  const { run, attempt, row, stop, enroll, inSync, missing, storePath, add, boot } = guestsOf(lab, 'n3');
 
   test('an older guest starts a loader of 2023 only after the command, also on its other replica', async () => {
     removeProgram();
@@ -146,6 +156,24 @@ describe('Secure Boot certificates', { skip }, () => {
     assert.deepEqual(await missing('old'), of_2023);
   });
 
+  test('a clone and a restored copy keep the old certificates on a node that has the new ones', async () => {
+    removeProgram();
+    await add('source', '-t', 'file', '-n', 'n1');
+    assert.equal(await boot('source'), '2011');
+    await stop('source');
+    setProgram(launcherOf(roots.trixie));
+    await run('instance', 'clone', '--no-start', 'source', 'clone');
+    mkdirSync(join(lab().dir, 'points'));
+    await run('backup', 'target', 'add', 'vault', join(lab().dir, 'points'), '--shared');
+    await run('backup', 'create', 'source');
+    await run('backup', 'restore', 'source', '--as', 'restored');
+    for (const name of ['clone', 'restored']) {
+      await run('instance', 'startup', name);
+      assert.deepEqual(await missing(name), of_2023);
+      await stop(name);
+    }
+  });
+
   test('a new guest starts a loader of 2023, as its node has foretold', async () => {
     setProgram(launcherOf(roots.trixie));
     const report = await lab().node('n3').call('node.secure-boot', { node: 'n1', hypervisor: 'kvm' });
@@ -179,4 +207,32 @@ describe('Secure Boot certificates', { skip }, () => {
     await run('instance', 'enroll-certificates', '-f', 'cut');
     assert.deepEqual(await missing('cut'), []);
   });
+});
+
+test('guests keep their certificates among nodes of 0.3.0 and through the upgrade', { skip }, async (t) => {
+  setProgram(launcherOf(roots.trixie));
+  const { lab, installation } = await withReleasedLab(t, release_without_certificates);
+  const { run, stop, enroll, missing, storePath, add, boot } = guestsOf(() => lab, 'n1');
+  installCheckout(installation);
+  await restartAgent(lab, 'n1');
+  await add('old', '-t', 'sharedfile', '-n', 'n2');
+  assert.equal(await boot('old'), '2011');
+  assert.match(await run('instance', 'info', 'old'), /node n2 runs a release that cannot report/);
+  await stop('old');
+  const store = readFileSync(await storePath('old'));
+  assert.match((await enroll('old')).stderr, /needs feature level 7/);
+
+  await add('new', '-t', 'sharedfile', '-n', 'n1');
+  await run('instance', 'startup', 'new');
+  assert.deepEqual(await missing('new'), []);
+  await stop('new');
+  await run('instance', 'failover', '-f', '-n', 'n2', 'new');
+  assert.equal(await boot('new'), '2023');
+  await stop('new');
+
+  for (const name of ['n2', 'n3']) await restartAgent(lab, name);
+  await raiseLevel(lab);
+  assert.ok(store.equals(readFileSync(await storePath('old'))));
+  assert.equal((await enroll('old')).code, 0);
+  assert.equal(await boot('old'), '2023');
 });

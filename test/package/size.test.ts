@@ -12,8 +12,8 @@ const skip = mirror === undefined && 'needs a Debian mirror in the configuration
 
 /** Each limit leaves room for about 20 more packages, because Debian's updates change the numbers. */
 const releases = [
-  { suite: 'bookworm', max_packages: 1, max_required: 1, wanted: [] },
-  { suite: 'trixie', max_packages: 1, max_required: 1, wanted: ['python3-virt-firmware'] },
+  { suite: 'bookworm', max_packages: 540, max_required: 155, wanted: [] },
+  { suite: 'trixie', max_packages: 550, max_required: 145, wanted: ['python3-virt-firmware'] },
 ] as const;
 
 /** Builds a package that has the real relations and no files. */
@@ -37,7 +37,6 @@ for (const { suite, max_packages, max_required, wanted } of releases)
     const installed = (option: string): readonly string[] =>
       apt('install', '--simulate', option, deb).match(/(?<=^Inst )\S+/gm) ?? [];
     const [usual, required] = [installed('--install-recommends'), installed('--no-install-recommends')];
-    console.log(suite, usual.length, required.length, apt('install','--simulate','--install-recommends',deb,'qemu-system-gui-').match(/^Inst /gm).length);
     assert.deepEqual(usual.filter((name) => /^fence-agents|virt-firmware$/.test(name)).sort(), wanted);
     for (const name of ['ipmitool', 'ovmf', 'swtpm']) assert.ok(usual.includes(name), `${name} is missing`);
     assert.ok(usual.length <= max_packages, `a default installation has ${usual.length} packages`);
