@@ -72,7 +72,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'src/ganeti/', may: [all('src/config/')] },
   {
     folder: 'src/runtime/',
-    may: [all('src/config/levels.ts'), all('src/drivers/process/data-reserve.ts')],
+    may: [all('src/config/levels.ts')],
   },
   { folder: 'src/mesh/', may: [runtime, typesOf('src/consensus/')] },
   {

@@ -251,6 +251,7 @@ function packagingProblems(reaches) {
     ...assets.map((asset) => basename(asset)),
     'ui',
     'fast-path.node',
+    'quota-errors.so',
   ];
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   return missingParts(

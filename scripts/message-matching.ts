@@ -17,6 +17,7 @@ const foreign_text: Readonly<Record<string, string>> = {
   'cli/options/user-data-check.ts': "cloud-init's formats",
   'cli/ovf/package-files.ts': 'the error codes of tar and zlib',
   'cli/runtime/suggestions.ts': 'commander',
+  'src/errors/disk-full.ts': 'Node and the C library',
   'src/ganeti/document.ts': 'zod',
   'src/keeper/watchdog-device.ts': "the kernel's name of a watchdog",
   'src/keeper/xen-domain.ts': "the kernel's name of a watchdog",

@@ -3,7 +3,9 @@
  * They are the two properties `reason` and `fields` of any error, of whatever class, and of the plain objects
  * in which errors travel.
  */
+
 import { redactUrls } from '../text/redact.ts';
+import { isDiskFull } from './disk-full.ts';
 import type { Reason, ReasonFields } from './reasons.ts';
 
 export type ErrorInfo<R extends Reason = Reason> = {
@@ -17,12 +19,10 @@ export type ErrorInfo<R extends Reason = Reason> = {
 export const max_field_chars = 255;
 
 /**
- * Maps the error codes of the system, the drivers, the Raft log and Ganeti to reasons, for those codes that
+ * Maps the error codes of the drivers, the Raft log and Ganeti to reasons, for those codes that
  * are specific enough.
  */
 const reasons_by_code: ReadonlyMap<unknown, Reason> = new Map<unknown, Reason>([
-  ['ENOSPC', 'no-space'],
-  ['EDQUOT', 'no-space'],
   ['no-space', 'no-space'],
   ['missing-program', 'missing-program'],
   ['no-quorum', 'no-quorum'],
@@ -67,7 +67,7 @@ export function infoOf(error: unknown): ErrorInfo {
   // OpenSSL's errors have a `reason` too, but no fields.
   if (typeof reason === 'string' && fields instanceof Object && reason !== 'other')
     return { reason, fields } as ErrorInfo;
-  return because(reasons_by_code.get(code ?? ecode) ?? 'other');
+  return because(reasons_by_code.get(code ?? ecode) ?? (isDiskFull(error) ? 'no-space' : 'other'));
 }
 
 export const hasReason = (error: unknown, reason: Reason): boolean => infoOf(error).reason === reason;

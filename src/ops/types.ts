@@ -19,7 +19,7 @@ import type { LockRequest, OpInput, OpLogLine } from '../config/model.ts';
 import type { StandbyCheck, StandbyQuestion, SwitchQuestion } from '../config/sites/standby-check.ts';
 import type { StorageHang } from '../drivers/hypervisor/storage-hangs.ts';
 import type { BrokenNic } from '../drivers/network/types.ts';
-import type { StorageVerdict } from '../drivers/storage/types.ts';
+import type { DirectoryQuota, StorageVerdict } from '../drivers/storage/types.ts';
 import { type ErrorInfo, withInfo } from '../errors/error-info.ts';
 import type { PeriodLoads } from '../placement/balance/by-load.ts';
 import type { TaskEnv } from '../runtime/task.ts';
@@ -231,6 +231,8 @@ export type { NodeCopy };
 export interface PoolReport extends DiskSpace {
   /** Pools of one node with the same value share their space, because they are on one file system. */
   readonly space_id?: string;
+  /** Set if a quota leaves the pool less space than its file system has. Release 0.3.0 does not send it. */
+  readonly quota?: DirectoryQuota;
   /** The logical sector size of a volume group. */
   readonly sector_bytes?: number;
 }

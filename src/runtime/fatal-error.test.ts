@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fatalStatus, isDiskFull } from './fatal-error.ts';
+import { isDiskFull } from '../errors/disk-full.ts';
+import { fatalStatus } from './fatal-error.ts';
 
 const withCode = (code: string) => Object.assign(new Error(`${code}: write`), { code });
 

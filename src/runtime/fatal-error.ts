@@ -2,11 +2,10 @@
  * Chooses the agent's exit status after a fatal error. The status tells the keeper (the supervisor process)
  * whether an administrator can fix the cause, as with a full disk (see restart-policy.ts).
  */
-import { UnknownLevel } from '../config/levels.ts';
-import { isDiskFull } from '../drivers/process/data-reserve.ts';
-import { disk_full_status, fatal_status, unknown_level_status } from './restart-policy.ts';
 
-export { isDiskFull };
+import { UnknownLevel } from '../config/levels.ts';
+import { isDiskFull } from '../errors/disk-full.ts';
+import { disk_full_status, fatal_status, unknown_level_status } from './restart-policy.ts';
 
 /** Returns the exit status that `env.fatal` uses for this cause. */
 export function fatalStatus(cause: unknown): number {

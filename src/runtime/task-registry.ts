@@ -1,5 +1,5 @@
 /** Records the outcomes of one agent's background tasks, for its metrics and its health problems. */
-import { isDiskFull } from '../drivers/process/data-reserve.ts';
+import { isDiskFull } from '../errors/disk-full.ts';
 
 interface Task {
   failures(): number;

@@ -97,8 +97,11 @@ for (const suite of ['bookworm', 'trixie'])
     });
 
     test('its native modules find their libraries', async () => {
-      const libraries = await host.sh("find /usr/lib/skein -name '*.node' -exec ldd {} + 2>&1");
+      const libraries = await host.sh(
+        "find /usr/lib/skein -regex '.*[.]\\(node\\|so\\)' -exec ldd {} + 2>&1",
+      );
       assert.match(libraries, /fast-path\.node/);
+      assert.match(libraries, /quota-errors\.so/);
       assert.doesNotMatch(libraries, /not found/);
     });
 

@@ -212,7 +212,7 @@ export const kvm_parameters: ParameterTable = {
     'host',
     oneOf('threads', 'native', 'io_uring'),
     'threads',
-    'Asynchronous I/O method for disks; native needs disk_cache=none',
+    'Asynchronous I/O method for disks; native needs disk_cache=none; images that may be under a quota use threads',
   ),
   disk_cache: parameter(
     'host',

@@ -10,6 +10,7 @@
  * A "slot" is a segment's header, which holds the term and the vote (segment.ts). The "boundary" records up
  * to which index the log has been compacted.
  */
+import { isDiskFull } from '../../errors/disk-full.ts';
 import { empty_configuration } from '../core/configuration.ts';
 import { type Boundary, readBoundary, snapshot_files, writeBoundary } from '../snapshot/snapshot-file.ts';
 import type {
@@ -25,7 +26,7 @@ import type {
 import { beginLog, first_segment } from './fresh-log.ts';
 import { LogCorruptError, LogExistsError } from './log-errors.ts';
 import { type RecoveredLog, recoverLog, segmentName, segmentNumber } from './log-recovery.ts';
-import { isDiskFull, makeReserve, releaseReserve } from './reserve-file.ts';
+import { makeReserve, releaseReserve } from './reserve-file.ts';
 import { records_offset } from './segment.ts';
 import { SegmentWriter } from './segment-writer.ts';
 import { readFault, setLogAside, tellsOfDamage } from './set-aside.ts';

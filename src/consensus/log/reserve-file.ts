@@ -3,16 +3,12 @@
  * compaction still fit, and the cluster survives. It is written under another name, and renamed only when it
  * is complete.
  */
+import { isDiskFull } from '../../errors/disk-full.ts';
 import type { LogDisk } from '../types.ts';
 
 export const reserve_file = 'reserve';
 const building_file = 'reserve.new';
 const chunk_bytes = 1024 * 1024;
-
-/** Whether `error` says that the disk is full. */
-export function isDiskFull(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT');
-}
 
 /**
  * Creates the reserve file if it is missing. Returns false if `size` is 0 or there is not enough free space.

@@ -5,9 +5,9 @@
  * through the `guard`.
  */
 
+import { isDiskFull } from '../../errors/disk-full.ts';
 import type { Entry, HardState, LogDisk, LogFile } from '../types.ts';
 import { segmentName } from './log-recovery.ts';
-import { isDiskFull } from './reserve-file.ts';
 import {
   type ChainPoint,
   encodeBatch,

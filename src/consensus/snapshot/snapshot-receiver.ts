@@ -7,8 +7,8 @@
  * it and starts from the beginning. A full disk ends the transfer. Any other disk error rejects the returned
  * promise, which the replica treats as fatal.
  */
+import { isDiskFull } from '../../errors/disk-full.ts';
 import { sameBytes } from '../log/crc.ts';
-import { isDiskFull } from '../log/reserve-file.ts';
 import type { MemberId, ReplicaEnv, SnapshotMeta, SnapshotSpool } from '../types.ts';
 import type { TransferFrame } from '../wire.ts';
 import { snapshotHash } from './snapshot-hash.ts';

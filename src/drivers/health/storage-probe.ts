@@ -7,7 +7,10 @@ import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { isDiskFull } from '../../errors/disk-full.ts';
 import { createQueue } from '../../runtime/turns.ts';
+import { quotaOf } from '../storage/directory-quota.ts';
+import { directorySpace, noteTestWrite } from '../storage/directory-space.ts';
 import { realPlace } from '../storage/mount-info.ts';
 import { isOnRootFileSystem } from '../storage/root-file-system.ts';
 import { filesIn, isHanging, type OpenFile, type StorageFiles } from '../storage/storage-files.ts';
@@ -103,6 +106,15 @@ export const storage_probe: StorageProbe = {
     const path = await withoutLinks(filesIn(directory), directory);
     return realPlace(await readFile('/proc/self/mountinfo', 'utf8'), path);
   },
+  async quotaOf(directory) {
+    const files = filesIn(directory);
+    const path = await withoutLinks(files, directory);
+    return await quotaOf(
+      await readFile('/proc/self/mountinfo', 'utf8'),
+      path,
+      async (each) => (await directorySpace(each === path ? directory : each, files)).free_mib,
+    );
+  },
   async keepMounted(directories) {
     if (!(await runsAsService())) return;
     const targets = await Promise.all(
@@ -113,12 +125,15 @@ export const storage_probe: StorageProbe = {
   async problemOf(directory) {
     try {
       await tryWrite(directory);
+      noteTestWrite(directory, false);
       return null;
     } catch (error) {
+      const is_full = isDiskFull(error);
+      noteTestWrite(directory, is_full);
+      // A full file system is not a problem for this test, because the report of the free space shows it.
+      if (is_full) return null;
       if (isHanging(error)) return { kind: 'hangs', text: 'does not answer: check its file server or disk' };
       const code = codeOf(error);
-      // A full file system is not a problem for this test, because the report of the free space shows it.
-      if (code === 'ENOSPC' || code === 'EDQUOT') return null;
       if (code === 'ENOENT') return { kind: 'missing', text: 'does not exist: create or mount it' };
       const next =
         code === 'EACCES' ? 'on NFS, export it with no_root_squash' : 'check its mount and the kernel log';

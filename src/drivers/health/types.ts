@@ -1,5 +1,7 @@
 /** The driver interface for host health checks. */
+
 import type { RealPlace } from '../storage/mount-info.ts';
+import type { DirectoryQuota } from '../storage/types.ts';
 
 /** A definite fault of a host. */
 export interface HealthProblem {
@@ -36,6 +38,8 @@ export interface StorageProbe {
   hasMarker(directory: string, name: string): Promise<boolean>;
   /** Follows links and mounts. The end of the path need not exist. */
   locate(directory: string): Promise<RealPlace>;
+  /** Finds a quota that leaves the directory less free space than its file system has. */
+  quotaOf?(directory: string): Promise<DirectoryQuota | undefined>;
   /** Has systemd mount these directories before the service starts, and unmount them after it has stopped. */
   keepMounted?(directories: readonly string[]): Promise<void>;
 }

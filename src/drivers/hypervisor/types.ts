@@ -54,6 +54,8 @@ export interface GuestDisk {
    * `native`, it also uses Linux AIO.
    */
   readonly access?: 'direct' | 'native';
+  /** Set by the hypervisor if a quota may apply to the volume. It then overrides `disk_aio`. */
+  readonly needs_threads?: true;
   /**
    * Set for a disk that holds UEFI variables or TPM state. The guest does not see it as a disk, so it has no
    * place on a bus.

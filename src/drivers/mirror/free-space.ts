@@ -3,6 +3,7 @@
  */
 
 import { constants } from 'node:fs';
+import { isDiskFull } from '../../errors/disk-full.ts';
 import { because } from '../../errors/error-info.ts';
 import { bytes_per_mib } from '../../text/quantities.ts';
 import { filesFor } from '../storage/storage-files.ts';
@@ -11,16 +12,16 @@ import { DriverError } from '../types.ts';
 /** With less free space, each attempt would stall the guest and copy almost nothing. */
 const least_bytes = 16 * bytes_per_mib;
 
-/** The system's words for each problem, as Node and dd print them. */
+/** The system's words for the problems other than a full disk, as Node and dd print them. */
 const problems: readonly (readonly [RegExp, string])[] = [
-  [/no space left on/i, 'no-space'],
   [/read-only/i, 'read-only'],
   [/(input\/output|i\/o) error/i, 'io-error'],
 ];
 
 /** @param cause The error of a system call or of dd. */
 export function unwritable(path: string, cause: Error): DriverError {
-  const [, problem] = problems.find(([words]) => words.test(cause.message.replaceAll(path, ''))) ?? [];
+  const text = cause.message.replaceAll(path, '');
+  const problem = isDiskFull(cause) ? 'no-space' : problems.find(([words]) => words.test(text))?.[1];
   const info = because('replica-unwritable', problem === undefined ? {} : { problem });
   return new DriverError('failed', `"${path}" cannot be written: ${cause.message}`, '', info);
 }

@@ -4,14 +4,15 @@
  * released at once, the program that filled the file system would take that too. The agent shares the reserve
  * with the host's supervisor process (the keeper), and its files are its only state.
  */
+
 import { mkdir, readdir, rm, stat, statfs, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDiskFull } from '../../errors/disk-full.ts';
 
 const max_bytes = 128 << 20;
 const first_piece_bytes = 16 << 10;
 const inode_names = Array.from({ length: 64 }, (_, at) => `inode-${at}`);
 const max_attempts = 16;
-const longest_chain = 8;
 
 let data_dir: string | null = null;
 
@@ -20,22 +21,6 @@ const inReserve = (name: string): string => join(data_dir!, 'reserve', name);
 /** Makes this process use the reserve in that data directory from now on. */
 export function useReserveOf(directory: string): void {
   data_dir = directory;
-}
-
-/**
- * Whether the error or one of its causes reports a full disk or quota. The message is checked too, because
- * LevelDB passes on only the system's error text.
- */
-export function isDiskFull(error: unknown): boolean {
-  let at: unknown = error;
-  for (let depth = 0; depth < longest_chain && at instanceof Error; depth += 1) {
-    if ('code' in at && (at.code === 'ENOSPC' || at.code === 'EDQUOT')) return true;
-    // The name of a file may contain these words too.
-    const text = at.message.replace(/'\/[^']*'|"\/[^"]*"|\/[^\s:]+/g, '');
-    if (/\b(ENOSPC|EDQUOT)\b|No space left on device|Disk quota exceeded/.test(text)) return true;
-    at = at.cause;
-  }
-  return false;
 }
 
 interface Usage {

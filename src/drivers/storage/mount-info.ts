@@ -2,12 +2,12 @@
 import { join, relative } from 'node:path';
 
 /** `root` is the directory of the file system that is mounted at `point`. */
-type Mount = Readonly<Record<'device' | 'root' | 'point' | 'type' | 'source', string>>;
+type Mount = Readonly<Record<'device' | 'root' | 'point' | 'type' | 'source' | 'options', string>>;
 
 export interface RealPlace {
   /** The path without symbolic links. */
   readonly path: string;
-  /** Directories with the same value share their free space. */
+  /** Directories with the same value share their free space, as far as their quotas allow. */
   readonly space_id: string;
   /** The file system, followed by the path inside it. It is the same through every bind mount. */
   readonly origin: string;
@@ -15,11 +15,11 @@ export interface RealPlace {
 
 /** @param mountinfo the text of `/proc/self/mountinfo` */
 export function parseMountInfo(mountinfo: string): readonly Mount[] {
-  return Array.from(mountinfo.matchAll(/^\S+ \S+ (\S+) (\S+) (\S+) .*? - (\S+) ?(\S*)/gm), (match) => {
-    const [, device = '', root = '', point = '', type = '', source = ''] = match.map((field) =>
+  return Array.from(mountinfo.matchAll(/^\S+ \S+ (\S+) (\S+) (\S+) .*? - (\S+) ?(\S*) ?(\S*)/gm), (match) => {
+    const [, device = '', root = '', point = '', type = '', source = '', options = ''] = match.map((field) =>
       field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8))),
     );
-    return { device, root, point, type, source };
+    return { device, root, point, type, source, options };
   });
 }
 
@@ -33,9 +33,23 @@ export function mountOf(mountinfo: string, path: string): Mount | undefined {
 
 /** @param path A path without symbolic links. */
 export function realPlace(mountinfo: string, path: string): RealPlace {
-  const { device = '', root = '/', point = '/', type, source = '' } = mountOf(mountinfo, path) ?? {};
+  const { device = '', root = '/', point = '/', type = '', source = '' } = mountOf(mountinfo, path) ?? {};
   // The exports of an NFS server can have the same device and root, and differ only in their sources.
   const origin = join(device, source, root, relative(point, path), '.');
-  // Each ZFS dataset is a device, but all of them take their space from the ZFS pool.
-  return { path, origin, space_id: type === 'zfs' ? source.split('/')[0]! : device };
+  return { path, origin, space_id: spaceIdOf({ device, type, source }) };
+}
+
+/** Each ZFS dataset is a device, but all of them take their space from the ZFS pool. */
+export const spaceIdOf = ({ device, type, source }: Pick<Mount, 'device' | 'type' | 'source'>): string =>
+  type === 'zfs' ? source.split('/')[0]! : device;
+
+/**
+ * Whether a write to the path may fail with EDQUOT. Only a few file systems show their quotas in the mount
+ * table. XFS answers ENOSPC at the limit of a project.
+ * @param path A path without symbolic links.
+ */
+export function mayExceedQuota(mountinfo: string, path: string): boolean {
+  const { type = '', options = '' } = mountOf(mountinfo, path) ?? {};
+  if (type === 'xfs') return /\b(usr|grp)quota\b/.test(options);
+  return !/^(ext[234]|tmpfs)$/.test(type) || /\b(usr|grp|prj)?j?quota\b/.test(options);
 }

@@ -4,7 +4,9 @@
  * not continue here. No call is synchronous, because the event loop must stay free to notice that the agent
  * has ended.
  */
+
 import * as fs from 'node:fs/promises';
+import { namedSystemError } from '../../errors/disk-full.ts';
 import { createTurns } from '../../runtime/turns.ts';
 import type { Extent } from '../nbd/nbd-connection.ts';
 import { dataExtents } from './data-extents.ts';
@@ -92,8 +94,7 @@ async function answer({ id, name, args }: Request): Promise<Answer> {
   try {
     return { id, value: await (calls[name] as (...args: readonly unknown[]) => Promise<unknown>)(...args) };
   } catch (error) {
-    const { message, code } = error as NodeJS.ErrnoException;
-    return { id, error: { message, code } };
+    return { id, error: namedSystemError(error) };
   }
 }
 

@@ -395,3 +395,11 @@ export interface WriteFence {
 export function accessPath(access: DiskAccess): string {
   return access.kind === 'uri' ? access.uri : access.path;
 }
+
+/** A quota that leaves a directory less free space than its file system has. */
+export interface DirectoryQuota {
+  /** Directories of one file system with the same value are under the same quota. */
+  readonly id: string;
+  /** The free space of the file system, which the directory shares with all others on it. */
+  readonly file_system_free_mib: number;
+}

@@ -16,6 +16,7 @@ import { readMachineId } from '../../drivers/host/machine-id.ts';
 import { lookUpName } from '../../drivers/network/name-lookup.ts';
 import { readJson, removeDurable, writeDurableJson } from '../../drivers/process/durable-file.ts';
 import { requireProgram } from '../../drivers/process/program-path.ts';
+import { directorySpace } from '../../drivers/storage/directory-space.ts';
 import { isOnRootFileSystem } from '../../drivers/storage/root-file-system.ts';
 import { filesFor, filesIn } from '../../drivers/storage/storage-files.ts';
 import { createMesh } from '../../mesh/libp2p-mesh.ts';
@@ -101,10 +102,9 @@ export function createRealMeasures(
     facts: host_facts,
     async disk(directory) {
       try {
-        const stats = await filesIn(directory).statfs(directory);
-        const mib = (blocks: number) => Math.floor((blocks * stats.bsize) / (1024 * 1024));
+        const { total_mib, free_mib } = await directorySpace(directory);
         warned.delete(directory);
-        return { total: mib(stats.blocks), free: mib(stats.bavail) } satisfies Space;
+        return { total: total_mib, free: free_mib } satisfies Space;
       } catch (error) {
         // A directory that is missing or unreachable counts as having no space. The lease is still renewed,
         // because a host must not lose its guests over a stale mount.

@@ -2,12 +2,14 @@
  * Combines the configuration with a node's report into what is known about each storage pool on that node.
  * The report's fields of releases up to 0.2.0 stand in for the pools that it does not list by name.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { poolOf, templateOf, templatesWhere } from '../../config/disk-templates.ts';
 import { type Kept, keep } from '../../config/memoize.ts';
 import type { Cluster, NodeGroup, Params } from '../../config/model.ts';
 import { pool_kind_names, pool_kinds } from '../../config/storage/pool-kinds.ts';
 import { configuredPools, isOnNode } from '../../config/storage/pools.ts';
+import type { OuterSpace } from '../../placement/model/cluster.ts';
 import { clusterOf } from '../opcodes/common/lookup.ts';
 import type { LiveNode, PoolReport } from '../types.ts';
 import { poolNameOf } from './pool-needs.ts';
@@ -20,6 +22,8 @@ export interface KnownPool {
   readonly is_shared: boolean;
   /** Pools of one node with the same value share their free space. */
   readonly space: string;
+  /** If `space` is a quota, this is the space of its file system, from which the pool takes too. */
+  readonly outer?: OuterSpace;
   /** Undefined if the node does not have the pool. */
   readonly report: PoolReport | undefined;
   /** Why the node cannot use the pool, worded to follow the node's name. */
@@ -65,12 +69,15 @@ export function knownPools(
     const problem = report?.disk_problem && `cannot use ${label}: ${report.disk_problem}`;
     const unusable = report === undefined ? `does not have ${label}` : problem;
     const is_shared = kind === undefined || pool_kinds[kind].shared;
+    const space = report?.space_id || `pool ${name}`;
+    const quota = report?.quota;
     known.set(name, {
       name,
       label,
       is_named,
       is_shared,
-      space: report?.space_id || `pool ${name}`,
+      space: quota ? `${space} ${quota.id}` : space,
+      ...(quota && { outer: { space, free_mib: quota.file_system_free_mib } }),
       report,
       unusable,
     });

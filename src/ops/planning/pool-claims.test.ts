@@ -218,3 +218,32 @@ test('the pool of a new disk may depend on the group', async () => {
   const [need] = poolNeeds(state.get('cluster', 'cluster'), 'mirror', [{ size: 1 }], groups);
   assert.deepEqual(need.by_group, { a: 'default-dir', b: 'default-vg' });
 });
+
+const limited = (free_mib: number, id: string, file_system_free_mib: number): PoolReport =>
+  free(free_mib, { space_id: '8:1', quota: { id, file_system_free_mib } });
+const in_other = { size: 2_000, pool: 'other' };
+
+test("one pool's quota and the claims on it do not limit another pool of the file system", async () => {
+  const { reported, create } = await withPools({
+    fast: limited(0, 'a', 9_000),
+    other: limited(3_000, 'b', 9_000),
+  });
+  assert.doesNotMatch(await create('a', 'file', [in_other]), /MiB/);
+  assert.match(await create('b', 'file', [fast]), /in pool fast, has 0 MiB/);
+  reported[2]['fast'] = limited(3_000, 'a', 9_000);
+  await create('later', 'file', [in_other], { forthcoming: true, pnode: 'n2' });
+  assert.doesNotMatch(await create('c', 'file', [fast], { pnode: 'n2' }), /MiB/);
+});
+
+test('a pool with a quota still takes from the space of its file system', async () => {
+  const { create } = await withPools({
+    fast: limited(2_500, 'a', 3_000),
+    other: free(3_000, { space_id: '8:1' }),
+  });
+  assert.match(await create('both', 'file', [fast, in_other]), /4000 MiB .*in pool fast and pool other/);
+  await create('later', 'file', [in_other], { forthcoming: true, pnode: 'n2' });
+  assert.match(
+    await create('a', 'file', [fast], { pnode: 'n2' }),
+    /in the file system of storage pool fast, has 3000 MiB free, of which 2000 MiB is reserved/,
+  );
+});

@@ -5,7 +5,7 @@
 import type { StateView } from '../../config/api.ts';
 import { usesNodeSpace } from '../../config/disk-templates.ts';
 import type { Disk, Instance } from '../../config/model.ts';
-import type { PoolNeed } from '../../placement/model/cluster.ts';
+import type { OuterSpace, PoolNeed } from '../../placement/model/cluster.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
 import type { Choice, NewChoice, PoolClaim, SizedDisk } from '../placement-types.ts';
@@ -75,19 +75,35 @@ export function allClaims(state: StateView, choices: readonly Choice[]): readonl
   ];
 }
 
-/** Returns how much of the claims takes from this pool's space on the node. */
+/** Returns how much of the claims takes from this space on the node. */
 export function claimedMib(
   known: ReadonlyMap<string, KnownPool>,
-  { space }: KnownPool,
+  { space }: Pick<KnownPool, 'space'>,
   node: string,
   claims: readonly PoolClaim[],
 ): number {
   let sum = 0;
   for (const claim of claims) {
     const pool = known.get(claim.pool);
-    if (pool?.space === space && (pool.is_shared || claim.node === node)) sum += claim.size_mib;
+    if (pool?.space !== space && pool?.outer?.space !== space) continue;
+    if (pool.is_shared || claim.node === node) sum += claim.size_mib;
   }
   return sum;
+}
+
+/** Returns the spaces that limit a pool: its own, and that of its file system if the former is a quota. */
+function limitsOf({ space, report, outer }: KnownPool): readonly OuterSpace[] {
+  return [{ space, free_mib: report?.free_disk_mib ?? 0 }, ...(outer ? [outer] : [])];
+}
+
+/** Returns the free space that the claims leave to the pool on the node. It may be negative. */
+export function unclaimedMib(
+  known: ReadonlyMap<string, KnownPool>,
+  pool: KnownPool,
+  node: string,
+  claims: readonly PoolClaim[],
+): number {
+  return Math.min(...limitsOf(pool).map((limit) => limit.free_mib - claimedMib(known, limit, node, claims)));
 }
 
 export interface SpaceCheck {
@@ -115,13 +131,18 @@ export function whyNoSpace(
   }));
   for (const pool of wanted.flatMap((one) => known.get(one.pool) ?? []).filter(isChecked)) {
     if (pool.unusable) return pool.unusable;
-    const need_mib = claimedMib(known, pool, node, wanted);
-    const claimed_mib = claimedMib(known, pool, node, claims);
-    const free_mib = pool.report!.free_disk_mib;
-    if (need_mib <= Math.max(0, free_mib - claimed_mib)) continue;
-    const reserved =
-      claimed_mib > 0 ? `, of which ${Math.min(claimed_mib, free_mib)} MiB is reserved for other disks` : '';
-    return `needs ${need_mib} MiB in ${pool.label}, has ${free_mib} MiB free${reserved}`;
+    for (const limit of limitsOf(pool)) {
+      const need_mib = claimedMib(known, limit, node, wanted);
+      const claimed_mib = claimedMib(known, limit, node, claims);
+      const { free_mib } = limit;
+      if (need_mib <= Math.max(0, free_mib - claimed_mib)) continue;
+      const reserved =
+        claimed_mib > 0
+          ? `, of which ${Math.min(claimed_mib, free_mib)} MiB is reserved for other disks`
+          : '';
+      const where = limit === pool.outer ? `the file system of ${pool.label}` : pool.label;
+      return `needs ${need_mib} MiB in ${where}, has ${free_mib} MiB free${reserved}`;
+    }
   }
   return null;
 }

@@ -3,13 +3,13 @@ import type { StateView } from '../../config/api.ts';
 import { usesNodeSpace } from '../../config/disk-templates.ts';
 import type { Disk } from '../../config/model.ts';
 import type { CapacityPool } from '../../placement/capacity/capacity.ts';
-import type { NodePool, PlacementCluster } from '../../placement/model/cluster.ts';
+import type { NodePool, OuterSpace, PlacementCluster } from '../../placement/model/cluster.ts';
 import { clusterOf } from '../opcodes/common/lookup.ts';
 import type { PoolClaim } from '../placement-types.ts';
 import type { LiveNode } from '../types.ts';
 import { recordedChoices } from './choices.ts';
 import { type KnownPool, knownPoolsOn } from './node-pools.ts';
-import { allClaims, claimedMib } from './pool-claims.ts';
+import { allClaims, claimedMib, unclaimedMib } from './pool-claims.ts';
 import { poolNeeds } from './pool-needs.ts';
 
 /**
@@ -25,22 +25,25 @@ export function poolRows(
   others: readonly PoolClaim[],
   worksAnywhere: (pool: string) => boolean,
 ): readonly NodePool[] {
+  function leftIn(limit: OuterSpace): number {
+    const left_mib = limit.free_mib - claimedMib(known, limit, node, arriving);
+    return Math.max(Math.min(1, left_mib), left_mib - claimedMib(known, limit, node, others));
+  }
   const rows: NodePool[] = [];
   for (const pool of known.values()) {
-    const { name, space, report, unusable, is_shared, is_named } = pool;
+    const { name, space, outer, report, unusable, is_shared, is_named } = pool;
     // A move takes no shared space. Whether guests can use default shared storage is left to the obstacles
     // (obstacles.ts).
     if (is_shared && !(is_named && unusable)) continue;
     // If no node reports the pool as working, its disks may still be usable, as after the loss of its marker.
     // Refusing every node would keep guests down, so the job asks its target instead.
     if (is_shared && report !== undefined && !worksAnywhere(name)) continue;
-    const left_mib = (report?.free_disk_mib ?? 0) - claimedMib(known, pool, node, arriving);
-    const free_mib = Math.max(Math.min(1, left_mib), left_mib - claimedMib(known, pool, node, others));
     rows.push({
       name,
       space,
       total_mib: report?.total_disk_mib ?? 0,
-      free_mib,
+      free_mib: leftIn({ space, free_mib: report?.free_disk_mib ?? 0 }),
+      ...(outer && { outer: { ...outer, free_mib: leftIn(outer) } }),
       ...(unusable && { unusable }),
     });
   }
@@ -61,9 +64,7 @@ export function capacityPool(
   const free = [...live].flatMap(([node, report]) => {
     const known = knownPoolsOn(state, node, report);
     const pool = known.get(need.pool);
-    return pool?.is_shared && !pool.unusable
-      ? pool.report!.free_disk_mib - claimedMib(known, pool, node, claims)
-      : [];
+    return pool?.is_shared && !pool.unusable ? unclaimedMib(known, pool, node, claims) : [];
   });
   return {
     ...need,

@@ -68,7 +68,7 @@ class RunningPreview implements Preview {
       const known = knownPoolsOn(state, node, live(node));
       // Whether a single step fits is for its opcode and its node to say.
       const reason = whyNoSpace(
-        { state, live, claims, isChecked: (pool) => claimedMib(known, pool, node, claims) > 0 },
+        { state, live, claims, isChecked: (pool) => claimedMib(known, pool.outer ?? pool, node, claims) > 0 },
         node,
         needs,
       );

@@ -130,10 +130,17 @@ export interface PlacementNode {
   readonly failure_domains: readonly string[];
 }
 
+/** The file system of a pool that a quota limits. Pools without a quota have it as their own `space`. */
+export interface OuterSpace {
+  readonly space: string;
+  readonly free_mib: number;
+}
+
 export interface NodePool {
   readonly name: string;
   /** Pools of one node with the same value share their free space. It is not empty. */
   readonly space: string;
+  readonly outer?: OuterSpace;
   readonly total_mib: number;
   readonly free_mib: number;
   /** Why the node cannot use the pool, worded to follow the node's name. */

@@ -1,5 +1,6 @@
 /** Finds the storage pool that keeps an instance off a node, for messages. */
-import { nodePool, poolNameOn } from './pool-spaces.ts';
+import type { PoolNeed } from './cluster.ts';
+import { nodePool, poolNameOn, takesFrom, UNLIMITED } from './pool-spaces.ts';
 import { type Demand, FORTH_FREE_DISK, FREE_DISK, STRIDE, type Table } from './table.ts';
 
 interface TightestPool {
@@ -27,7 +28,12 @@ export function tightestPool(table: Table, node: number, demand: Demand, forth: 
       need: demand.disk,
       free: state[node * STRIDE + (forth ? FORTH_FREE_DISK : FREE_DISK)]!,
     };
-  return [...Map.groupBy(demand.pools, ({ pool }) => pools.columns.get(pool)!.spaces[node]!)]
+  const spaceOf = ({ pool }: PoolNeed): number => pools.columns.get(pool)!.spaces[node]!;
+  const all = demand.pools;
+  const own = all.map(spaceOf);
+  const outer = own.map((space) => pools.outer[space]!).filter((space) => space !== UNLIMITED);
+  return [...new Set([...own, ...outer])]
+    .map((space) => [space, all.filter((need) => takesFrom(pools, spaceOf(need), space))] as const)
     .map(([space, needs]) => ({
       where: ` in pool ${needs.map((need) => poolNameOn(cluster, node, need)).join(' and pool ')}`,
       need: needs.reduce((sum, { size_mib }) => sum + size_mib, 0),

@@ -29,7 +29,9 @@ function randomCluster(seed: number): PlacementCluster {
     const pools = ['a', 'b', 'c', 'nfs'].flatMap((name) => {
       const space = name === 'c' && below(2) === 0 ? 'b' : name;
       if (below(5) === 0) return { name, space, total_mib: 0, free_mib: 0, unusable: `lacks ${name}` };
-      return name === 'nfs' ? [] : { name, space, total_mib: 40_000, free_mib: free[space] };
+      // On some nodes, pool a has a quota on the file system of pool b.
+      const outer = name === 'a' && (seed + at) % 3 === 0 && { outer: { space: 'b', free_mib: free.b } };
+      return name === 'nfs' ? [] : { name, space, total_mib: 40_000, free_mib: free[space], ...outer };
     });
     return [String(at), { pools, free_disk_mib: 0 }] as const;
   });
@@ -58,9 +60,12 @@ function openLedger({ nodes }: PlacementCluster) {
       .map(({ pool, size_mib }) => {
         const found = nodes[node].pools.find(({ name }) => name === pool);
         if (found === undefined || found.unusable) return found === undefined;
-        const key = `${node} ${found.space}`;
-        added.set(key, (added.get(key) ?? 0) + sign * size_mib);
-        return added.get(key) < found.free_mib;
+        const fits = [found, ...(found.outer ? [found.outer] : [])].map(({ space, free_mib }) => {
+          const key = `${node} ${space}`;
+          added.set(key, (added.get(key) ?? 0) + sign * size_mib);
+          return added.get(key) < free_mib;
+        });
+        return fits.every(Boolean);
       })
       .every(Boolean);
 }

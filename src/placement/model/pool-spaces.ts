@@ -1,9 +1,9 @@
 /**
  * Tracks the free space of each storage pool on each node, as part of a table (table.ts). A "space" is what
- * disks are allocated from, such as a file system. Several pools of a node may use the same one. All sizes
- * are in MiB.
+ * disks are allocated from, such as a file system. Several pools of a node may use the same one. A quota is
+ * a space of its own, inside the space of its file system. All sizes are in MiB.
  */
-import type { NodePool, PlacementCluster, PoolNeed } from './cluster.ts';
+import type { NodePool, OuterSpace, PlacementCluster, PoolNeed } from './cluster.ts';
 
 /** The space of a pool that is shared or has not been measured. It never runs out. */
 export const UNLIMITED = 0;
@@ -31,6 +31,8 @@ export interface PoolSpaces {
   readonly fills: readonly Fill[];
   /** False if every node can take any amount in each of the pools. */
   readonly has_limits: boolean;
+  /** For each space, the space of its file system if it is a quota, and otherwise {@link UNLIMITED}. */
+  readonly outer: Int32Array;
   /** The free size of each space, without and with the forthcoming instances. */
   readonly free: Float64Array;
   readonly forth_free: Float64Array;
@@ -62,17 +64,24 @@ export function nodePool(
 export function buildPoolSpaces(cluster: PlacementCluster, used: Iterable<PoolNeed>): PoolSpaces {
   const free = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
   const totals = [0, 0];
-  const ids = ['', ''];
+  const outer = [UNLIMITED, UNLIMITED];
+  const indexes: Map<string, number>[] = [];
   const columns = new Map<string, PoolColumn>();
-  const earlier: Int32Array[] = [];
   const filled: Int32Array[] = [];
+
+  function indexOf(node: number, { space: id, free_mib }: OuterSpace): number {
+    indexes[node] ??= new Map();
+    const space = indexes[node].get(id) ?? outer.push(UNLIMITED) - 1;
+    indexes[node].set(id, space);
+    free[space] = Math.min(free[space] ?? free_mib, free_mib);
+    return space;
+  }
 
   function spaceOf(node: number, pool: NodePool | undefined): number {
     if (pool?.unusable !== undefined) return UNUSABLE;
     if (pool === undefined) return UNLIMITED;
-    const known = earlier.find((spaces) => ids[spaces[node]!] === pool.space)?.[node];
-    const space = known ?? ids.push(pool.space) - 1;
-    free[space] = Math.min(free[space] ?? pool.free_mib, pool.free_mib);
+    const space = indexOf(node, pool);
+    if (pool.outer) outer[space] = indexOf(node, pool.outer);
     totals[space] = pool.total_mib;
     return space;
   }
@@ -81,7 +90,6 @@ export function buildPoolSpaces(cluster: PlacementCluster, used: Iterable<PoolNe
     const spaces = new Int32Array(cluster.nodes.length);
     for (let node = 0; node < spaces.length; node++)
       spaces[node] = spaceOf(node, nodePool(cluster, node, need));
-    earlier.push(spaces);
     columns.set(need.pool, { spaces, fill: joinFill(filled, spaces) });
   }
   const fill_free = new Float64Array(cluster.nodes.length * filled.length);
@@ -102,7 +110,8 @@ export function buildPoolSpaces(cluster: PlacementCluster, used: Iterable<PoolNe
   return {
     columns,
     fills,
-    has_limits: earlier.some((spaces) => spaces.some((space) => space !== UNLIMITED)),
+    has_limits: [...columns.values()].some(({ spaces }) => spaces.some((space) => space !== UNLIMITED)),
+    outer: new Int32Array(outer),
     free: new Float64Array(free),
     forth_free: new Float64Array(free),
     fill_free,
@@ -137,6 +146,10 @@ function columnsOf({ columns, last }: PoolSpaces, needs: readonly PoolNeed[]): r
   return last.columns;
 }
 
+/** Whether what is taken from the space `own` is also taken from the space `limit`. */
+export const takesFrom = ({ outer }: PoolSpaces, own: number, limit: number): boolean =>
+  own === limit || outer[own] === limit;
+
 /**
  * Returns the least space that any of these pools would have left on the node.
  * @param free The `free` or the `forth_free` of the pools.
@@ -151,14 +164,14 @@ export function leastLeft(
 ): number {
   const columns = columnsOf(pools, needs);
   let least = Number.POSITIVE_INFINITY;
-  for (let at = 0; at < needs.length; at++) {
-    const space = columns[at]!.spaces[node]!;
-    let size = needs[at]!.size_mib;
-    for (let other = 0; other < at; other++)
-      if (columns[other]!.spaces[node] === space) size += needs[other]!.size_mib;
-    const left = free[space]! - times * size;
-    if (left < least) least = left;
-  }
+  for (let at = 0; at < needs.length; at++)
+    for (let space = columns[at]!.spaces[node]!; space !== UNLIMITED; space = pools.outer[space]!) {
+      let size = needs[at]!.size_mib;
+      for (let other = 0; other < at; other++)
+        if (takesFrom(pools, columns[other]!.spaces[node]!, space)) size += needs[other]!.size_mib;
+      const left = free[space]! - times * size;
+      if (left < least) least = left;
+    }
   return least;
 }
 
@@ -175,8 +188,10 @@ export function takeSpace(
   for (let at = 0; at < needs.length; at++) {
     const { spaces, fill } = columns[at]!;
     const size = by * needs[at]!.size_mib;
-    if (!demand.forthcoming) pools.free[spaces[node]!]! -= size;
-    pools.forth_free[spaces[node]!]! -= size;
+    for (let space = spaces[node]!; space !== UNLIMITED; space = pools.outer[space]!) {
+      if (!demand.forthcoming) pools.free[space]! -= size;
+      pools.forth_free[space]! -= size;
+    }
     if (fill >= 0) pools.fill_free[node * pools.fills.length + fill]! -= size;
   }
 }

@@ -1,6 +1,6 @@
 /** Sums up what the instances of failed nodes need in each storage pool, for the quick N+1 checks. */
 import type { PoolNeed } from '../model/cluster.ts';
-import { type PoolColumn, type PoolSpaces, UNLIMITED, UNUSABLE } from '../model/pool-spaces.ts';
+import { type PoolColumn, type PoolSpaces, takesFrom, UNLIMITED, UNUSABLE } from '../model/pool-spaces.ts';
 
 export interface PoolLoad {
   readonly pool: string;
@@ -36,17 +36,17 @@ export function leastOverSpaces(
 ): number {
   let least = Number.POSITIVE_INFINITY;
   for (const { column } of loads) {
-    const space = column.spaces[node]!;
-    if (space === UNUSABLE) return 0;
-    if (space === UNLIMITED) continue;
-    let largest = 0;
-    let total = 0;
-    for (const other of loads) {
-      if (other.column.spaces[node] !== space) continue;
-      largest += other.largest;
-      total += other.total;
+    if (column.spaces[node] === UNUSABLE) return 0;
+    for (let space = column.spaces[node]!; space !== UNLIMITED; space = pools.outer[space]!) {
+      let largest = 0;
+      let total = 0;
+      for (const other of loads) {
+        if (!takesFrom(pools, other.column.spaces[node]!, space)) continue;
+        largest += other.largest;
+        total += other.total;
+      }
+      least = Math.min(least, measure(pools.free[space]! - taken_mib, largest, total));
     }
-    least = Math.min(least, measure(pools.free[space]! - taken_mib, largest, total));
   }
   return least;
 }

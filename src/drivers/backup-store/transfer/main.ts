@@ -6,6 +6,7 @@
 
 import { writeSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
+import { namedSystemError } from '../../../errors/disk-full.ts';
 import { type ErrorInfo, infoOf } from '../../../errors/error-info.ts';
 import type { Assembly } from '../types.ts';
 import { assemble } from './assemble.ts';
@@ -55,7 +56,7 @@ try {
   print({ result: await run(job) });
   process.exit(0);
 } catch (error) {
-  print({ error: (error as Error).message, info: infoOf(error) });
+  print({ error: namedSystemError(error).message, info: infoOf(error) });
   // Kill the whole process group. After an ordinary exit, rclone would take the end of its input for the end
   // of the file, and would store an incomplete file.
   process.kill(0, 'SIGKILL');

@@ -49,6 +49,7 @@ import type { createPoolUsers } from './pool-users.ts';
 import { directIoVariables, lacksNativeAio } from './profile/disk-access.ts';
 import type { HardwareChoice } from './profile/hardware-choice.ts';
 import type { QmpClient } from './qmp.ts';
+import { quotaLibrary } from './quotas/quota-errors.ts';
 import { sendTarget } from './resources/balloon.ts';
 import type { CpuBinding } from './resources/cpu-binding.ts';
 import { allocationMs } from './resources/exclusive-memory.ts';
@@ -204,10 +205,12 @@ export class GuestStarter {
     const confined = await confine(qemu, guest.hvparams, files, uid);
     const tpm = await prepareTpm(record, files, user);
     const screen = await prepareScreen(guest, files, spice_dir);
+    const library = quotaLibrary();
     const sandbox = user
       ? await prepareSandbox(record, files, user, [
           ...screenGrants(guest, files, spice_dir),
           ...tpmGrants(guest),
+          ...(library ? [{ path: library, access: 'read' as const }] : []),
         ])
       : [];
     await guests.spawn(guest.name, {
@@ -225,6 +228,7 @@ export class GuestStarter {
         PATH: default_path,
         LC_ALL: 'C',
         ...(user && { TMPDIR: helper_scratch }),
+        ...(library && { LD_PRELOAD: library }),
         ...cdromVariables(guest),
         ...directIoVariables(guest),
       },

@@ -4,6 +4,7 @@
  * six commands and simple replies. All integers are big-endian. Nothing else is ever negotiated, so any other
  * message is a protocol violation.
  */
+import { isDiskFull } from '../../../errors/disk-full.ts';
 
 /** The other side has violated the protocol, so the connection must be closed. */
 export class NbdFault extends Error {
@@ -75,20 +76,20 @@ export function requestHeader(
 }
 
 const eio = 5;
+const enospc = 28;
 /** NBD's error numbers, assigned as QEMU's server assigns them. */
 const error_numbers: Readonly<Record<string, number>> = {
   EPERM: 1,
   EROFS: 1,
-  ENOSPC: 28,
-  EDQUOT: 28,
-  EFBIG: 28,
+  EFBIG: enospc,
 };
 
 /** The reply to a write that ended with `error`, or succeeded. */
 export function writeReply(handle: bigint, error: { readonly code?: string | undefined } | null): Buffer {
   const reply = Buffer.allocUnsafe(reply_header_bytes);
   reply.writeUInt32BE(simple_reply_magic, 0);
-  reply.writeUInt32BE(error === null ? 0 : (error_numbers[error.code ?? ''] ?? eio), 4);
+  if (error === null) reply.writeUInt32BE(0, 4);
+  else reply.writeUInt32BE(isDiskFull(error) ? enospc : (error_numbers[error.code ?? ''] ?? eio), 4);
   reply.writeBigUInt64BE(handle, 8);
   return reply;
 }

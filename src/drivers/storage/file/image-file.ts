@@ -11,6 +11,7 @@ import {
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
 import { anyAvailable } from '../any-pool.ts';
+import { directorySpace } from '../directory-space.ts';
 import { filesIn, isHanging, type OpenFile } from '../storage-files.ts';
 import type { DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
 import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
@@ -107,9 +108,7 @@ export function createImageStore(directory: string): StorageDriver {
 
 async function usageOf(pool: PoolName, location: string): Promise<PoolUsage> {
   try {
-    const { blocks, bavail, bsize } = await filesIn(location).statfs(location);
-    const toMib = (count: number): number => Math.floor((count * bsize) / bytes_per_mib);
-    return { pool, location, total_mib: toMib(blocks), free_mib: toMib(bavail) };
+    return { pool, location, ...(await directorySpace(location)) };
   } catch (error) {
     const problem = codeOf(error) !== 'ENOENT' && { problem: (error as Error).message };
     return { pool, location, total_mib: 0, free_mib: 0, ...problem };

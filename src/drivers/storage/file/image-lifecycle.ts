@@ -4,6 +4,7 @@
  */
 
 import { basename, dirname, join } from 'node:path';
+import { isDiskFull } from '../../../errors/disk-full.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { DriverError } from '../../types.ts';
 import {
@@ -73,7 +74,7 @@ export async function createImage(
 }
 
 function creationError({ path, base }: ImagePath, size_mib: number, error: unknown): DriverError {
-  if (codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT')
+  if (isDiskFull(error))
     return new DriverError('no-space', `not enough space for "${path}"`, 'free some space');
   if (codeOf(error) === 'EFBIG')
     return new DriverError(

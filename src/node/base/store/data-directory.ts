@@ -6,9 +6,10 @@
  * the stores that are wrapped here skipped. The disk thus stays as a crash at that moment would have left it,
  * and the agent restarts from it when it works again. Fencing promises are never skipped.
  */
+
 import type { DiskLogStore, LogDisk, ReplicaApi } from '../../../consensus/index.ts';
+import { isDiskFull } from '../../../errors/disk-full.ts';
 import type { Env } from '../../../runtime/env.ts';
-import { isDiskFull } from '../../../runtime/fatal-error.ts';
 import { startTask, type Task } from '../../../runtime/task.ts';
 import { within } from '../../../runtime/within.ts';
 import type { Records } from '../host/host.ts';

@@ -1,4 +1,5 @@
 /** Tests the stores on a full real file system, which another program fills up again before each write. */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -7,14 +8,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { Change } from '../../../config/api.ts';
-import {
-  fillReserve,
-  isDiskFull,
-  isReserveRunningOut,
-  useReserveOf,
-} from '../../../drivers/process/data-reserve.ts';
+import { fillReserve, isReserveRunningOut, useReserveOf } from '../../../drivers/process/data-reserve.ts';
 import { writeDurableJson } from '../../../drivers/process/durable-file.ts';
 import { needsRoot } from '../../../drivers/testing/needs.ts';
+import { isDiskFull } from '../../../errors/disk-full.ts';
 import { allocate } from '../host/keep-reserve.ts';
 import { type ImageMeta, image_version, openImage } from './image.ts';
 

@@ -4,7 +4,7 @@ import { markerOf, missingMarkerText, needsMarker } from '../../../config/storag
 import { pool_kinds } from '../../../config/storage/pool-kinds.ts';
 import type { Pool } from '../../../config/storage/pools.ts';
 import { isHanging } from '../../../drivers/storage/storage-files.ts';
-import type { PoolUsage } from '../../../drivers/storage/types.ts';
+import type { DirectoryQuota, PoolUsage } from '../../../drivers/storage/types.ts';
 import { driverOfKind } from '../../base/host/pool-guard.ts';
 import type { ActionWorld } from '../../base/steps/types.ts';
 
@@ -12,6 +12,7 @@ export type PoolHost = Pick<ActionWorld, 'state' | 'drivers' | 'measures' | 'nod
 
 export type Measured = Omit<PoolUsage, 'pool'> & {
   readonly space_id?: string;
+  readonly quota?: DirectoryQuota;
   /** Set for a directory that cannot be read, which the regular test writes report too. */
   readonly unreadable?: true;
 };
@@ -35,7 +36,9 @@ async function measure(
     };
   const place = pool_kinds[kind].is_directory && (await measures.storage?.locate(location));
   const [usage] = await driver.pools(location);
-  return { ...usage!, ...(place && usage!.total_mib > 0 && { space_id: place.space_id }) };
+  if (!place || usage!.total_mib === 0) return usage!;
+  const quota = await measures.storage?.quotaOf?.(location);
+  return { ...usage!, space_id: place.space_id, ...(quota && { quota }) };
 }
 
 /**

@@ -42,6 +42,7 @@ function poolReport({
   problem,
   sector_bytes,
   space_id,
+  quota,
 }: Omit<Measured, 'location'>): PoolReport {
   if (problem) return { total_disk_mib: 0, free_disk_mib: 0, disk_problem: problem.slice(0, problem_length) };
   return {
@@ -49,6 +50,7 @@ function poolReport({
     free_disk_mib: free_mib,
     ...(sector_bytes && { sector_bytes }),
     ...(space_id && { space_id }),
+    ...(quota && { quota }),
   };
 }
 

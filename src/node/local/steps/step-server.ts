@@ -14,9 +14,9 @@
  */
 
 import { cluster_key, stepKey } from '../../../config/keys.ts';
-import { isDiskFull } from '../../../drivers/process/data-reserve.ts';
 import { DriverError } from '../../../drivers/types.ts';
-import { because, hasReason, infoOf, withInfo } from '../../../errors/error-info.ts';
+import { namedSystemError } from '../../../errors/disk-full.ts';
+import { hasReason, infoOf, withInfo } from '../../../errors/error-info.ts';
 import { receivedInfo } from '../../../errors/received.ts';
 import { storesReasons } from '../../../ops/engine/op-result.ts';
 import type { Progress, StepKey } from '../../../ops/types.ts';
@@ -173,10 +173,9 @@ export function createStepServer(deps: StepServerDeps): StepServer {
       const hint = error instanceof DriverError && error.hint !== '' ? ` (${error.hint})` : '';
       if (ctx.signal.aborted && error === ctx.signal.reason) return { ok: false, message: String(error) };
       const why = ctx.signal.aborted ? `${String(ctx.signal.reason)}: ` : '';
-      const message = `${why}${(error as Error).message}${hint}`;
+      const message = `${why}${namedSystemError(error).message}${hint}`;
       if (!storesReasons(world.state)) return { ok: false, message };
-      const is_full = hasReason(error, 'other') && isDiskFull(error);
-      return { ok: false, message, info: is_full ? because('no-space') : infoOf(error) };
+      return { ok: false, message, info: infoOf(error) };
     } finally {
       deps.acted();
     }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { addPool, poolState } from '../../../config/storage/testing/pool-state.ts';
 import type { Facts } from './facts.ts';
-import { poolsOf, withDistinctSpace } from './pools.ts';
+import { type Pool, poolsOf, withDistinctSpace } from './pools.ts';
 
 test('space that two pools share is counted once', () => {
   const state = poolState(addPool('fast', 'dir', '/srv/nvme'), addPool('lean', 'thin', 'xenvg/thin'));
@@ -24,4 +24,11 @@ test('space that two pools share is counted once', () => {
     withDistinctSpace(poolsOf(facts)).map(({ total_mib }) => total_mib),
     [1000, 20, 80],
   );
+});
+
+test('quotas are added up, unless a pool has their whole file system', () => {
+  const limited = (quota_id?: string) => ({ space_id: '8:1', quota_id }) as Pool;
+  const ids = (...pools: Pool[]) => withDistinctSpace(pools).map(({ quota_id }) => quota_id);
+  assert.deepEqual(ids(limited('a'), limited('a'), limited('b')), ['a', 'b']);
+  assert.deepEqual(ids(limited(), limited('a')), [undefined]);
 });

@@ -18,6 +18,8 @@ export interface Pool {
   readonly name?: string;
   /** Pools with the same value are on one file system. */
   readonly space_id?: string;
+  /** Pools of one file system with the same value are under the same quota. */
+  readonly quota_id?: string;
   /** A thin pool usually takes its whole volume group, which is then full by design. */
   readonly has_thin_pool?: boolean;
 }
@@ -47,6 +49,7 @@ function reportedPools(
         has_thin_pool: thin_mib > 0,
         ...(origin !== 'default' && { name }),
         ...(space.space_id && { space_id: `${node.uuid} ${space.space_id}` }),
+        ...(space.quota && { quota_id: space.quota.id }),
       },
     ];
   });
@@ -116,10 +119,16 @@ export function poolsOf(facts: Facts): readonly Pool[] {
   ];
 }
 
-/** Keeps one pool of each file system, so that the sizes can be added up. */
-export const withDistinctSpace = (pools: readonly Pool[]): readonly Pool[] => [
-  ...new Map(pools.map((pool) => [pool.space_id ?? pool, pool])).values(),
-];
+/**
+ * Keeps one pool of each file system, so that the sizes can be added up. If all pools of a file system have
+ * quotas, it keeps one for each quota.
+ */
+export function withDistinctSpace(pools: readonly Pool[]): readonly Pool[] {
+  return [...Map.groupBy(pools, (pool) => pool.space_id ?? pool).values()].flatMap((together) => {
+    const by_quota = new Map(together.map((pool) => [pool.quota_id, pool]));
+    return by_quota.get(undefined) ?? [...by_quota.values()];
+  });
+}
 
 export const fullPoolId = ({ node, kind, label, name }: Pool): string =>
   `pool-nearly-full/${node ? `${node.name}/${name ? `pool/${name}` : kind}` : label}`;

@@ -78,7 +78,7 @@ export const isUncached = (hvparams: Params, disk: GuestDisk | undefined): boole
   hvparams['disk_cache'] === 'none';
 
 export const aioOf = (hvparams: Params, disk: GuestDisk): string =>
-  str(hvparams, 'disk_aio', disk.access === 'native' ? 'native' : 'threads');
+  disk.needs_threads ? 'threads' : str(hvparams, 'disk_aio', disk.access === 'native' ? 'native' : 'threads');
 
 export const ioThreadId = (index: number): string => `skein-io${index}`;
 

@@ -58,9 +58,9 @@ export function describeGuest(guests: GuestProcesses, name: string): Promise<Gue
     // Use the exact machine type, because the alias "pc" means a different machine in each version of QEMU.
     const type = await client.execute('qom-get', { path: '/machine', property: 'type' }, command_timeout_ms);
     const machine_version = String(type).replace(/-machine$/, '');
-    // Omit `pauses_on_error` (whether a disk error pauses the guest), which the target host decides for
-    // itself. An older release would record the flag without obeying it.
-    const disks = guest.disks.map(({ pauses_on_error: _here, ...disk }) => disk);
+    // Omit `pauses_on_error` (whether a disk error pauses the guest) and `needs_threads`, which the target
+    // host decides for itself. An older release would record the flags without obeying them.
+    const disks = guest.disks.map(({ pauses_on_error: _pauses, needs_threads: _threads, ...disk }) => disk);
     return { ...guest, disks, hvparams: { ...guest.hvparams, machine_version } };
   });
 }

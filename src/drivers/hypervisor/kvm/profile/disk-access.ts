@@ -6,12 +6,14 @@
  * pool, with which the keeper can hold a guest without its monitor (disks/needs-drain.ts). io_uring is never
  * chosen, because its writes can outlive a killed QEMU, and so land on a disk that was restored meanwhile.
  */
+
 import { constants } from 'node:fs';
 import { hasProfile } from '../../../../config/hypervisors/kvm-profile.ts';
 import { filesFor, isHanging } from '../../../storage/storage-files.ts';
 import { isDiskUri } from '../../../storage/uri/disk-uri.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
 import { isBlockDevice, isMirrorDisk, str } from '../hardware/guest-devices.ts';
+import { withThreadsForQuota } from '../quotas/quota-errors.ts';
 
 /**
  * The magic numbers of ext4 and XFS. Other file systems may emulate direct I/O, or compute checksums of pages
@@ -33,11 +35,7 @@ export async function takesDirectIo(path: string): Promise<boolean> {
   }
 }
 
-/**
- * Returns the disk with the profile's choice for this host, in place of any earlier one.
- * @param has_native_aio Whether QEMU is expected to get a context for Linux AIO.
- */
-export async function withAccess(
+async function withProfileAccess(
   hvparams: GuestSpec['hvparams'],
   { access: _earlier, ...disk }: GuestDisk,
   has_native_aio: boolean,
@@ -47,6 +45,18 @@ export async function withAccess(
   const wants_cache = str(hvparams, 'disk_cache').startsWith('write');
   if (!isBlockDevice(disk.path) && (wants_cache || !(await takesDirectIo(disk.path)))) return disk;
   return { ...disk, access: has_native_aio && !hvparams['disk_aio'] ? 'native' : 'direct' };
+}
+
+/**
+ * Returns the disk with the choice for this host, in place of any earlier one.
+ * @param has_native_aio Whether QEMU is expected to get a context for Linux AIO.
+ */
+export async function withAccess(
+  hvparams: GuestSpec['hvparams'],
+  disk: GuestDisk,
+  has_native_aio: boolean,
+): Promise<GuestDisk> {
+  return await withThreadsForQuota(hvparams, await withProfileAccess(hvparams, disk, has_native_aio));
 }
 
 /** Chooses for a new volume of a running guest. Only a QEMU that uses Linux AIO is sure to have a context. */

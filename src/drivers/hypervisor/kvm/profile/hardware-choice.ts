@@ -43,8 +43,8 @@ export function createHardwareChoice(run_dir: string, onWarning: (text: string) 
       hasProfile(guest.hvparams) ? withProfile(guest, (await factsFor(guest)).machines) : guest,
     async forProcess(given, has_native_aio) {
       const { hvparams } = given;
-      if (!hasProfile(hvparams) && !hvparams['disk_iothreads']) return given;
       const disks = await Promise.all(given.disks.map((disk) => withAccess(hvparams, disk, has_native_aio)));
+      if (!hasProfile(hvparams) && !hvparams['disk_iothreads']) return { ...given, disks };
       const guest = withIoThreads({ ...given, disks }, (await factsFor(given)).major);
       const ignored = ignoredThreads(guest);
       if (ignored !== null) onWarning(`${guest.name}: ${ignored}`);
