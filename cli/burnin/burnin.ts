@@ -14,6 +14,9 @@ import { confirmFailover, testAutomaticFailover } from './automatic-failover.ts'
 import { guestImage } from './guest/image.ts';
 import { testRoute } from './guest-steps.ts';
 import { testBmcs } from './hardware/bmcs.ts';
+import { testBridges } from './hardware/bridges.ts';
+import { testPrograms } from './hardware/programs.ts';
+import { testQuotas } from './hardware/quotas.ts';
 import { networkTasks } from './networks.ts';
 import { host_fields, makePlan, needHost, type Plan, type Site } from './plan.ts';
 import { type Report, reportLines } from './report.ts';
@@ -56,7 +59,7 @@ async function runTasks(tasks: readonly (() => Promise<void>)[], at_once: number
 
 async function testHardware(run: Run, hosts: Plan['hosts']): Promise<void> {
   if (!run.settings.hardware) return;
-  for (const test of [testBmcs])
+  for (const test of [testBmcs, testBridges, testQuotas, testPrograms])
     await test(run, hosts).catch(({ message }: Error) => run.fail('hardware', message));
 }
 
