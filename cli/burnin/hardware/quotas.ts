@@ -3,7 +3,7 @@
  * the hosts have measured for placement. That includes their test writes, which find an exhausted quota even
  * if the file system reports free space.
  */
-import type { StoragePoolRow } from '../../../src/node/services/api/plan-types.ts';
+import type { StoragePoolRow } from '../../../src/node/services/api/api-types.ts';
 import { redactUrls } from '../../../src/text/redact.ts';
 import type { Host } from '../plan.ts';
 import type { Run } from '../run.ts';

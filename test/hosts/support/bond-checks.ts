@@ -8,7 +8,8 @@ import { createBridgeFrames } from '../../../src/drivers/network/bridge-frames.t
 import { createBridgedNetworkDriver } from '../../../src/drivers/network/bridged.ts';
 import { runCommand } from '../../../src/drivers/process/run-command.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
-import { probeGroup } from '../../../src/node/local/probes/bridges/testing/probe-group.ts';
+import { type HostDrivers, probeGroup } from '../../../src/node/local/probes/bridges/testing/probe-group.ts';
+import type { BridgeResult } from '../../../src/ops/host-problems.ts';
 
 const timeout_ms = 60_000;
 const sh = (script: string) => runCommand(['sh', '-ec', script], { timeout_ms });
@@ -21,7 +22,7 @@ const frames = createBridgeFrames('/run/bridges.json');
 await sh('echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6; mount -t tmpfs none /run');
 
 /** The mode of the switch's side of a bond, or null if the switch needs no configuration. */
-const modes = {
+const modes: Readonly<Record<string, string | null>> = {
   'balance-rr': 'balance-rr',
   'active-backup': null,
   'balance-xor': 'balance-xor',
@@ -50,7 +51,7 @@ function cablesTo(sw: string, id: string, far: string | null): string[] {
 function bondTo(sw: string, id: string, mode: string): { lines: string[]; mac: string } {
   const mac = `02:00:00:00:00:${(cables + 1).toString(16)}`;
   const lines = [
-    ...cablesTo(sw, id, modes[mode]),
+    ...cablesTo(sw, id, modes[mode] ?? null),
     `link add bond.${id} up type bond ${bondOptions(mode)}`,
     ...members.map((n) => `link set m.${id}.${n} master bond.${id}`),
   ];
@@ -79,7 +80,11 @@ async function assertRight(names: readonly string[], id: string, far: string | n
   assert.equal(await reachEachOther(names), false);
 }
 
-const layouts = [...Object.keys(modes).map((mode) => [mode, 0]), ['balance-alb', 10], ['802.3ad', 10]];
+const layouts: readonly (readonly [mode: string, vlan: number])[] = [
+  ...Object.keys(modes).map((mode) => [mode, 0] as const),
+  ['balance-alb', 10],
+  ['802.3ad', 10],
+];
 for (const [index, [mode, vlan]] of layouts.entries())
   test(`a bridge on ${vlan ? 'a VLAN of ' : ''}a bond in the mode ${mode}`, async () => {
     const ids = [`${index}a`, `${index}b`];
@@ -100,12 +105,12 @@ for (const [index, [mode, vlan]] of layouts.entries())
     await assertRight(
       ids.map((id) => `br.${id}`),
       ids[0]!,
-      modes[mode],
+      modes[mode] ?? null,
     );
   });
 
 /** The drivers of a host whose bridge `br.ID` has the name `br`. */
-function hostWith(id: string) {
+function hostWith(id: string): HostDrivers {
   const own = createBridgeFrames(`/run/${id}.json`);
   const real = (name: string) => name.replace('br', `br.${id}`);
   return {
@@ -114,7 +119,7 @@ function hostWith(id: string) {
       ...own,
       async describe(names, bridges) {
         const found = await own.describe!(names.map(real), bridges);
-        return Object.fromEntries(names.map((name) => [name, found[real(name)]]));
+        return Object.fromEntries(names.map((name) => [name, found[real(name)]!]));
       },
       send: (name) => own.send(real(name)),
       heard: (name, ...rest) => own.heard(real(name), ...rest),
@@ -144,7 +149,9 @@ test('bridges that filter VLANs, on bonds to a trunk that drops untagged frames'
   const nic = (vlan: string) => ({ mode: 'bridged', link: 'br', vlan });
   const { check, call } = probeGroup(ids.map(hostWith), { ten: nic('10'), eleven: nic('11') });
   const results = async (at: number) =>
-    (await call(at, 'probe.check-bridges', { nics: [] })).map(({ bridge, state }) => `${bridge} ${state}`);
+    (await call(at, 'probe.check-bridges', { nics: [] })).map(
+      ({ bridge, state }: BridgeResult) => `${bridge} ${state}`,
+    );
   await waitFor('the links', timeout_ms, async () => (await results(2)).join() === 'br:10 works,br:11 works');
   for (const at of [0, 2]) assert.deepEqual(await check(at), { problems: [], leaving: [] });
   await sh(`${onSwitch('del vid 11', 'f1')}

@@ -15,7 +15,7 @@ export type { Readiness, ReadinessCheck } from '../health/readiness/readiness-ty
 export type { InstanceUsage, NodeUsage, Usage } from '../monitor/usage-types.ts';
 export type { QueryKind } from '../query/fields/index.ts';
 export type { Cell, FieldDefinition, FieldKind } from '../query/types.ts';
-export type { FailoverReport, WhatIf } from './plan-types.ts';
+export type { FailoverReport, StoragePoolRow, WhatIf } from './plan-types.ts';
 export type { ProtectPlan, ProtectStep, ProtectVerdict } from './protect/protect-types.ts';
 
 type Declared = typeof api_methods;

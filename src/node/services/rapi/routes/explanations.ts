@@ -1,4 +1,4 @@
-/** Routes that explain why an instance runs where it does, which loaders it trusts, and what a job waits for. */
+/** Routes that explain an instance's placement, the loaders that it trusts, and what a job waits for. */
 import { having, listOf, text } from '../answer-schema.ts';
 import { get, type Resource } from '../resource.ts';
 

@@ -1,8 +1,9 @@
 /** Runs the bridge probes of several hosts in one process, and passes the calls between them. */
 import type { BridgeFrames, Bridges } from '../../../../../drivers/network/types.ts';
 import { cutOffOn } from '../../../../../ops/planning/cut-off.ts';
-import { aNode, anInstance, sceneState } from '../../../../../ops/testing/placement-state.ts';
+import { aNode, anInstance, aReport, sceneState } from '../../../../../ops/testing/placement-state.ts';
 import { BridgeProbe } from '../bridge-probe.ts';
+import type { ExchangeWorld } from '../exchange.ts';
 
 export interface HostDrivers {
   readonly frames: BridgeFrames;
@@ -13,12 +14,15 @@ export interface HostDrivers {
  * The hosts are called n1, n2 and so on.
  * @param guests The NIC parameters of each guest, by its name. All guests run on n1.
  */
-export function probeGroup(hosts: readonly HostDrivers[], guests: Readonly<Record<string, object>>) {
+export function probeGroup(
+  hosts: readonly HostDrivers[],
+  guests: Readonly<Record<string, Record<string, string>>>,
+) {
   const nodes = hosts.map((_, at) => aNode(`n${at + 1}`, { member: at + 1 }));
   const instances = Object.entries(guests).map(([name, nicparams]) =>
     anInstance(name, 'n1', {
       hypervisor: 'kvm',
-      nics: [{ mac: 'aa:00:00:00:00:01', ip: null, network: null, nicparams }],
+      nics: [{ uuid: name, name: null, mac: 'aa:00:00:00:00:01', ip: null, network: null, nicparams }],
     }),
   );
   const state = sceneState({ nodes, instances });
@@ -29,21 +33,26 @@ export function probeGroup(hosts: readonly HostDrivers[], guests: Readonly<Recor
       node_uuid: uuid,
       state,
       env: { now_ms: () => performance.now(), log: () => undefined },
-      ask: async (peer, call, params) => handlers.get(`${peer} ${call}`)(member, params),
+      ask: async (peer: string, call: string, params: unknown) =>
+        handlers.get(`${peer} ${call}`)(member, params),
       mesh: {
-        handle: (call, handler) => handlers.set(`${uuid} ${call}`, handler),
+        handle: (call: string, handler: unknown) => handlers.set(`${uuid} ${call}`, handler),
         networksTo: () => ({ primary: true }),
         testNetworks: () => undefined,
       },
     };
-    return new BridgeProbe(world, frames, listBridges);
+    return new BridgeProbe(world as unknown as ExchangeWorld, frames, listBridges);
   });
   return {
-    /** Runs the probe of one host twice, as a fault needs. Returns its problems, and the guests that leave. */
+    /** Runs one host's probe twice, as a fault needs. Returns its problems, and the guests that leave. */
     async check(at: number): Promise<{ problems: readonly string[]; leaving: readonly string[] }> {
       await probes[at]!.run(true);
       const problems = await probes[at]!.run(true);
-      const report = { probes: { problems, checked: {}, guest_networks: probes[at]!.guestNetworks() } };
+      const guest_networks = probes[at]!.guestNetworks();
+      const report = {
+        ...aReport(),
+        probes: { problems, checked: {}, ...(guest_networks && { guest_networks }) },
+      };
       return {
         problems: problems.map(({ text }) => text),
         leaving: instances.flatMap((one) => (cutOffOn(state, one, nodes[at]!, report) ? one.name : [])),
