@@ -45,6 +45,6 @@ export async function testBmcs(run: Run, hosts: readonly Host[]): Promise<void> 
     );
   if (having.length > 0)
     run.skipped.push(
-      'switching the power, because that stops a host; drain one and run skein node power cycle',
+      'switching the power, because that stops a host; drain one and run skein node power cycle NODE',
     );
 }
