@@ -22,6 +22,7 @@ export function callNewLeader(): CalledLeader {
   const leadership = startLeadership({
     services: unsupervised,
     env,
+    file: {},
     machine: { state: createState() },
     replica: { status: () => status, on: () => undefined },
     keeper: { onMasterDropped: () => undefined },
