@@ -30,6 +30,10 @@ export type BmcTrouble = 'unreachable' | 'busy' | 'cipher' | 'login';
 export const troubleOf = (error: unknown): BmcTrouble | null =>
   (error as { readonly trouble?: BmcTrouble } | null)?.trouble ?? null;
 
+/** A login that has stalled cannot be told from one whose cipher suite was refused. */
+export const isUnreached = (error: unknown): boolean =>
+  troubleOf(error) === 'unreachable' || troubleOf(error) === 'cipher';
+
 export interface Sensor {
   readonly name: string;
   readonly state: HealthState;

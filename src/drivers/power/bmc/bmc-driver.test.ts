@@ -1,7 +1,7 @@
 /** Tests the BMC driver against OpenIPMI's simulator and a fake Redfish server. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
 import { bmc_driver as driver } from './bmc-driver.ts';
 import { parsePowerState } from './ipmi.ts';
 import {
@@ -10,6 +10,7 @@ import {
   lacks_programs as skip,
   startIpmi,
   startRedfish,
+  startRelay,
   user,
 } from './testing/bmcs.ts';
 
@@ -128,6 +129,39 @@ test('IPMI: failed parts and the system UUID are read', { skip }, async (t) => {
   assert.deepEqual(await driver.serials(bmc, timeout_ms), []);
 });
 
+describe('IPMI on a bad network', { skip, concurrency: true }, () => {
+  const [command, first_key_message] = [0, 0x12];
+
+  async function behindRelay(t: TestContext, delayOf) {
+    const sim = await startIpmi(t, { guid: '0123fedc4567ba98aabbccddeeff1357' });
+    const given = { protocol: 'ipmi', host, port: sim.port, user, password: ipmi_password } as const;
+    const { bmc } = await driver.discover(given);
+    return { sim, bmc: { ...bmc, port: await startRelay(t, sim.port, delayOf) } };
+  }
+
+  // After the login, ipmitool sets its privilege level and sends four probes of its own.
+  const losingTheQuestion = (type, commands) => (type === command && commands >= 5 ? null : 0);
+
+  for (const question of ['systemUuid', 'serials', 'sensors'])
+    test(`a lost request of ${question} is no answer`, async (t) => {
+      const { bmc } = await behindRelay(t, losingTheQuestion);
+      await assert.rejects(driver[question](bmc, timeout_ms), { trouble: 'unreachable' });
+    });
+
+  test('a slow login is not taken for a wrong password', async (t) => {
+    const { bmc } = await behindRelay(t, (type) => (type === first_key_message ? 1_300 : 0));
+    assert.equal(await driver.isPowered(bmc, timeout_ms), true);
+  });
+
+  test('a login that stalls does not end the attempt to power the host on', async (t) => {
+    let lost = 0;
+    const { sim, bmc } = await behindRelay(t, (type) => (type === command && lost++ < 2 ? null : 0));
+    sim.setPower(false);
+    await driver.act(bmc, 'power-on', timeout_ms);
+    assert.equal(sim.isOn(), true);
+  });
+});
+
 async function redfishLogin(t: TestContext) {
   const service = await startRedfish(t);
   const { port, fingerprint } = service;
@@ -164,8 +198,23 @@ test('Redfish: a busy BMC is asked again, and a missing power state does not mea
   const { service, given } = await redfishLogin(t);
   service.busy_for = 2;
   const { bmc } = await driver.discover(given);
+  const not_ready = { '@Message.ExtendedInfo': [{ MessageId: 'IDRAC.2.8.SYS518' }] };
+  Object.assign(service, { busy_for: 1, busy_answer: { status: 400, body: { error: not_ready } } });
+  assert.equal(await driver.isPowered(bmc, timeout_ms), true);
   service.system = { PowerState: null };
   await assert.rejects(driver.isPowered(bmc, 1_000), /did not say whether the host has power/);
+});
+
+test('Redfish: a host of OpenBMC is not off while its chassis has power', async (t) => {
+  const service = await startRedfish(t, ['system']);
+  const { port, fingerprint } = service;
+  const { bmc } = await driver.discover({ protocol: 'redfish', host, port, user, password, fingerprint });
+  service.power = 'Off';
+  service.system = { Links: { Chassis: [{ '@odata.id': '/chassis' }] } };
+  for (const PowerState of ['On', 'Off']) {
+    service.resources = { '/chassis': { PowerState } };
+    assert.equal(await driver.isPowered(bmc, timeout_ms), PowerState === 'On');
+  }
 });
 
 test('Redfish: the health includes power supplies, fans and drives, in both schemas', async (t) => {
@@ -184,11 +233,13 @@ test('Redfish: the health includes power supplies, fans and drives, in both sche
       ThermalSubsystem: link('/cooling'),
     },
     '/power': { PowerSupplies: [part('PSU', 'OK'), part('PSU', 'Critical'), part('PSU', null, 'Absent')] },
-    '/cooling': { Fans: link('/fans') },
+    '/cooling': { Fans: link('/fans'), FanRedundancy: [part('Fans', 'Warning')] },
     '/fans': { Members: [link('/fans/1')] },
     '/fans/1': part('Fan 1', 'Warning'),
     '/storage': { Members: [link('/storage/raid')] },
-    '/storage/raid': { ...part('RAID', 'OK'), Drives: [link('/drive')] },
+    '/storage/raid': { ...part('RAID', 'OK'), Drives: ['/drive', '/worn', '/offline'].map(link) },
+    '/worn': { ...part('Disk 1', 'OK'), FailurePredicted: true },
+    '/offline': part('Disk 2', null, 'UnavailableOffline'),
     '/drive': part('Disk 0', 'Critical'),
   };
   const { bmc } = await driver.discover(given);
@@ -196,8 +247,11 @@ test('Redfish: the health includes power supplies, fans and drives, in both sche
     ['Chassis', 'OK'],
     ['PSU (1)', 'OK'],
     ['PSU (2)', 'CRITICAL'],
+    ['Fans', 'WARNING'],
     ['Fan 1', 'WARNING'],
     ['RAID', 'OK'],
     ['Disk 0', 'CRITICAL'],
+    ['Disk 1', 'WARNING'],
+    ['Disk 2', 'UNKNOWN'],
   ]);
 });

@@ -27,6 +27,9 @@ test('each sensor is judged by its threshold or by the worst of its states', () 
     ['Battery', 'ok', 'Failed', 'CRITICAL'],
     ['VCORE PG', 'ok', 'State Deasserted', 'OK'],
     ['VCORE PG', 'ok', 'State Asserted', 'WARNING'],
+    ['POST', 'ok', 'Unknown Hang', 'WARNING'],
+    ['NMI', 'ok', 'I/O Channel check NMI', 'WARNING'],
+    ['Fan', 'ok', 'Transition to Off Line', 'UNKNOWN'],
     ['PS_ON', 'ok', 'State Asserted', 'UNKNOWN'],
   ];
   for (const [name, status, detail, state] of cases)
@@ -39,11 +42,12 @@ test('disabled sensors and other records are left out, and sensors with one name
     line('Board FRU', 'ns', 'Logical FRU @00h'),
     line('BMC', 'ok', 'Dynamic MC @ 20h'),
     line('Status', 'ok', 'Presence detected', '10.1'),
+    line('PS2', 'ok', '', '10.2'),
     line('Status', 'ok', 'Presence detected, Disabled', ' 3.2'),
   ];
   assert.deepEqual(
     parseSensors(output.join('')).map(({ name, state }) => `${name}=${state}`),
-    ['Status (10.1)=OK', 'Status (3.2)=WARNING'],
+    ['Status (10.1)=OK', 'PS2=UNKNOWN', 'Status (3.2)=WARNING'],
   );
 });
 

@@ -50,6 +50,8 @@ const discrete_states: readonly (readonly [RegExp, HealthState])[] = [
       'controller (off-line|unavailable)',
       'Bus Timeout',
       '^Low$',
+      'Unknown (Error|Hang)',
+      'Channel check NMI',
     ),
     'WARNING',
   ],
@@ -75,16 +77,20 @@ const discrete_states: readonly (readonly [RegExp, HealthState])[] = [
     ),
     'CRITICAL',
   ],
+  [anyOf('Off Line'), 'UNKNOWN'],
 ];
 
 /** "State Asserted" has no meaning of its own, so only the sensor's name can say that it is a fault. */
 const fault_name = /fail|fault|err\b|error|trip|hot\b|alert|\bPG\b/i;
 const processor_entity = '3.';
+/** Power supplies and fans. */
+const vital_entity = /^(10|29|30)\./;
 const by_severity = ['CRITICAL', 'WARNING', 'UNKNOWN', 'OK'] as const;
 
 function judgeDiscrete(name: string, entity: string, reading: string): HealthState {
   if (reading === 'State Asserted') return fault_name.test(name) ? 'WARNING' : 'UNKNOWN';
   if (reading === 'Disabled' && entity.startsWith(processor_entity)) return 'WARNING';
+  if (/^$|Absent$/.test(reading) && vital_entity.test(entity)) return 'UNKNOWN';
   return discrete_states.find(([pattern]) => pattern.test(reading))?.[1] ?? 'OK';
 }
 

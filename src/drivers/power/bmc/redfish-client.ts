@@ -17,6 +17,8 @@ const max_redirects = 4;
 const redirects: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** 409 is a conflict with an operation that is under way. */
 const busy_statuses: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
+/** With these messages, iLO and iDRAC answer 400 while they or their hosts are starting. */
+const not_ready = /\b(InvalidOperationForSystemState|SYS518|SWC0700)\b/;
 
 interface Answer {
   readonly status: number;
@@ -136,7 +138,7 @@ async function send(bmc: BmcLogin, link: string, body: string | null, timeout_ms
     if (status === 401 || status === 403) throw bmcError('login', 'it refused the user or the password');
     if (!redirects.has(status) || location === undefined) {
       const message = `it answered ${path} with HTTP status ${status}`;
-      if (busy_statuses.has(status)) throw bmcError('busy', message);
+      if (busy_statuses.has(status) || not_ready.test(text)) throw bmcError('busy', message);
       throw new DriverError(status === 404 ? 'not-found' : 'failed', message);
     }
     path = pathOf(bmc, path, location);

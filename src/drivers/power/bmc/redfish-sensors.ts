@@ -28,6 +28,11 @@ function partOf(kind: string, part: unknown): readonly Sensor[] {
   const name = ['Name', 'FanName', 'Id', 'MemberId'].map((key) => field(part, key)).find((one) => one);
   const sensor = sensorOf(String(name ?? kind).slice(0, 80), part);
   const state = field(part, 'Status', 'State');
+  const is_rated_worse = sensor.state === 'WARNING' || sensor.state === 'CRITICAL';
+  if (field(part, 'FailurePredicted') === true && !is_rated_worse)
+    return [{ ...sensor, state: 'WARNING', detail: 'a failure is predicted' }];
+  if (state === 'UnavailableOffline' && !is_rated_worse)
+    return [{ ...sensor, state: 'UNKNOWN', detail: 'offline' }];
   return state === 'Absent' || (sensor.state === 'UNKNOWN' && state !== 'Enabled') ? [] : [sensor];
 }
 
@@ -90,18 +95,29 @@ class HealthReader {
 
 /** Redfish has deprecated `Power` and `Thermal`, which need one request each, in favor of the subsystems. */
 const chassis_parts = [
-  { kind: 'Power', lists: ['PowerSupplies', 'Voltages', 'Redundancy'], members: 'PowerSupplies' },
-  { kind: 'Thermal', lists: ['Fans', 'Temperatures', 'Redundancy'], members: 'Fans' },
+  {
+    kind: 'Power',
+    lists: ['PowerSupplies', 'Voltages', 'Redundancy'],
+    members: 'PowerSupplies',
+    groups: 'PowerSupplyRedundancy',
+  },
+  {
+    kind: 'Thermal',
+    lists: ['Fans', 'Temperatures', 'Redundancy'],
+    members: 'Fans',
+    groups: 'FanRedundancy',
+  },
 ] as const;
 
 async function readChassis(reader: HealthReader, chassis: unknown): Promise<void> {
   reader.sensors.push(sensorOf('Chassis', chassis));
-  for (const { kind, lists, members } of chassis_parts) {
+  for (const { kind, lists, members, groups } of chassis_parts) {
     const [whole] = await reader.follow(kind, field(chassis, kind));
     for (const list of lists) reader.add(list, field(whole, list));
     if (whole !== undefined) continue;
     const subsystems = await reader.follow(kind, field(chassis, `${kind}Subsystem`));
     reader.add(kind, subsystems);
+    reader.add(groups, field(subsystems[0], groups));
     reader.add(members, await reader.members(members, field(subsystems[0], members)));
   }
 }

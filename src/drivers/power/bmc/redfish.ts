@@ -32,9 +32,26 @@ const power_states: ReadonlyMap<string, PowerState> = new Map([
   ['PoweringOff', 'powering-off'],
 ]);
 
+/**
+ * OpenBMC, which has this path, reports the state of the host's software, and says "Off" if it does not know
+ * it. Other services may count standby power for a chassis, so theirs is not asked.
+ */
+const openbmc_system = /^\/redfish\/v1\/Systems\/system\/?$/;
+
+async function chassisHasPower(bmc: BmcLogin, system: unknown, timeout_ms: number): Promise<boolean> {
+  const [path] = linksIn(field(system, 'Links', 'Chassis'));
+  if (path === undefined || !openbmc_system.test(bmc.system ?? '')) return false;
+  const chassis = await redfishGet(bmc, path, timeout_ms).catch((error: unknown) =>
+    error instanceof DriverError && error.code === 'not-found' ? null : Promise.reject(error),
+  );
+  return field(chassis, 'PowerState') === 'On';
+}
+
 /** A state that a later version of Redfish has added, such as `Paused`, counts as on. */
 async function powerState(bmc: BmcLogin, timeout_ms: number): Promise<PowerState> {
-  const state = field(await readSystem(bmc, timeout_ms), 'PowerState');
+  const system = await readSystem(bmc, timeout_ms);
+  const state = field(system, 'PowerState');
+  if (state === 'Off' && (await chassisHasPower(bmc, system, timeout_ms))) return 'powering-off';
   if (typeof state === 'string' && !/^(Unknown)?$/.test(state)) return power_states.get(state.trim()) ?? 'on';
   // A BMC that is starting, or whose host is changing its state, has no value yet.
   throw bmcError('busy', 'it did not say whether the host has power');

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { steadyMs } from '../../process/steady-clock.ts';
 import { DriverError } from '../../types.ts';
-import { troubleOf } from '../types.ts';
+import { isUnreached, troubleOf } from '../types.ts';
 import type { PowerState } from './protocol.ts';
 
 export interface PowerSwitch {
@@ -37,8 +37,7 @@ const state_words: Readonly<Record<PowerState, string>> = {
 };
 
 /** A refused login is final, because further attempts would lock the account. */
-const mayPass = (error: unknown): boolean =>
-  troubleOf(error) === 'busy' || troubleOf(error) === 'unreachable';
+const mayPass = (error: unknown): boolean => troubleOf(error) === 'busy' || isUnreached(error);
 
 /** A host that is powering off ignores "on". One that hangs in an orderly shutdown still needs "off". */
 const needsCommand = (state: PowerState, wanted: 'on' | 'off', commands: number): boolean =>

@@ -36,7 +36,8 @@ test('a placeholder, and a value that several hosts share, prove nothing', () =>
 
 test('the serial numbers decide if the UUIDs do not', () => {
   const nodes = [host('n1', first, ['.4B5TN32.CN7475163K0042.']), host('n2', '', ['CZ2D1X09AB'])];
-  assert.equal(judge(nodes, third, ['CN7475163K0042']), 'confirmed');
+  assert.equal(judge(nodes, third, ['4B5TN32', 'CN7475163K0042']), 'confirmed');
+  assert.equal(judge(nodes, '', ['CN7475163K0042']), 'confirmed');
   assert.equal(judge(nodes, '', ['CZ2D1X09AB']), 'other-node');
   assert.equal(judge(nodes, '', ['MXQ81207FD']), 'differs');
   assert.equal(judge([host('n1', '10000000c3a94f72')], '', ['10000000C3A94F72']), 'confirmed');
@@ -49,4 +50,10 @@ test('the administrator can accept an unknown machine, but not the host of anoth
   assert.equal(judge(nodes, third, [], accept(third)), 'unconfirmed');
   assert.equal(judge(nodes, third.replace('9f', '8e'), [], accept(third)), 'differs');
   assert.equal(judge(nodes, second, [], accept(second)), 'other-node');
+});
+
+test('the serial number of a shared chassis does not outweigh a UUID that differs', () => {
+  const nodes = [host('n1', first, ['S290461', 'BOARD71'])];
+  assert.equal(judge(nodes, third, ['S290461', 'BOARD72']), 'differs');
+  assert.equal(judge(nodes, third, ['S290461']), 'differs');
 });

@@ -58,6 +58,18 @@ function marksOf({ machine, serials = [] }: Host): {
     : { uuids: [], serials: serialWords([id, ...serials]) };
 }
 
+/**
+ * The hosts in one chassis may share the serial number of the product, so it takes that of the board too to
+ * outweigh a UUID that differs.
+ */
+function hasAllSerials(node: Host, { serials }: BmcIdentity): boolean {
+  const own = marksOf(node).serials;
+  const reported = [...new Set(serials)]
+    .map((serial) => serialWords([serial]))
+    .filter((words) => words.length > 0);
+  return reported.length > 1 && reported.every((words) => words.some((word) => own.includes(word)));
+}
+
 /** What the administrator accepts with `--accept-identity`. */
 export const identityText = ({ uuid, serials }: BmcIdentity): string =>
   spellings(uuid)[0] ?? serialWords(serials).join(' ').slice(0, 255);
@@ -77,20 +89,25 @@ export function judgeIdentity(
 ): IdentityVerdict {
   const reported = { uuids: spellings(identity.uuid), serials: serialWords(identity.serials) };
   const hosts = nodes.map((host) => ({ host, marks: marksOf(host) }));
+  const unlessAccepted = (verdict: IdentityVerdict): IdentityVerdict =>
+    accepted === identityText(identity) ? { type: 'unconfirmed' } : verdict;
   let difference: IdentityVerdict | null = null;
   for (const kind of ['uuids', 'serials'] as const) {
     const ownersOf = (mark: string) => hosts.filter(({ marks }) => marks[kind].includes(mark));
     // A value that several hosts have is a manufacturer's placeholder, or belongs to a shared chassis.
     const isTelling = (mark: string): boolean => ownersOf(mark).length < 2;
     const owners = reported[kind].filter(isTelling).flatMap(ownersOf);
-    if (owners.some(({ host }) => host.uuid === node.uuid)) return { type: 'confirmed' };
+    if (owners.some(({ host }) => host.uuid === node.uuid))
+      return difference === null || hasAllSerials(node, identity)
+        ? { type: 'confirmed' }
+        : unlessAccepted(difference);
     const [said] = reported[kind].every(isTelling) ? reported[kind] : [];
     if (owners[0]) return { type: 'other-node', name: owners[0].host.name, reported: identityText(identity) };
     const expected = marksOf(node)[kind].find(isTelling);
     if (said !== undefined && expected !== undefined)
       difference ??= { type: 'differs', reported: said, expected };
   }
-  return difference === null || accepted === identityText(identity) ? { type: 'unconfirmed' } : difference;
+  return difference === null ? { type: 'unconfirmed' } : unlessAccepted(difference);
 }
 
 /** Returns why the BMC must not be used, and the remedy, or null if it may be used. */

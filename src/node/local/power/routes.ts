@@ -2,7 +2,7 @@
  * Chooses the host through which a BMC is asked. A host often cannot reach its own BMC, because they share a
  * network port, and one host may lack a route to the BMCs that the others have.
  */
-import { troubleOf } from '../../../drivers/power/types.ts';
+import { isUnreached, troubleOf } from '../../../drivers/power/types.ts';
 import { DriverError } from '../../../drivers/types.ts';
 import type { AskNode } from '../../base/peer-calls.ts';
 import { ringAfter } from '../probes/paths/peers.ts';
@@ -82,7 +82,7 @@ function hostsToTry({ state, node_uuid }: PowerWorld, target: string): readonly 
 
 /** Whether the failure may be the fault of the host that asked, rather than an answer of the BMC. */
 const isFaultOfRoute = (error: unknown): boolean =>
-  !(error instanceof DriverError) || error.code === 'missing-program' || troubleOf(error) === 'unreachable';
+  !(error instanceof DriverError) || error.code === 'missing-program' || isUnreached(error);
 
 /**
  * Makes a request that changes nothing, through one host after another until the BMC answers. Resolves with

@@ -4,7 +4,7 @@
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { createSocket } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
@@ -129,6 +129,39 @@ export async function startIpmi(t: CleanUp, { guid = 'a1'.repeat(16), sensors = 
   return { port, setPower, stop, isOn: () => readFileSync(power, 'utf8') === '1' };
 }
 
+/**
+ * Starts a relay in front of an IPMI simulator, and returns its port.
+ * @param delayOf Returns the delay of a request in milliseconds, or null to lose it. It gets the type of the
+ * request's payload, and the number of encrypted commands that this client has sent before.
+ */
+export async function startRelay(
+  t: CleanUp,
+  port: number,
+  delayOf: (payload_type: number, commands: number) => number | null,
+): Promise<number> {
+  const front = createSocket('udp4').bind(0, '127.0.0.1');
+  const clients = new Map<number, { readonly socket: Socket; commands: number }>();
+  const timers: NodeJS.Timeout[] = [];
+  front.on('message', (packet, from) => {
+    const client = clients.get(from.port) ?? {
+      socket: createSocket('udp4').on('message', (reply) => front.send(reply, from.port, from.address)),
+      commands: 0,
+    };
+    clients.set(from.port, client);
+    const is_version_2 = packet[4] === 6;
+    const delay_ms = is_version_2 ? delayOf(packet[5]! & 0x3f, client.commands) : 0;
+    if (is_version_2 && (packet[5]! & 0x3f) === 0) client.commands += 1;
+    if (delay_ms !== null)
+      timers.push(setTimeout(() => client.socket.send(packet, port, '127.0.0.1'), delay_ms));
+  });
+  t.after(() => {
+    for (const timer of timers) clearTimeout(timer);
+    for (const socket of [front, ...[...clients.values()].map((client) => client.socket)]) socket.close();
+  });
+  await once(front, 'listening');
+  return front.address().port;
+}
+
 /** Like that of a real BMC, its certificate is self-signed and does not name its address. */
 export async function startRedfish(t: CleanUp, systems: readonly string[] = ['1']) {
   const dir = scratch(t);
@@ -148,8 +181,9 @@ export async function startRedfish(t: CleanUp, systems: readonly string[] = ['1'
     resources: {} as Record<string, object>,
     /** Returns where to redirect a path, or null. */
     redirect: (_path: string): string | null => null,
-    /** The number of requests that are still to get the answer 503. */
+    /** The number of requests that are still to get `busy_answer`. */
     busy_for: 0,
+    busy_answer: { status: 503, body: {} as object },
   };
   const server = createServer(
     { key: readFileSync(key), cert: readFileSync(cert) },
@@ -164,7 +198,7 @@ export async function startRedfish(t: CleanUp, systems: readonly string[] = ['1'
       const url = (request.url ?? '').replace(/\/$/, '');
       if (bmc.busy_for > 0) {
         bmc.busy_for -= 1;
-        return answer(503, {});
+        return answer(bmc.busy_answer.status, bmc.busy_answer.body);
       }
       if (headers.authorization !== `Basic ${Buffer.from(`${user}:${bmc.password}`).toString('base64')}`)
         return answer(401, { error: {} });

@@ -25,6 +25,8 @@ const after_refusal_ms = 15 * 60_000;
 /** The other sensors are counted, because one fault can show in dozens of them. */
 const max_sensors = 8;
 
+const sensorId = ({ name }: Sensor): string => `sensor/${name}`;
+
 function sensorProblems({ name: node_name }: Node, sensors: readonly Sensor[]): readonly HostProblem[] {
   const failing = ['CRITICAL', 'WARNING'].flatMap((wanted) =>
     sensors.filter(({ state }) => state === wanted),
@@ -41,7 +43,7 @@ function sensorProblems({ name: node_name }: Node, sensors: readonly Sensor[]): 
     ...failing.slice(0, max_sensors).map((sensor) => {
       const { name, state, detail } = sensor;
       return problem(
-        `sensor/${name}`,
+        sensorId(sensor),
         sensor,
         `has the status ${state} for "${name}"${detail && ` (${detail})`}`,
       );
@@ -95,9 +97,12 @@ export const createBmcProbe: ProbeFactory = (world) => {
       );
       const problems = problemsOf(node, program, value);
       const unread = value.sensors.find(({ is_unread }) => is_unread);
-      if (unread === undefined) return problems;
+      const unknown = value.sensors.filter(({ state }) => state === 'UNKNOWN').map(sensorId);
+      const kept = known
+        .filter(({ id }) => unread !== undefined || unknown.includes(id))
+        .filter(({ id }) => !problems.some((problem) => problem.id === id));
+      if (unread === undefined) return [...problems, ...kept];
       const text = `cannot read "${unread.name}" from its BMC ${program}: ${unread.detail}`;
-      const kept = known.filter(({ id }) => !problems.some((problem) => problem.id === id));
       return [...problems, ...kept, unusable(node, 'sensors', text)];
     } catch (error) {
       if (troubleOf(error) === 'login' && sameData(tested ?? null, node.bmc ?? null))
