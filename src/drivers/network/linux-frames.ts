@@ -2,7 +2,7 @@
 import { splitChecked } from '../../config/networks/bridge-checks.ts';
 import { findProgram } from '../process/program-path.ts';
 import { listed } from './host-commands.ts';
-import { arpFrames, derivedMac, type Transmission, transmit, vlanTag } from './test-frames.ts';
+import { arpFrames, derivedMac, listAges, type Transmission, transmit, vlanTag } from './test-frames.ts';
 import type { BridgeState, Bridges, TestedBridge, TestedBridges, TestLimit } from './types.ts';
 
 interface ForwardingEntry {
@@ -109,8 +109,11 @@ export class LinuxFrames {
   async heard(name: string, within_ms: number, uplinks: readonly string[]): Promise<readonly string[]> {
     const { link, vlan } = splitChecked(name);
     const filter = ['br', link, ...(vlan === null ? [] : ['vlan', String(vlan)]), 'dynamic'];
-    return (await listed<ForwardingEntry>('bridge', '-s', 'fdb', 'show', ...filter))
-      .filter(({ ifname, updated = Infinity }) => uplinks.includes(ifname) && 1000 * updated <= within_ms)
+    const { listing, isRecent } = await listAges(within_ms, () =>
+      listed<ForwardingEntry>('bridge', '-s', 'fdb', 'show', ...filter),
+    );
+    return listing
+      .filter(({ ifname, updated = Infinity }) => uplinks.includes(ifname) && isRecent(updated))
       .map(({ mac }) => mac);
   }
 }

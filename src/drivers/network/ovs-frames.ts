@@ -6,11 +6,13 @@ import { splitChecked } from '../../config/networks/bridge-checks.ts';
 import { run } from './host-commands.ts';
 import { membersOf, readTables } from './ovs-tables.ts';
 import { isGuestInterface } from './tap.ts';
-import { broadcastFrame, derivedMac, vlanTag } from './test-frames.ts';
+import { broadcastFrame, derivedMac, listAges, vlanTag } from './test-frames.ts';
 import type { BridgeState, TestedBridge, TestedBridges, TestLimit } from './types.ts';
 
 /** The EtherType that IEEE 802 reserves for local experiments. Hosts and guests ignore it. */
 const ether_type = '88b5';
+/** `ovs-ofctl` offers only the first by default, which a switch may have turned off. */
+const openflow_versions = 'OpenFlow10,OpenFlow11,OpenFlow12,OpenFlow13,OpenFlow14,OpenFlow15';
 
 interface Segment {
   readonly parent: string;
@@ -86,14 +88,22 @@ export class SwitchFrames {
   async send(name: string): Promise<void> {
     const { parent, vlan, state } = this.#segment(name);
     const frame = broadcastFrame(state.mac, `${vlan === 0 ? '' : vlanTag(vlan)}${ether_type}`);
-    await run('ovs-ofctl', 'packet-out', parent, `in_port=controller packet=${frame} actions=normal`);
+    await run(
+      'ovs-ofctl',
+      '-O',
+      openflow_versions,
+      'packet-out',
+      parent,
+      `in_port=controller packet=${frame} actions=normal`,
+    );
   }
 
   async heard(name: string, within_ms: number): Promise<readonly string[]> {
     const { parent, vlan } = this.#segment(name);
-    return (await run('ovs-appctl', 'fdb/show', parent)).split('\n').flatMap((line) => {
+    const { listing, isRecent } = await listAges(within_ms, () => run('ovs-appctl', 'fdb/show', parent));
+    return listing.split('\n').flatMap((line) => {
       const [, id, mac = '', age_s] = line.trim().split(/\s+/);
-      return Number(id) === vlan && 1000 * Number(age_s) <= within_ms ? mac : [];
+      return Number(id) === vlan && isRecent(Number(age_s)) ? mac : [];
     });
   }
 

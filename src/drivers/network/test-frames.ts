@@ -1,5 +1,6 @@
 /** Builds the test frames of the check of bridges, and sends them on the host's interfaces. */
 import { createHash } from 'node:crypto';
+import { steadyMs } from '../process/steady-clock.ts';
 import { run } from './host-commands.ts';
 
 /** How long the frames get to arrive. Open vSwitch needs that long to learn from the flows in its cache. */
@@ -64,4 +65,18 @@ export interface Transmission {
 export async function transmit(transmissions: readonly Transmission[]): Promise<void> {
   const args = transmissions.flatMap(({ device, frames }) => frames.flatMap((frame) => [device, frame]));
   await run('perl', '-e', sender, '--', ...args);
+}
+
+/**
+ * Lists the learned addresses, and returns a test of their ages in seconds. On a busy host the listing takes
+ * seconds, in which a frame that has arrived in time must not become too old.
+ */
+export async function listAges<T>(
+  within_ms: number,
+  list: () => Promise<T>,
+): Promise<{ readonly listing: T; isRecent(age_s: number): boolean }> {
+  const begun_ms = steadyMs();
+  const listing = await list();
+  const max_age_ms = within_ms + steadyMs() - begun_ms;
+  return { listing, isRecent: (age_s) => 1000 * age_s <= max_age_ms };
 }
