@@ -53,3 +53,11 @@ export function mayExceedQuota(mountinfo: string, path: string): boolean {
   if (type === 'xfs') return /\b(usr|grp)quota\b/.test(options);
   return !/^(ext[234]|tmpfs)$/.test(type) || /\b(usr|grp|prj)?j?quota\b/.test(options);
 }
+
+/**
+ * Whether a cached write to the path can succeed, and be refused later for lack of space. The error then goes
+ * to another write, so a guest that is paused and resumed would lose the data unnoticed.
+ * @param path A path without symbolic links.
+ */
+export const refusesWritesLate = (mountinfo: string, path: string): boolean =>
+  /^(nfs4?|cifs|smb3)$/.test(mountOf(mountinfo, path)?.type ?? '');

@@ -6,14 +6,13 @@
  * pool, with which the keeper can hold a guest without its monitor (disks/needs-drain.ts). io_uring is never
  * chosen, because its writes can outlive a killed QEMU, and so land on a disk that was restored meanwhile.
  */
-
 import { constants } from 'node:fs';
 import { hasProfile } from '../../../../config/hypervisors/kvm-profile.ts';
 import { filesFor, isHanging } from '../../../storage/storage-files.ts';
 import { isDiskUri } from '../../../storage/uri/disk-uri.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
 import { isBlockDevice, isMirrorDisk, str } from '../hardware/guest-devices.ts';
-import { withThreadsForQuota } from '../quotas/quota-errors.ts';
+import { withAccessForQuota } from '../quotas/quota-errors.ts';
 
 /**
  * The magic numbers of ext4 and XFS. Other file systems may emulate direct I/O, or compute checksums of pages
@@ -56,7 +55,7 @@ export async function withAccess(
   disk: GuestDisk,
   has_native_aio: boolean,
 ): Promise<GuestDisk> {
-  return await withThreadsForQuota(hvparams, await withProfileAccess(hvparams, disk, has_native_aio));
+  return await withAccessForQuota(hvparams, await withProfileAccess(hvparams, disk, has_native_aio));
 }
 
 /** Chooses for a new volume of a running guest. Only a QEMU that uses Linux AIO is sure to have a context. */

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { mayExceedQuota } from '../../../storage/mount-info.ts';
+import { mayExceedQuota, refusesWritesLate } from '../../../storage/mount-info.ts';
 import { filesFor, isHanging } from '../../../storage/storage-files.ts';
 import { isDiskUri } from '../../../storage/uri/disk-uri.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
@@ -21,18 +21,34 @@ export const quotaLibrary = (): string | undefined =>
   existsSync(library) && !/[ :]/.test(library) ? library : undefined;
 
 /**
- * Returns the disk with `needs_threads` if it would use Linux AIO or io_uring where a quota may apply. With
- * those, QEMU reads the result of a write from memory that it shares with the kernel, past the library.
+ * Returns the disk with what it needs to be paused safely on full storage. It gets `needs_threads` if it
+ * would use Linux AIO or io_uring where a quota may apply. With those, QEMU reads the result of a write from
+ * memory that it shares with the kernel, past the library.
  */
-export async function withThreadsForQuota(
+export function withSafePauses(
   hvparams: GuestSpec['hvparams'],
-  { needs_threads: _earlier, ...disk }: GuestDisk,
+  { needs_threads: _earlier, ...given }: GuestDisk,
+  mountinfo: string,
+  real_path: string,
+): GuestDisk {
+  const bypasses_cache = !given.role && !given.shared && refusesWritesLate(mountinfo, real_path);
+  const disk: GuestDisk = bypasses_cache ? { ...given, access: 'direct' } : given;
+  if (aioOf(hvparams, disk) === 'threads' || !mayExceedQuota(mountinfo, real_path)) return disk;
+  return { ...disk, ...(disk.access && { access: 'direct' }), needs_threads: true };
+}
+
+/** Applies {@link withSafePauses} to an image file on this host. */
+export async function withAccessForQuota(
+  hvparams: GuestSpec['hvparams'],
+  disk: GuestDisk,
 ): Promise<GuestDisk> {
-  if (aioOf(hvparams, disk) === 'threads' || isBlockDevice(disk.path) || isDiskUri(disk.path)) return disk;
+  const { needs_threads: _earlier, ...plain } = disk;
+  // Shared storage is not touched needlessly, because it may hang.
+  const is_settled = disk.shared && aioOf(hvparams, plain) === 'threads';
+  if (is_settled || isBlockDevice(disk.path) || isDiskUri(disk.path)) return plain;
   // A missing image is reported by the checks of the start.
   const path = await filesFor(disk.path)
     .realpath(disk.path)
     .catch((error: unknown) => (isHanging(error) ? Promise.reject(error) : disk.path));
-  if (!mayExceedQuota(await readFile('/proc/self/mountinfo', 'utf8'), path)) return disk;
-  return { ...disk, ...(disk.access && { access: 'direct' }), needs_threads: true };
+  return withSafePauses(hvparams, disk, await readFile('/proc/self/mountinfo', 'utf8'), path);
 }
