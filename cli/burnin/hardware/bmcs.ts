@@ -3,6 +3,8 @@ import { bmc_identity_item } from '../../../src/text/terms.ts';
 import type { Host } from '../plan.ts';
 import type { Run } from '../run.ts';
 
+const max_listed = 8;
+
 interface Answers {
   readonly 'power-status': { readonly powered: boolean };
   readonly health: readonly (readonly [item: string, state: string])[];
@@ -16,6 +18,13 @@ async function ask<C extends keyof Answers>(run: Run, name: string, command: C):
   throw new Error(`${warning ?? 'there is no answer'} (job ${id})`);
 }
 
+/** A part that was failing has not been repaired just because it cannot be read now. */
+async function refuseKnownFault(run: Run, name: string): Promise<void> {
+  const { problems } = await run.ask((session) => session.call('alert.list', {}));
+  const known = problems.filter(({ kind, subject }) => kind === 'hardware-failing' && subject.name === name);
+  if (known.length > 0) throw new Error(known.map(({ text }) => text).join(' '));
+}
+
 /** Resolves with whether the BMC has proved that it belongs to the host. */
 async function testBmc(run: Run, name: string): Promise<boolean> {
   if (!(await ask(run, name, 'power-status')).powered)
@@ -24,6 +33,13 @@ async function testBmc(run: Run, name: string): Promise<boolean> {
   const failing = items.filter(([, state]) => state === 'WARNING' || state === 'CRITICAL');
   if (failing.length > 0)
     throw new Error(`the BMC reports ${failing.map(([item, state]) => `${item}=${state}`).join(', ')}`);
+  const unknown = items.filter(([item, state]) => state === 'UNKNOWN' && item !== bmc_identity_item);
+  if (unknown.length > 0) {
+    await refuseKnownFault(run, name);
+    const listed = unknown.slice(0, max_listed).map(([item]) => item);
+    const more = unknown.length > max_listed ? ` and ${unknown.length - max_listed} more` : '';
+    run.skipped.push(`${listed.join(', ')}${more} on ${name}, because its BMC gives no status for them`);
+  }
   return items.some(([item, state]) => item === bmc_identity_item && state === 'OK');
 }
 

@@ -109,7 +109,7 @@ function findTargets(ctx: RunContext, { nodes, command, ignore_status }: OobPara
   const named = found.find(({ uuid }) => uuid === leader);
   if (nodes.length > 0 && named !== undefined && ends.has(command))
     throw wrongInput(
-      `node ${named.name} is the leader and cannot ${command} itself; first run skein raft transfer, or run its out-of-band script manually`,
+      `node ${named.name} is the leader and cannot ${command} itself; first run skein raft transfer, or use its BMC or out-of-band script directly`,
     );
   const meant = ends.has(command) ? found.filter(({ uuid }) => uuid !== leader) : found;
   const online = meant.find(({ offline }) => !offline);

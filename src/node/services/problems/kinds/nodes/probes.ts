@@ -39,7 +39,8 @@ const kinds = {
   'data-directory-restored': probed('was started with an old copy of its data directory', 'ENODEHEALTH'),
   'service-failing': probed('has a service that has failed', 'ENODEHEALTH', { runbook: 'agent-fails' }),
   'hardware-failing': probed('has hardware that its BMC reports as not healthy', 'ENODEHEALTH', {
-    meaning: "A sensor of a node's [BMC](../guide/watchdog.md#use-a-bmc) has the status WARNING or CRITICAL.",
+    meaning:
+      "A sensor of a node's [BMC](../guide/watchdog.md#use-a-bmc) has the status WARNING, or the status CRITICAL, which is critical.",
     remedy: 'Drain the node, and repair the part.',
   }),
   'bmc-unusable': probed('has a BMC that cannot be used', 'ENODESETUP', {
