@@ -127,7 +127,6 @@ describe('Secure Boot certificates', { skip }, () => {
       await run('instance', 'info', 'old'),
       /\(db\).*PCA 2011.*\(KEK\).*KEK CA 2011.*Missing.*UEFI CA 2023.*enroll-certificates old/s,
     );
-    assert.match((await enroll('old')).stderr, /is running; stop it first/);
     await stop('old');
     await inSync('old');
     assert.match((await enroll('old')).stderr, /virt-fw-vars/);
@@ -135,6 +134,7 @@ describe('Secure Boot certificates', { skip }, () => {
 
     setProgram(launcherOf(roots.trixie));
     assert.equal(await boot('old'), '2011');
+    assert.match((await enroll('old')).stderr, /is running; stop it first/);
     await stop('old');
     await run('snapshot', 'create', 'old', 'before');
     assert.match((await attempt('instance', 'enroll-certificates', 'old')).stderr, /BitLocker/);
@@ -142,7 +142,7 @@ describe('Secure Boot certificates', { skip }, () => {
     assert.deepEqual(await missing('old'), of_2023);
     const added = await enroll('old');
     assert.deepEqual([added.code, added.stdout.match(/(?<=^ - ).*/gm)], [0, of_2023]);
-    await inSync('old');
+    assert.equal((await row('old')).mirror, 'in sync');
     const store = readFileSync(await storePath('old'));
     const again = await enroll('old');
     assert.match(again.stdout + again.stderr, /old unchanged/);

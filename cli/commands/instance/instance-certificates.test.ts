@@ -50,3 +50,25 @@ test('instance info shows the certificates, and works with an agent that cannot 
   );
   assert.doesNotMatch(await info('web1'), /certificates/i);
 });
+
+test('a dry run of enroll-certificates fails if the node lacks the program', async (t) => {
+  const agent = await startAgent(t, 7);
+  const certificates = { present: [], missing: ['X'] };
+  agent.handle('instance.secure-boot', () => ({ certificates, problem: 'install it' }));
+  const { status, err } = await runCli(agent.socket, [
+    'instance',
+    'enroll-certificates',
+    '--dry-run',
+    'win1',
+  ]);
+  assert.deepEqual([status, submits(agent)], [1, 0]);
+  assert.match(err, /cannot add the certificates: install it/);
+});
+
+test('enroll-certificates warns about BitLocker even if it does not ask', async (t) => {
+  const agent = await startAgent(t, 7);
+  assert.match(
+    (await runCli(agent.socket, ['instance', 'enroll-certificates', '-f', 'win1'])).err,
+    /BitLocker/,
+  );
+});

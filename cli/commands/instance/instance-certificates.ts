@@ -62,10 +62,28 @@ export function certificateFacts({ name, secure_boot }: Row): readonly Fact[] {
 const warning = (name: string): string =>
   `This will add Microsoft's Secure Boot certificates of 2023 to instance ${name}, and keep its other keys. ` +
   'BitLocker, and any other disk encryption that relies on the TPM, may then ask for its recovery key. ' +
-  'Have that key at hand, or first suspend BitLocker in the guest: manage-bde -protectors -disable C:';
+  'Have that key at hand, or first run "manage-bde -protectors -disable C:" in the guest to suspend BitLocker.';
 
 function printAdded(session: Session, job: Job): void {
-  for (const change of list(job.ops[0]?.result)) session.print(` - ${list(change)[1]}`);
+  const added = list(job.ops[0]?.result);
+  if (added.length > 0) session.print('These certificates were added:');
+  for (const change of added) session.print(` - ${list(change)[1]}`);
+}
+
+/** Warns and asks, unless the job would be refused or would change nothing. */
+async function checkAndConfirm(session: Session, name: string, force: boolean): Promise<void> {
+  const { secure_boot } = await withCertificates(session, await session.queryOne('instance', name));
+  if (secure_boot === undefined) return;
+  const { certificates, problem } = secure_boot as SecureBootReport;
+  if (certificates?.missing.length === 0)
+    return session.terminal.err(`Instance ${name} already has all the certificates.\n`);
+  if (certificates !== null && problem !== null)
+    throw new CliError(
+      `the node of instance ${name} cannot add the certificates: ${problem}`,
+      `skein instance info ${name}`,
+    );
+  if (force || session.is_dry_run) session.terminal.err(`${warning(name)}\n`);
+  await confirm(session, warning(name), force);
 }
 
 export function registerEnrollCertificates(parent: Command, wrap: Wrap): void {
@@ -83,7 +101,7 @@ export function registerEnrollCertificates(parent: Command, wrap: Wrap): void {
             'adding Secure Boot certificates needs feature level 7, which all hosts must support',
             'skein cluster upgrade',
           );
-        await confirm(session, warning(instance_name), options.force === true);
+        await checkAndConfirm(session, instance_name, options.force === true);
         const op = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, skein_enroll_certificates: true };
         return submitJobs(session, [[op]], options, { onSuccess: (job) => printAdded(session, job) });
       }),
