@@ -1,7 +1,7 @@
 /** Tests Microsoft's certificates of 2023 with real OVMF, `virt-fw-vars` and Debian's signed shim. */
 
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
@@ -99,12 +99,18 @@ function guestsOf(lab: () => Lab, via: string) {
 
   /** Starts the guest, and returns the year of the first loader that the firmware accepts. */
   async function boot(name: string): Promise<string> {
-    await run('instance', 'startup', name);
     const node = String((await row(name)).pnode);
+    // The log keeps the output of earlier boots on this node.
+    const log = join(lab().node(node).run_dir, 'kvm', name, 'console.log');
+    const earlier = existsSync(log) ? consoleLog(lab(), node, name).length : 0;
+    const printed = (): string => consoleLog(lab(), node, name).slice(earlier);
+    await run('instance', 'startup', name);
     // The shim looks for GRUB, which the image does not have.
     const pattern = /starting Boot\w+ "\/(\d+)\.efi".*?grubx64\.efi/s;
-    await waitUntil(() => pattern.test(consoleLog(lab(), node, name)), 'a loader', timeout_ms, 250);
-    const output = consoleLog(lab(), node, name);
+    await waitUntil(() => pattern.test(printed()), 'a loader', timeout_ms, 250).catch((error) =>
+      assert.fail(`${error.message}: ${printed()}`),
+    );
+    const output = printed();
     const year = pattern.exec(output)![1]!;
     assert.equal(/2023\.efi: Access Denied/.test(output), year !== '2023', output);
     return year;

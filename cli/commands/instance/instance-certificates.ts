@@ -1,5 +1,7 @@
 /** `skein instance enroll-certificates`, and the Secure Boot certificates in `skein instance info`. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { usesDiskGate } from '../../../src/config/disk-templates.ts';
 import type { SecureBootReport } from '../../../src/config/hypervisors/secure-boot-report.ts';
 import { levelHas } from '../../../src/config/levels.ts';
 import type { Job } from '../../../src/config/model.ts';
@@ -18,6 +20,8 @@ interface EnrollOptions extends SubmitOptions {
 }
 
 const report_timeout_ms = 15_000;
+const resync_timeout_ms = 30_000;
+const poll_ms = 250;
 
 const unknown = (problem: string): SecureBootReport => ({ certificates: null, problem });
 
@@ -86,6 +90,22 @@ async function checkAndConfirm(session: Session, name: string, force: boolean): 
   await confirm(session, warning(name), force);
 }
 
+/**
+ * A mirrored instance cannot fail over until its other replica has the new variables. The job cannot wait for
+ * that, because the replicas of a stopped instance are synchronized only while no job has locked it.
+ */
+async function awaitOtherReplica(session: Session, name: string): Promise<void> {
+  for (let waited_ms = 0; ; waited_ms += poll_ms) {
+    const { mirror, disk_template } = await session.queryOne('instance', name);
+    if (!usesDiskGate(String(disk_template)) || mirror === 'in sync') return;
+    if (waited_ms >= resync_timeout_ms)
+      return session.terminal.err(
+        `WARNING: instance ${name} cannot fail over until its replicas are in sync; see skein instance info ${name}\n`,
+      );
+    await sleep(poll_ms);
+  }
+}
+
 export function registerEnrollCertificates(parent: Command, wrap: Wrap): void {
   addSubmitOptions(
     addExamples(parent.command('enroll-certificates'), 'skein instance enroll-certificates win1'),
@@ -103,7 +123,15 @@ export function registerEnrollCertificates(parent: Command, wrap: Wrap): void {
           );
         await checkAndConfirm(session, instance_name, options.force === true);
         const op = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, skein_enroll_certificates: true };
-        return submitJobs(session, [[op]], options, { onSuccess: (job) => printAdded(session, job) });
+        let has_changed = false;
+        const status = await submitJobs(session, [[op]], options, {
+          onSuccess: (job) => printAdded(session, job),
+          onResult(job) {
+            has_changed = list(job.ops[0]?.result).length > 0;
+          },
+        });
+        if (has_changed) await awaitOtherReplica(session, instance_name);
+        return status;
       }),
     );
 }

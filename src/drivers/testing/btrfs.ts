@@ -33,7 +33,13 @@ export async function createBtrfs(): Promise<Btrfs> {
       await run('btrfs', 'subvolume', 'create', join(point, name));
       return join(point, name);
     },
-    limit: (subvolume, size) => run('btrfs', 'qgroup', 'limit', size, subvolume),
+    async limit(subvolume, size) {
+      // Through the subvolume's own path, the change would itself count against the exceeded quota.
+      const { stdout } = await runCommand(['btrfs', 'inspect-internal', 'rootid', subvolume], {
+        timeout_ms: 60_000,
+      });
+      await run('btrfs', 'qgroup', 'limit', size, `0/${stdout.trim()}`, point);
+    },
     async damage(bytes) {
       await run('umount', point);
       const content = await readFile(image);

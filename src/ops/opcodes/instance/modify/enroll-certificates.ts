@@ -11,7 +11,6 @@ import { OpError } from '../../../types.ts';
 import { clusterOf, type InstanceFacts, instanceFacts, needInstance } from '../../common/lookup.ts';
 import { asOpError } from '../../common/refusals.ts';
 import { refuseIfForbidden } from '../../disk/secondary-permit.ts';
-import { waitForSync } from '../../disk/secondary-replica.ts';
 import { awaitDown, refuseUnlessDown } from '../need-down.ts';
 
 function checkedFacts(ctx: RunContext, ref: string): InstanceFacts {
@@ -42,7 +41,5 @@ export async function enrollCertificates(ctx: RunContext, ref: string): Promise<
   ctx.intend((preview) => preview.add({ kind: 'create', instance: name, text }));
   await awaitDown(ctx, facts);
   const { added } = await ctx.step('enroll', owner.node, 'instance.enroll-certificates', { instance: uuid });
-  // The instance cannot fail over until its other replica has the new variables.
-  if (added.length > 0) await waitForSync(ctx, facts);
   return added;
 }
