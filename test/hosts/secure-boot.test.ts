@@ -196,10 +196,11 @@ describe('Secure Boot certificates', { skip }, () => {
     const old = Buffer.from(await variableTemplate('secure_boot', { uefi_loaders: signed_loaders }));
     setProgram(launcherOf(roots.trixie));
     const { writes } = await secure_boot.planEnrollment(old);
-    // The last three writes are the new record of `db`, its first two bytes, and the deletion of the old one.
+    // The last three writes are the data of the new `db`, its mark as valid, and the deletion of the old one.
     const body = writes.at(-3)!;
     const torn = [...writes.slice(0, -3), { ...body, bytes: body.bytes.subarray(0, 1_000) }];
     for (const [done, repeats, year] of [
+      [writes.slice(0, -5), false, '2011'],
       [torn, false, '2011'],
       [torn, true, '2023'],
       [writes.slice(0, -1), false, '2023'],

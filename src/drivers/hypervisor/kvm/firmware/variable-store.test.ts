@@ -54,7 +54,7 @@ test('only the state of the old record changes, and its time and attributes are 
   const store = replaced(template(), namesake, Buffer.from('own'));
   const writes = writesToReplace(store, kek, Buffer.from('new'));
   const changed = afterWrites(store, writes);
-  const [old_at, new_at] = [writes[0]!.offset - 2, writes[2]!.offset];
+  const [old_at, new_at] = [writes[0]!.offset - 2, writes[1]!.offset];
   const differing = [...store.subarray(0, new_at).keys()].filter((at) => store[at] !== changed[at]);
   assert.deepEqual(differing, [old_at + 2]);
   assert.deepEqual(changed.subarray(new_at, new_at + 36), store.subarray(old_at, old_at + 36));
@@ -62,10 +62,21 @@ test('only the state of the old record changes, and its time and attributes are 
 });
 
 test('a record follows a header that the firmware did not finish', { skip }, () => {
-  const [, body, start] = writesToReplace(template(), kek, Buffer.alloc(500));
-  const store = afterWrites(template(), [{ ...body!, bytes: body!.bytes.subarray(0, 58) }, start!]);
-  store[body!.offset] = 0xff;
-  assert.equal(writesToReplace(store, kek, Buffer.alloc(1))[2]!.offset, start!.offset + 60);
+  const [, start, header] = writesToReplace(template(), kek, Buffer.alloc(500));
+  const store = afterWrites(template(), [start!, header!]);
+  assert.equal(writesToReplace(store, kek, Buffer.alloc(1))[1]!.offset, start!.offset + 60);
+});
+
+test('a crash leaves no bytes in the free space, with which the firmware would not start', { skip }, () => {
+  const store = template();
+  const writes = writesToReplace(store, kek, Buffer.alloc(900, 1));
+  // The first two bytes of a record are in one sector, so they cannot be torn.
+  const isTorn = (state: Buffer) =>
+    (state[writes[1]!.offset] === 0xaa) !== (state[writes[1]!.offset + 1] === 0x55);
+  for (const state of [...crashes(store, writes)].filter((each) => !isTorn(each))) {
+    const next = writesToReplace(state, { ...kek, name: 'Next' }, Buffer.alloc(1))[0]!;
+    assert.ok(state.subarray(next.offset, 0x40000).every((byte) => byte === 0xff));
+  }
 });
 
 test('a variable that is too large and a full store are refused', { skip }, () => {

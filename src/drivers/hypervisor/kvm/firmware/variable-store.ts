@@ -14,6 +14,7 @@ export const global_guid = Buffer.from('61dfe48bca93d211aa0d00e098032b8c', 'hex'
 const store_at = { volume_guid: 16, length: 32, store_guid: 72, records: 100, end: 0x40000 };
 const record_at = { state: 2, attributes: 4, name_size: 36, data_size: 40, vendor: 44, name: 60 };
 const record_start = 0x55aa;
+const state_header_only = 0x7f;
 const state_current = 0x3f;
 /** The firmware uses a record in this state only if the variable has no current one. */
 const state_being_replaced = 0x3e;
@@ -165,17 +166,25 @@ export function writesToReplace(store: Buffer, id: VariableId, data: Buffer): re
     );
   const mark = (state: number, ...records: readonly Found[]): readonly StoreWrite[] =>
     records.map(({ offset }) => ({ offset: offset + record_at.state, bytes: Uint8Array.of(state) }));
-  // An interrupted write may have left bytes in the free space, which must not look like a further record.
+  const part = (from: number, to?: number): StoreWrite => ({
+    offset: end + from,
+    bytes: record.subarray(from, to),
+  });
+  // Bytes in the free space must not look like a further record.
   const dirty_bytes = store.subarray(end, store_at.end).findLastIndex((byte) => byte !== erased) + 1;
-  const padded = Buffer.alloc(Math.max(record.length, dirty_bytes), erased);
-  record.copy(padded);
   const old = used === undefined ? [] : [used];
+  const added = { offset: end, record };
+  // The record grows in the firmware's own steps, so that it always covers what has been written. Bytes behind
+  // the last record would keep the guest from starting.
   return [
     ...mark(state_deleted, ...unused),
     ...mark(state_being_replaced, ...old),
-    { offset: end + record_at.state, bytes: padded.subarray(record_at.state) },
-    // The record exists only once it has its first two bytes.
-    { offset: end, bytes: padded.subarray(0, record_at.state) },
+    ...(dirty_bytes > 0 ? [{ offset: end, bytes: Buffer.alloc(dirty_bytes, erased) }] : []),
+    part(0, record_at.state),
+    part(record_at.state + 1, record_at.name),
+    ...mark(state_header_only, added),
+    part(record_at.name),
+    ...mark(state_current, added),
     ...mark(state_deleted, ...old),
   ];
 }
