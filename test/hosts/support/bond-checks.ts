@@ -70,8 +70,27 @@ async function reachEachOther(names: readonly string[]): Promise<boolean> {
   return names.every((name, at) => heard[1 - at]!.includes(states[name]!.mac!));
 }
 
+/** While LACP is still negotiating, a link can pass frames and then drop them again. */
+async function hasNegotiated(ids: readonly string[]): Promise<boolean> {
+  const in_use = 0x38;
+  for (const id of ids) {
+    const ports = JSON.parse((await sh(`ip -d -j link show master lag.${id}`)).stdout);
+    for (const { linkinfo } of ports) {
+      const { ad_actor_oper_port_state: own, ad_partner_oper_port_state: other } = linkinfo.info_slave_data;
+      if ((own & other & in_use) !== in_use) return false;
+    }
+  }
+  return true;
+}
+
 /** Every exchange must pass, until the switch separates the hosts. */
-async function assertRight(names: readonly string[], id: string, far: string | null): Promise<void> {
+async function assertRight(
+  names: readonly string[],
+  ids: readonly string[],
+  far: string | null,
+): Promise<void> {
+  const [id] = ids;
+  if (far === '802.3ad') await waitFor('LACP', timeout_ms, () => hasNegotiated(ids));
   await waitFor('the links', timeout_ms, () => reachEachOther(names));
   for (const round of members) assert.ok(await reachEachOther(names), `exchange ${round}`);
   await ip([`link set p.${id}.1 down`]);
@@ -104,7 +123,7 @@ for (const [index, [mode, vlan]] of layouts.entries())
     ]);
     await assertRight(
       ids.map((id) => `br.${id}`),
-      ids[0]!,
+      ids,
       modes[mode] ?? null,
     );
   });
@@ -202,7 +221,7 @@ test('Open vSwitch', async (t) => {
         await sh(`ovs-vsctl add-br ${id} -- add-bond ${id} bond.${id} ${portsOf(id).join(' ')} ${options}`);
       await assertRight(
         ids.map((id) => `${id}:10`),
-        ids[0]!,
+        ids,
         far,
       );
     });
