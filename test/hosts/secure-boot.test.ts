@@ -76,7 +76,11 @@ function guestsOf(lab: () => Lab, via: string) {
   }
 
   async function storePath(name: string): Promise<string> {
-    return ((await row(name))['state_disks'] as readonly { readonly path: string }[])[0]!.path;
+    const { state_disks, pnode } = await row(name);
+    const { path } = (state_disks as readonly { readonly path: string }[])[0]!;
+    // Each host mounts its own directory for local disks at the same path.
+    const local = join(lab().dir, 'file');
+    return path.replace(`${local}/`, `${lab().node(String(pnode)).disk_dir ?? local}/`);
   }
 
   /** Creates a stopped instance, and returns what the command has printed. */

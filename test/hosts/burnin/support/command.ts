@@ -75,9 +75,13 @@ const figure_of_step: Readonly<Record<string, keyof Result['figures']>> = {
 export function assertPassed(report: Report, steps: readonly string[]): void {
   assert.deepEqual(failuresOf(report), []);
   assert.equal(report.passed, true);
+  const hosts = new Set(steps.flatMap((step) => / start (\S+)$/.exec(step)?.[1] ?? []));
+  const spaces = [...hosts].map((host) => `hardware space ${host}`);
+  // Which of the other checks of the hardware can run depends on the machine's packages and bridges.
+  const results = report.results.filter(({ subject, step }) => subject !== 'hardware' || step === 'space');
   assert.deepEqual(
-    report.results.map(placeOf).sort(),
-    ['cluster prepare', ...steps, 'cluster hosts', 'cluster clean-up'].sort(),
+    results.map(placeOf).sort(),
+    ['cluster prepare', ...spaces, ...steps, 'cluster hosts', 'cluster clean-up'].sort(),
   );
   for (const result of report.results) {
     const name = figure_of_step[result.step];
