@@ -155,7 +155,7 @@ describe('Secure Boot certificates', { skip }, () => {
     assert.equal((await row('old')).mirror, 'in sync');
     const store = readFileSync(await storePath('old'));
     const again = await enroll('old');
-    assert.match(again.stdout + again.stderr, /old unchanged/);
+    assert.match(again.stdout + again.stderr, /old already has all the certificates/);
     assert.ok(store.equals(readFileSync(await storePath('old'))));
     await run('instance', 'failover', '-f', 'old');
     assert.equal(await boot('old'), '2023');
