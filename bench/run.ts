@@ -13,6 +13,7 @@ import { backup } from './backup.ts';
 import { load1 } from './clock.ts';
 import { collection } from './collection.ts';
 import { consensus } from './consensus.ts';
+import { disk_copies } from './disk-copies.ts';
 import { disk_move } from './disk-move.ts';
 import { drained } from './drain.ts';
 import { drbd } from './drbd.ts';
@@ -76,6 +77,7 @@ const figures: readonly Figure[] = [
   guest_import,
   backup,
   disk_move,
+  disk_copies,
   sites,
   snapshot,
   nicRate,
@@ -90,7 +92,7 @@ const help = `Usage: npm run bench -- [options]
   --minutes N     of the test that no election happens, and of the idle phase of scale (10)
   --nodes N       agents in the cluster of scale (200)
   --guests N      running instances on each node of that cluster (20)
-  --disk-mib N    size of the disk of backup and disk-move (2048)
+  --disk-mib N    size of the disk of backup and disk-move (2048), and of disk-copies (8192)
   --quick         few rounds: shows that it works, figures are not to be quoted
   --json FILE     appends one line of JSON for each measurement
 ${figures.map((figure) => `  ${figure.name.padEnd(15)}  ${figure.summary}`).join('\n')}
@@ -157,7 +159,7 @@ function readOptions(argv: readonly string[]): Options | null {
     nodes: values.nodes === undefined ? undefined : whole(values.nodes, '--nodes', 8, most_nodes),
     guests: values.guests === undefined ? undefined : whole(values.guests, '--guests', 1, 20),
     disk_mib:
-      values['disk-mib'] === undefined ? undefined : whole(values['disk-mib'], '--disk-mib', 16, 16_384),
+      values['disk-mib'] === undefined ? undefined : whole(values['disk-mib'], '--disk-mib', 16, 1_048_576),
     quick,
     json: values.json ?? null,
     headline,

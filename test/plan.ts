@@ -80,7 +80,7 @@ export const subjects = {
   ],
   burnin: ['{src,cli}/**/*burnin*'],
   burnin_guest: ['cli/burnin/guest', 'scripts/burnin-guest.ts'],
-  capture: ['src/**/*capture*', 'src/drivers/nbd', 'src/drivers/storage/copy-source.ts'],
+  capture: ['src/**/*capture*', 'src/drivers/nbd', 'src/drivers/storage/copy/reader.ts'],
   commands: ['cli/{commands,options,output,runtime,subjects}'],
   consensus: [
     'src/consensus',

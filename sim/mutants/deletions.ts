@@ -204,8 +204,8 @@ export const deletion_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/local/mirror/stopped-copy.ts',
-        find: '(await isHoleHere(offset, length)) && (await isHoleThere(offset, length))',
-        replace: '(await isHoleHere(offset, length)) || length > 0',
+        find: 'own === hash ? null',
+        replace: 'own === hash || length > 0 ? null',
       },
     ],
   },

@@ -667,9 +667,6 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
     // Simulated replicas are only numbers, so this gate does not offer checksum comparison in its status.
     compare: () => Promise.reject(new DriverError('invalid', 'this gate does not compare')),
     withdraw: (disk, epoch) => turns.take(disk, () => promise(disk, { withdrawn: epoch })),
-    // Reports the unallocated parts of a replica. A simulated replica has data only in its first MiB, and the
-    // rest is empty.
-    holes: () => async (window) => new Uint8Array(1024).fill(1, window === 0 ? 1 : 0),
     withdrawn: async (disk) => promised(disk).withdrawn,
     follow: (spec, peer_fingerprint) =>
       turns.take(spec.disk, async () => {

@@ -177,6 +177,11 @@ export function createSimStorage(
           if (present === undefined) throw new DriverError('not-found', `no "${pathOf(disk)}"`);
           files.set(pathOf(disk), Math.max(present, disk.size));
         }),
+      // A simulated volume has data only in its first MiB.
+      mapData: async (_disk, offset, end) => ({
+        end,
+        data: offset < mib ? [{ offset, length: Math.min(mib, end) - offset }] : [],
+      }),
       hash: (disk, offset, length, block_bytes) =>
         proc.answer(5, () => {
           // A replaced replica differs even from a disk that has never been written.

@@ -398,6 +398,15 @@ export const cluster_parameters = {
     help: 'Speed limit of those comparisons on each node, in MiB/s',
     flag: '--replica-compare-rate <mib>',
   },
+  copy_rate: {
+    type: integer(0, 1_000_000),
+    default: 0,
+    optional: true,
+    level: 7,
+    title: 'CopyRate',
+    help: 'Speed limit of each move, clone, snapshot, rollback and export of a disk, in MiB/s; 0 for none',
+    flag: '--copy-rate <mib>',
+  },
   enabled_data_collectors: {
     type: structured,
     default: {},

@@ -4,9 +4,9 @@
  */
 
 import { dirname, join } from 'node:path';
+import { isZero } from '../storage/data-extents.ts';
 import type { StorageFiles } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
-import { isZero } from './data-chunks.ts';
 import type { Draft } from './types.ts';
 
 /**

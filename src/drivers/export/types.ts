@@ -1,14 +1,15 @@
 /** The driver interface for backups of instances on this host. */
 
 import type { ExportDoubt } from '../../config/copies/doubt-marks.ts';
+import type { DataMap } from '../storage/copy/data-map.ts';
 import type { DiskAccess, DiskSpec, StorageDriver } from '../storage/types.ts';
 
 export const chunk_bytes = 1 << 20;
+/** Hosts ask each other for the chunks with data in windows of this size. */
 export const window_bytes = 4_096 * chunk_bytes;
 
 export interface ChunkReader {
-  /** The offsets, in order, of the chunks that may hold data in the window that begins at `start`. */
-  map(start: number): Promise<readonly number[]>;
+  readonly map: DataMap;
   /** Null if the chunk is all zeros. Only the last one can be short. */
   read(offset: number): Promise<Uint8Array | null>;
 }

@@ -10,7 +10,6 @@ import { rm } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
 import { createTurns } from '../../runtime/turns.ts';
 import { findProgram } from '../process/program-path.ts';
-import { readHoles } from '../storage/holes.ts';
 import { type Capabilities, DriverError } from '../types.ts';
 import { awaitDirectWrites } from './direct-writes.ts';
 import { checkFreeSpace } from './free-space.ts';
@@ -126,8 +125,6 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
 
     withdraw: (disk, epoch) =>
       turns.take(disk, async () => void (await promises.raise(disk, { withdrawn_epoch: epoch }))),
-
-    holes: (replica) => readHoles(replica),
 
     withdrawn: async (disk) => (await promises.of(disk)).withdrawn_epoch,
 

@@ -7,8 +7,6 @@
  */
 
 import type { Permit } from '../../config/copies/rule.ts';
-import type { WindowReader } from '../storage/holes.ts';
-import type { DiskAccess } from '../storage/types.ts';
 import type { Capabilities } from '../types.ts';
 
 /** A mirrored disk, as the gates of both hosts are configured with it (docs/internals/mirror.md). */
@@ -125,10 +123,6 @@ export interface MirrorDriver {
   compare(disk: string, on: boolean): Promise<void>;
   /** Withdraws the release like {@link relay}, for a disk that no guest has open. The gate is not told. */
   withdraw(disk: string, epoch: number): Promise<void>;
-  /**
-   * Returns a reader of the known holes in this host's replica. Holes read as zeros, and other parts may too.
-   */
-  holes(replica: DiskAccess): WindowReader;
   /** Returns the highest epoch whose release was withdrawn on this host, or 0 if there is none. */
   withdrawn(disk: string): Promise<number>;
   /**

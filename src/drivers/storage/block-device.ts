@@ -6,8 +6,8 @@
 import { constants } from 'node:fs';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
-import { type CopyIntoOptions, copyInto } from './copy-into.ts';
-import { withSource } from './copy-source.ts';
+import { type FillOptions, fillFile } from './copy/file-target.ts';
+import { withSource } from './copy/reader.ts';
 import { filesFor } from './storage-files.ts';
 import type { DiskAccess, DiskSpec, WriteFence } from './types.ts';
 import type { WithVolume } from './volume-io.ts';
@@ -80,14 +80,13 @@ export async function copyToDevice(
   path: string,
   source: DiskAccess,
   size_bytes: number,
-  options: CopyIntoOptions,
+  options: FillOptions & { readonly signal: AbortSignal },
 ): Promise<void> {
   const node = await deviceNode(path);
   await withSource(source, options.signal, (from) =>
     filesFor(path).withFile(node, constants.O_RDWR, async (to) => {
       if ((await to.read(1, size_bytes - 1)).length === 0) throw tooSmall(path, size_bytes);
-      await copyInto(to, from, size_bytes, options);
-      await to.sync();
+      await fillFile(to, from, size_bytes, options);
     }),
   );
 }

@@ -15,3 +15,6 @@ export function dataExtents(bytes: Buffer): readonly Extent[] {
   }
   return extents;
 }
+
+export const isZero = (bytes: Uint8Array): boolean =>
+  dataExtents(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)).length === 0;

@@ -7,6 +7,7 @@
 import { PassThrough } from 'node:stream';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
+import { noteData } from './bulk-data.ts';
 import type { WriteFence } from './types.ts';
 
 /**
@@ -62,6 +63,7 @@ export async function withFencedWriter<T>(fence: WriteFence, use: (write: Write)
           `invalid disk path ${JSON.stringify(path)}: it must not contain a line break or end with white space`,
         );
       if (bytes.byteLength === 0) return;
+      noteData(bytes.byteLength);
       input.write(`${offset} ${bytes.byteLength} ${path}\n`);
       input.write(bytes);
       await nextLine();

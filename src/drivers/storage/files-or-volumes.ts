@@ -5,6 +5,7 @@
 
 import { type TemplateName, volumePath, volumeTemplate } from '../../config/disk-templates.ts';
 import { withBlockDevice } from './block-device.ts';
+import { all_data } from './copy/data-map.ts';
 import { createImageFileDriver, type ImageFileOptions, withImageFile } from './file/image-file.ts';
 import { imagePath } from './file/image-path.ts';
 import type { DiskSpec, StorageDriver } from './types.ts';
@@ -28,6 +29,7 @@ export function filesOrVolumes(
   const withVolume: WithVolume = (disk, ...rest) => (isVolume(disk) ? withDevice : withImage)(disk, ...rest);
   const driver: StorageDriver = {
     ...createVolumeIo(withVolume),
+    mapData: (disk, offset, end) => of(disk).mapData?.(disk, offset, end) ?? all_data(offset, end),
     capabilities: () => files.capabilities(),
     pools: files.pools,
     list: files.list,

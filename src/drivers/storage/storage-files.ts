@@ -6,6 +6,7 @@
 import { dirname, join } from 'node:path';
 import type { Extent } from '../nbd/nbd-connection.ts';
 import { DriverError } from '../types.ts';
+import { noteData } from './bulk-data.ts';
 import { callStorage } from './storage-calls.ts';
 import type { Calls } from './storage-helper.ts';
 
@@ -28,8 +29,10 @@ export interface OpenFile {
   /** Returns fewer than `length` bytes at the end of the file. */
   read(length: number, offset: number): Promise<Buffer>;
   write(bytes: Uint8Array, offset: number): Promise<void>;
-  /** Like `read`, but the bytes stay in the helper. Only the last two chunks of a file can be written. */
-  readChunk(length: number, offset: number): Promise<Chunk>;
+  /** Returns the hash of each block of a range, or the number of bytes that it has if the file ends in it. */
+  hash(length: number, offset: number, block_bytes: number): Promise<readonly string[] | number>;
+  /** Like `read`, but the bytes stay in the helper, until the next chunk is read into the same slot. */
+  readChunk(length: number, offset: number, slot: number): Promise<Chunk>;
   /** Implements {@link Chunk.write}, so that a hang is blamed on this file's storage. */
   writeChunk(source: number, slot: number, part: Extent, offset: number): Promise<void>;
   /** Extends the file to this size. It never shrinks the file. */
@@ -64,18 +67,19 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
       if (isHanging(error)) close().catch(() => undefined);
       throw error;
     });
-    let chunks_read = 0;
     return {
       async read(length, offset) {
+        noteData(length);
         const bytes = await bound('read', work_ms)(id, length, offset);
         return typeof bytes === 'number' ? Buffer.alloc(bytes) : bytes;
       },
       async write(bytes, offset) {
+        noteData(bytes.byteLength);
         for (let done = 0; done < bytes.byteLength; )
           done += await bound('write', work_ms)(id, bytes.subarray(done), offset + done);
       },
-      async readChunk(length, offset) {
-        const slot = chunks_read++ % 2;
+      hash: (length, offset, block_bytes) => bound('hash', work_ms)(id, length, offset, block_bytes),
+      async readChunk(length, offset, slot) {
         const found = await bound('readChunk', work_ms)(id, slot, length, offset);
         return { ...found, write: (to, part, at) => to.writeChunk(id, slot, part, at) };
       },

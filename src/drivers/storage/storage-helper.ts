@@ -9,6 +9,7 @@ import * as fs from 'node:fs/promises';
 import { namedSystemError } from '../../errors/disk-full.ts';
 import { createTurns } from '../../runtime/turns.ts';
 import type { Extent } from '../nbd/nbd-connection.ts';
+import { blockHashes } from './block-hashes.ts';
 import { dataExtents } from './data-extents.ts';
 import { lookups } from './storage-lookups.ts';
 
@@ -29,6 +30,9 @@ export type Calls = typeof calls;
 const handles = new Map<number, fs.FileHandle>();
 /** The buffers of `readChunk`, by the file that was read and by slot. */
 const chunks = new WeakMap<fs.FileHandle, Buffer[]>();
+/** Reusing these spares the garbage collector, which would cost more than the hashing. */
+const spare_buffers: Buffer[] = [];
+const max_spare_buffers = 4;
 const growing = createTurns();
 const zeros = Buffer.alloc(4 << 20);
 
@@ -64,6 +68,17 @@ const calls = {
     const bytes = buffer.subarray(0, bytesRead);
     return bytes.equals(zeros.subarray(0, bytesRead)) ? bytesRead : bytes;
   },
+  /** Returns the hashes of the blocks of a range, or the number of bytes that were read if the file ends. */
+  async hash(id: number, length: number, offset: number, block_bytes: number): Promise<string[] | number> {
+    const buffer = spare_buffers.pop() ?? Buffer.allocUnsafe(zeros.length);
+    try {
+      const into = length <= buffer.length ? buffer : Buffer.allocUnsafe(length);
+      const { bytesRead } = await handleOf(id).read(into, 0, length, offset);
+      return bytesRead === length ? blockHashes(into.subarray(0, length), block_bytes) : bytesRead;
+    } finally {
+      if (spare_buffers.length < max_spare_buffers) spare_buffers.push(buffer);
+    }
+  },
   write: async (id: number, bytes: Uint8Array, offset: number) =>
     (await handleOf(id).write(bytes, 0, bytes.byteLength, offset)).bytesWritten,
   /** Reads into a buffer that stays here, because sending the bytes would take longer than copying them. */
@@ -71,8 +86,8 @@ const calls = {
     const handle = handleOf(id);
     const buffers = chunks.get(handle) ?? [];
     chunks.set(handle, buffers);
-    if (buffers[slot]?.length !== length) buffers[slot] = Buffer.allocUnsafe(length);
-    const { buffer, bytesRead } = await handle.read(buffers[slot], 0, length, offset);
+    if ((buffers[slot]?.length ?? 0) < length) buffers[slot] = Buffer.allocUnsafe(length);
+    const { buffer, bytesRead } = await handle.read(buffers[slot]!, 0, length, offset);
     return { length: bytesRead, data: dataExtents(buffer.subarray(0, bytesRead)) };
   },
   async writeChunk(id: number, source: number, slot: number, part: Extent, offset: number): Promise<number> {

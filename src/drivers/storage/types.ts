@@ -9,6 +9,8 @@ import type { Cluster, Params } from '../../config/model.ts';
 import type { LogicalId } from '../../config/value-types.ts';
 import type { DiskExport } from '../nbd/disk-reader.ts';
 import type { Capabilities } from '../types.ts';
+import type { MappedRange } from './copy/data-map.ts';
+import type { LoopControl } from './copy/visit-chunks.ts';
 import type { VolumeManager } from './lvm/types.ts';
 import type { Replication } from './replication.ts';
 
@@ -129,15 +131,12 @@ export interface PoolMarkers {
   remove(location: string, marker: string): Promise<void>;
 }
 
-export interface DiskCopyOptions {
+export interface DiskCopyOptions extends LoopControl {
   /** True if the source is about to be removed, so that the copy may be a hard link to it. */
   readonly may_share: boolean;
   /** True if the copy is optional, so that it must fail before it fills a file system (space-reserve.ts). */
   readonly keeps_reserve?: boolean;
   readonly signal: AbortSignal;
-  readonly progress: (done_bytes: number) => void;
-  /** Awaited after each write, to limit the rate. */
-  readonly pace?: (written_bytes: number) => Promise<void>;
 }
 
 /** Reads and writes an active volume. Offsets and lengths are in bytes. */
@@ -170,6 +169,8 @@ export interface StorageDriver extends VolumeIo {
   /** Present if the template's storage can be a named pool. */
   readonly markers?: PoolMarkers;
   info(disk: DiskSpec): Promise<VolumeInfo>;
+  /** Finds the data of an active volume between two offsets. Present if the storage can report holes. */
+  mapData?(disk: DiskSpec, offset: number, end: number): Promise<MappedRange>;
   /**
    * A new volume reads as zeros. Rejects with `exists` if it exists with another size. A failure leaves
    * nothing behind.

@@ -1,10 +1,11 @@
 /** Reads, writes and hashes volumes that can be opened by a path, whether they are files or block devices. */
 
-import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { DriverError } from '../types.ts';
+import { blockHashes } from './block-hashes.ts';
+import { mapImage } from './copy/map-image.ts';
 import { withFencedWriter } from './fenced-writer.ts';
 import type { OpenFile } from './storage-files.ts';
 import type { DiskSpec, StorageDriver, VolumeIo } from './types.ts';
@@ -40,11 +41,7 @@ export function createVolumeIo(withVolume: WithVolume): VolumeIo {
   const read: VolumeIo['read'] = (disk, offset, length) =>
     withVolume(disk, constants.O_RDONLY, async (file, path) => {
       const bytes = await file.read(length, offset);
-      if (bytes.length !== length)
-        throw new DriverError(
-          'failed',
-          `short read from "${path}": got ${bytes.length} bytes at offset ${offset}, expected ${length}`,
-        );
+      if (bytes.length !== length) throw shortRead(path, bytes.length, offset, length);
       return new Uint8Array(bytes.buffer, bytes.byteOffset, length);
     });
 
@@ -53,21 +50,33 @@ export function createVolumeIo(withVolume: WithVolume): VolumeIo {
     write,
     sync,
     ...hashingAndPacking(read),
+    // The helper hashes, so that the bytes neither pass through the agent nor hold up its event loop.
+    hash: (disk, offset, length, block_bytes) =>
+      withVolume(disk, constants.O_RDONLY, async (file, path) => {
+        const hashes = await file.hash(length, offset, block_bytes);
+        if (typeof hashes === 'number') throw shortRead(path, hashes, offset, length);
+        return hashes;
+      }),
   };
 }
+
+const shortRead = (path: string, bytes: number, offset: number, length: number): DriverError =>
+  new DriverError(
+    'failed',
+    `short read from "${path}": got ${bytes} bytes at offset ${offset}, expected ${length}`,
+  );
+
+/** Returns {@link StorageDriver.mapData} for a driver of image files. */
+export const mappingImages =
+  (withImage: WithVolume): NonNullable<StorageDriver['mapData']> =>
+  (disk, offset, end) =>
+    withImage(disk, constants.O_RDONLY, (_file, path) => mapImage({ kind: 'file', path })(offset, end));
 
 /** The part of {@link VolumeIo} that does not depend on how a volume is opened. */
 export function hashingAndPacking(read: VolumeIo['read']): Pick<VolumeIo, 'hash' | 'packing'> {
   return {
-    async hash(disk, offset, length, block_bytes) {
-      const bytes = await read(disk, offset, length);
-      const hashes: string[] = [];
-      for (let at = 0; at < length; at += block_bytes) {
-        const block = bytes.subarray(at, at + block_bytes);
-        hashes.push(createHash('sha256').update(block).digest('base64'));
-      }
-      return hashes;
-    },
+    hash: async (disk, offset, length, block_bytes) =>
+      blockHashes(await read(disk, offset, length), block_bytes),
     packing: {
       pack: (bytes) => promisify(gzip)(bytes, { level: 1 }),
       unpack: (packed, most_bytes) => promisify(gunzip)(packed, { maxOutputLength: most_bytes }),

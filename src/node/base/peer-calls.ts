@@ -22,6 +22,7 @@ import type { CounterReport, DropReport } from '../../drivers/network/filter/typ
 import type { NetworkEvent } from '../../drivers/network/problems.ts';
 import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
+import type { MappedRange } from '../../drivers/storage/copy/data-map.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { MeshPeer } from '../../mesh/mesh-types.ts';
 import type { DryRunAnswer } from '../../ops/engine/dry-run-answer.ts';
@@ -177,8 +178,13 @@ export interface PeerMethods {
    */
   'disk.read': { params: ReadAsk; result: Uint8Array | null };
   'snapshot.read': { params: ReadAsk & { snapshot: string; index: number }; result: Uint8Array | null };
-  /** Returns which parts of one window of a snapshot are holes. See `WindowReader`. */
-  'snapshot.holes': { params: { snapshot: string; index: number; window: number }; result: Uint8Array };
+  'snapshot.holes': {
+    params: MapAsk & { snapshot: string; index: number };
+    result: MappedRange | Uint8Array;
+  };
+  /** These return where a disk or a replica has data. Releases up to 0.3.0 lack them. */
+  'disk.map': { params: { disk: string; offset: number; end: number }; result: MappedRange };
+  'mirror.map': { params: { disk: string; offset: number; end: number }; result: MappedRange };
   'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
   'backup.directory': { params: DirectoryCall; result: unknown };
   /** These write an export on the node that stores it. `export.finish` makes one file durable. */
@@ -213,7 +219,7 @@ export interface PeerMethods {
   'mirror.follow-copy': { params: Pick<FollowAsk, 'disk' | 'fingerprint'>; result: MirrorPeer };
   /** These copy a disk of a stopped instance to its secondary (mirror/stopped-copy.ts). */
   'mirror.sync-begin': { params: SyncAsk; result: null };
-  'mirror.sync-holes': { params: SyncAsk & { window: number }; result: Uint8Array };
+  'mirror.sync-holes': { params: SyncAsk & MapAsk; result: MappedRange | Uint8Array };
   'mirror.sync-hash': { params: SyncAsk & { offset: number; length: number }; result: readonly string[] };
   'mirror.sync-write': { params: SyncAsk & { offset: number; bytes: Uint8Array }; result: null };
   /** Returns the migration endpoint on the target node. */
@@ -396,6 +402,12 @@ export interface StepCall {
   readonly index: number;
   readonly verb: VerbName;
   readonly args: unknown;
+}
+
+/** Asks where a volume has data. See disks/peer-map.ts. */
+export interface MapAsk {
+  readonly window: number;
+  readonly range?: { readonly offset: number; readonly end: number };
 }
 
 export interface ReadAsk {

@@ -4,8 +4,8 @@
  * resolve.
  */
 import { constants } from 'node:fs';
-import { copyInto } from '../copy-into.ts';
-import { withSource } from '../copy-source.ts';
+import { fillFile } from '../copy/file-target.ts';
+import { withSource } from '../copy/reader.ts';
 import { needReserve } from '../space-reserve.ts';
 import { filesFor } from '../storage-files.ts';
 import type { DiskAccess, DiskCopyOptions } from '../types.ts';
@@ -55,9 +55,8 @@ export async function copyBytes(
   await withSource(source, options.signal, (from) =>
     filesFor(path).withFile(path, new_file, async (to) => {
       const reserve = keeps_reserve && { beforeWrite: (bytes: number) => needReserve(path, bytes) };
-      await copyInto(to, from, size_bytes, { ...options, ...reserve, zeroed: true });
       await to.grow(size_bytes);
-      await to.sync();
+      await fillFile(to, from, size_bytes, { ...options, ...reserve, zeroed: true });
     }),
   );
 }

@@ -14,7 +14,7 @@ import { anyAvailable } from '../any-pool.ts';
 import { directorySpace } from '../directory-space.ts';
 import { filesIn, isHanging, type OpenFile } from '../storage-files.ts';
 import type { DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
-import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
+import { createVolumeIo, mappingImages, type WithVolume, withFencedWrites } from '../volume-io.ts';
 import { createGenerationFiles, isGenerationFile } from './generation-files.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
 import { checkFreeSpace, createImage, removeImage } from './image-lifecycle.ts';
@@ -52,6 +52,7 @@ export function createImageFileDriver(
 
   const driver: StorageDriver = {
     ...createVolumeIo(withImage),
+    mapData: mappingImages(withImage),
     capabilities: () => capabilitiesOf(allowedDirs(), label),
     pools: (location) => Promise.all(dirsAt(location).map((dir) => usageOf(templateOf(template).pool!, dir))),
     list: async (location) =>

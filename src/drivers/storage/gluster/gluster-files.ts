@@ -10,7 +10,7 @@ import { createImageFileDriver, withImageFile } from '../file/image-file.ts';
 import { imagePath } from '../file/image-path.ts';
 import { filesIn } from '../storage-files.ts';
 import type { DiskSpec, PoolUsage, StorageDriver, StorageHost } from '../types.ts';
-import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
+import { createVolumeIo, mappingImages, type WithVolume, withFencedWrites } from '../volume-io.ts';
 import { createMounts, glusterVolume } from './mounts.ts';
 
 /**
@@ -66,6 +66,7 @@ export function createGlusterDriver(host: StorageHost): StorageDriver {
 
   const driver: StorageDriver = {
     ...createVolumeIo(withImage),
+    mapData: mappingImages(withImage),
     // The driver always reports itself as available. Each disk can be on a different Gluster volume, so
     // `checkNew` tests the mount instead.
     capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),

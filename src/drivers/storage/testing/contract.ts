@@ -8,7 +8,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { describe, type TestContext, test } from 'node:test';
 import { isLocal, poolLocation, type TemplateName, templateOf } from '../../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
-import { withSource } from '../copy-source.ts';
+import { withSource } from '../copy/reader.ts';
 import { accessPath, type DiskSpec, type StorageDriver } from '../types.ts';
 
 export interface ContractRig {

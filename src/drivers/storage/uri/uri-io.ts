@@ -2,8 +2,12 @@
 
 import { createTurns } from '../../../runtime/turns.ts';
 import { DriverError } from '../../types.ts';
-import { withSource } from '../copy-source.ts';
-import type { DiskAccess, DiskCopyOptions, DiskSpec, StorageDriver, VolumeIo } from '../types.ts';
+import { copyExtents } from '../copy/copy-extents.ts';
+import { all_data, no_data } from '../copy/data-map.ts';
+import { type FillOptions, file_chunks } from '../copy/file-target.ts';
+import { withSource } from '../copy/reader.ts';
+import { pieceOf, writerTarget } from '../copy/volume-sides.ts';
+import type { DiskAccess, DiskSpec, StorageDriver, VolumeIo } from '../types.ts';
 import { hashingAndPacking } from '../volume-io.ts';
 import { type OpenUri, openUri } from './open-uri.ts';
 
@@ -27,8 +31,6 @@ interface Kept {
  * requests in a row.
  */
 const idle_ms = 2_000;
-const chunk_bytes = 4 << 20;
-const zeros = Buffer.alloc(chunk_bytes);
 
 function keptOpen(open: (disk: DiskSpec, writable: boolean) => Promise<OpenUri>, keep_ms: number | null) {
   const kept = new Map<string, Kept>();
@@ -107,40 +109,30 @@ export function withFencedUriWrites(
   };
 }
 
-/**
- * Durably copies `source` over the first `size_bytes` of an existing volume.
- * @param zeroed the volume is known to read as zeros, so zeros are not written
- */
+/** Durably copies `source` over the first `size_bytes` of an existing volume. */
 export async function copyToUri(
   uri: string,
   source: DiskAccess,
   size_bytes: number,
-  {
-    signal,
-    progress,
-    pace,
-    zeroed = false,
-  }: Pick<DiskCopyOptions, 'signal' | 'progress' | 'pace'> & { zeroed?: boolean },
+  options: FillOptions & { readonly signal: AbortSignal },
 ): Promise<void> {
-  await withSource(source, signal, async (from) => {
+  await withSource(source, options.signal, async (from) => {
     // The writer gets no abort signal, because Ceph would keep the image locked for 30 s if its client were
     // killed.
     const to = await openUri(uri, { writable: true });
     try {
       if (to.size_bytes < size_bytes)
         throw new DriverError('invalid', `${uri} is smaller than ${size_bytes} bytes`);
-      for (let at = 0; at < size_bytes; ) {
-        signal.throwIfAborted();
-        const length = Math.min(chunk_bytes, size_bytes - at);
-        const read = await from.read(length, at);
-        const bytes = read.length === 0 ? zeros.subarray(0, length) : read;
-        if (!zeroed || !bytes.equals(zeros.subarray(0, bytes.length))) {
-          await to.write(bytes, at);
-          await pace?.(bytes.length);
-        }
-        at += bytes.length;
-        progress(at);
-      }
+      await copyExtents(
+        { map: from.map, read: ({ offset, length }) => from.read(length, offset).then(pieceOf) },
+        // Each write is durable already.
+        writerTarget({
+          map: options.zeroed ? no_data : all_data,
+          write: to.write,
+          sync: async () => undefined,
+        }),
+        { ...options, ...file_chunks, size_bytes },
+      );
     } finally {
       await to.close();
     }

@@ -7,12 +7,32 @@
  * an upgrade starts the agent with the old command line. Import this file first, so that the flags apply
  * while the other modules load.
  */
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { onBulkData } from '../../../drivers/storage/bulk-data.ts';
+
+const usual_growth_percent = 25;
+const setGrowth = (percent: number): void => setFlagsFromString(`--heap-growing-percent=${percent}`);
 
 setFlagsFromString('--semi-space-growth-factor=1');
-setFlagsFromString('--heap-growing-percent=25');
+setGrowth(usual_growth_percent);
 // With a heap this small, waking helper threads costs more than they save.
 for (const phase of ['scavenge', 'compaction', 'pointer-update'])
   setFlagsFromString(`--no-parallel-${phase}`);
 // By default, V8 would run two more full collections after every burst of work.
 setFlagsFromString('--memory-reducer-gc-count=1');
+
+// The buffers of a copy count towards the limit. With the usual one, V8 would mark the whole heap after every
+// few MiB, which takes more than half of the copy's CPU time.
+const copy_room_bytes = 64 << 20;
+const copy_over_ms = 5_000;
+let copy_timer: NodeJS.Timeout | undefined;
+
+onBulkData(() => {
+  if (copy_timer !== undefined) return void copy_timer.refresh();
+  const percent = Math.round((100 * copy_room_bytes) / getHeapStatistics().used_heap_size);
+  setGrowth(Math.max(usual_growth_percent, percent));
+  copy_timer = setTimeout(() => {
+    copy_timer = undefined;
+    setGrowth(usual_growth_percent);
+  }, copy_over_ms).unref();
+});

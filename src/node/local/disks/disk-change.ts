@@ -8,13 +8,13 @@ import { isKnownDisk } from '../../../config/copies/volumes.ts';
 import { isShared, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { PlacedDisk } from '../../../ops/verbs/disk-verbs.ts';
-import { sleep } from '../../../runtime/sleep.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { deactivateDisks } from '../guests/disk-activation.ts';
 import { needNoGuest } from '../guests/instance.ts';
 import { needCurrentReplicas } from '../mirror/generations/check.ts';
+import { copying } from './copy-control.ts';
 import { deleteVolume } from './delete-volume.ts';
 import { evictClients, hasClients } from './disk-clients.ts';
 
@@ -36,14 +36,12 @@ export const makeDisk: Actions['disk.make'] = async (world, args, ctx) => {
   const label = instance === null ? from.spec.uuid : `${from.spec.index} of ${instance.name}`;
   const source = await storageOf(world.drivers, from.template).info(from.spec);
   if (!source.exists) throw new Error(`disk ${label} is missing: ${source.path}`);
-  const total = disk.spec.size * (1 << 20);
+  const total = disk.spec.size * bytes_per_mib;
   const access = await storageOf(world.drivers, from.template).activate(from.spec, 'exclusive');
   try {
     await storage.copy(disk.spec, access, {
       may_share: !isShared(disk.template) && !isShared(from.template),
-      signal: ctx.signal,
-      ...(rate_mib_s !== undefined && { pace: pacer(world, rate_mib_s) }),
-      progress: (done) => ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null }),
+      ...copying(world, ctx, 'copying', total, rate_mib_s),
     });
   } finally {
     // A detached disk may have been given to a guest during the copy.
@@ -52,16 +50,6 @@ export const makeDisk: Actions['disk.make'] = async (world, args, ctx) => {
   }
   return null;
 };
-
-/** Returns a function that waits as long as the written bytes may take. A stall earns no burst afterwards. */
-function pacer({ env }: ActionWorld, rate_mib_s: number): (written_bytes: number) => Promise<void> {
-  let due_ms = env.now_ms();
-  return (written_bytes) => {
-    const now_ms = env.now_ms();
-    due_ms = Math.max(now_ms, due_ms + (1000 * written_bytes) / (rate_mib_s * bytes_per_mib));
-    return sleep(env, due_ms - now_ms);
-  };
-}
 
 /**
  * Ensures that no guest writes to the disk from now on, either on this node or on a previous primary node.

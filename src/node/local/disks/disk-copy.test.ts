@@ -9,12 +9,14 @@ import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { all_data } from '../../../drivers/storage/copy/data-map.ts';
 import { createImageFileDriver } from '../../../drivers/storage/file/image-file.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
-import { type CopyOptions, chunk_bytes, copyDiskHere, readRange } from './disk-copy.ts';
+import { copyDiskHere, type PeerDisk, readRange } from './disk-copy.ts';
 
 const uuid = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c02';
 const size = 6;
+const chunk_bytes = 1 << 20;
 
 interface Side {
   readonly storage: StorageDriver;
@@ -39,11 +41,27 @@ async function writeAt(disk: DiskSpec, offset: number, text: string): Promise<vo
   await handle.close();
 }
 
-/** Returns options whose `ask` answers as the source host would. */
-function optionsFor(from: Side, asked: number[], fail: (count: number) => Error | null): CopyOptions {
-  let count = 0;
+/** Copies with a clock on which waiting takes no real time. */
+function copy(storage: StorageDriver, disk: DiskSpec, from: PeerDisk): Promise<number> {
   let now_ms = 0;
+  function after(delay_ms: number, callback: () => void) {
+    now_ms += delay_ms;
+    queueMicrotask(callback);
+    return () => undefined;
+  }
+  return copyDiskHere(
+    { now_ms: () => now_ms, after },
+    from,
+    { storage, disk },
+    { progress: () => undefined },
+  );
+}
+
+/** Returns a disk whose `ask` answers as the source host would. */
+function peerOf(from: Side, asked: number[], fail: (count: number) => Error | null): PeerDisk {
+  let count = 0;
   return {
+    map: all_data,
     async ask({ offset, length, hash }) {
       const failure = fail(++count);
       if (failure !== null) throw failure;
@@ -52,12 +70,6 @@ function optionsFor(from: Side, asked: number[], fail: (count: number) => Error 
       asked.push(offset / chunk_bytes);
       return from.storage.read(from.disk, offset, length);
     },
-    now_ms: () => now_ms,
-    pause(delay_ms) {
-      now_ms += delay_ms;
-      return Promise.resolve();
-    },
-    progress: () => undefined,
   };
 }
 
@@ -69,10 +81,10 @@ test('what differs is copied, and nothing else is sent', async (t) => {
   await writeAt(from.disk, size * chunk_bytes - 4, 'last');
   await writeAt(to.disk, 3 * chunk_bytes, 'left over');
   const sent: number[] = [];
-  const copied = await copyDiskHere(
+  const copied = await copy(
     to.storage,
     to.disk,
-    optionsFor(from, sent, () => null),
+    peerOf(from, sent, () => null),
   );
   assert.deepEqual(sent.sort(), [0, 3, 5]);
   assert.equal(copied, 3 * chunk_bytes);
@@ -83,12 +95,12 @@ test('what differs is copied, and nothing else is sent', async (t) => {
 test('a host that does not answer for a while is asked again; what it refuses ends the copy', async (t) => {
   const [from, to] = [await side(t), await side(t)];
   await writeAt(from.disk, 0, 'first');
-  const flaky = optionsFor(from, [], (count) => (count % 2 === 1 ? code('broken') : null));
-  assert.equal(await copyDiskHere(to.storage, to.disk, flaky), chunk_bytes);
-  const refusing = optionsFor(from, [], () => code('remote'));
-  await assert.rejects(copyDiskHere(to.storage, to.disk, refusing), /remote/);
-  const silent = optionsFor(from, [], () => code('unreachable'));
-  await assert.rejects(copyDiskHere(to.storage, to.disk, silent), /unreachable/);
+  const flaky = peerOf(from, [], (count) => (count % 2 === 1 ? code('broken') : null));
+  assert.equal(await copy(to.storage, to.disk, flaky), chunk_bytes);
+  const refusing = peerOf(from, [], () => code('remote'));
+  await assert.rejects(copy(to.storage, to.disk, refusing), /remote/);
+  const silent = peerOf(from, [], () => code('unreachable'));
+  await assert.rejects(copy(to.storage, to.disk, silent), /unreachable/);
 });
 
 test('compressed, a range is sent shorter, or as it is where that gains nothing', async (t) => {
@@ -96,8 +108,8 @@ test('compressed, a range is sent shorter, or as it is where that gains nothing'
   await writeAt(from.disk, 5, 'first');
   await from.storage.write(from.disk, chunk_bytes, randomBytes(chunk_bytes));
   let sent_bytes = 0;
-  await copyDiskHere(to.storage, to.disk, {
-    ...optionsFor(from, [], () => null),
+  await copy(to.storage, to.disk, {
+    ...peerOf(from, [], () => null),
     compress: true,
     async ask(params) {
       const bytes = await readRange(from.storage, from.disk, params);
@@ -119,12 +131,8 @@ test('a large copy is flushed as it goes, so that no flush has much to write', a
     write: async () => void unflushed_mib.push(unflushed_mib.pop()! + 1),
     sync: async () => void unflushed_mib.push(0),
   };
-  const chunk = new Uint8Array(chunk_bytes);
-  await copyDiskHere(
-    storage,
-    { ...to.disk, size: 1_000 },
-    { ...optionsFor(to, [], () => null), ask: async () => chunk },
-  );
+  const chunk = new Uint8Array(chunk_bytes).fill(1);
+  await copy(storage, { ...to.disk, size: 1_000 }, { ...peerOf(to, [], () => null), ask: async () => chunk });
   assert.ok(Math.max(...unflushed_mib) < 256, String(unflushed_mib));
   assert.equal(unflushed_mib.at(-1), 0);
 });

@@ -5,132 +5,96 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
+import type { Extent } from '../../../drivers/nbd/nbd-connection.ts';
+import { type CopyOptions, copyExtents } from '../../../drivers/storage/copy/copy-extents.ts';
+import { type DataMap, orAllData } from '../../../drivers/storage/copy/data-map.ts';
+import type { LoopControl } from '../../../drivers/storage/copy/visit-chunks.ts';
+import {
+  type Bytes,
+  hashedTarget,
+  mapVolume,
+  pieceOf,
+  volume_chunks,
+} from '../../../drivers/storage/copy/volume-sides.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type Drivers, storageOf } from '../../base/host/drivers.ts';
 import type { ReadAsk } from '../../base/peer-calls.ts';
 import { findOpenStep } from '../../base/steps/open-step.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
+import { map_timeout_ms } from './peer-map.ts';
 
-export const read_method = 'disk.read';
-/**
- * The size of a range. Each range is sent as a separate message, so that other messages can be sent in
- * between.
- */
-export const chunk_bytes = 1 << 20;
-/** The number of ranges that are in flight at the same time. */
-const concurrent_ranges = 4;
-/**
- * The disk is flushed each time this many bytes were written. A flush has a time limit, so the page cache
- * must never hold much of the copy.
- */
-const flush_bytes = 128 << 20;
+type Clock = Pick<ActionWorld['env'], 'now_ms' | 'after'>;
+
+const read_method = 'disk.read';
+const { chunk_bytes } = volume_chunks;
 /** How long a request is retried. This is long enough for the other host's agent to restart. */
 const retry_timeout_ms = 120_000;
+const transient_errors = ['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed'];
 
-export interface CopyOptions {
+/** A disk on another host. */
+export interface PeerDisk {
+  readonly map: DataMap;
   readonly compress?: boolean;
-  /** Whether a range is known to be equal on both hosts, so that neither has to read it. */
-  isEqual?(offset: number, length: number): Promise<boolean>;
   /** Sends a read request to the other host. */
   ask(params: ReadAsk): Promise<unknown>;
-  now_ms(): number;
-  pause(delay_ms: number): Promise<void>;
-  /** Reports progress. It throws to cancel the copy. */
-  progress(done_bytes: number): void;
 }
 
 /** Copies the disk and flushes it on this host. Resolves to the number of bytes that were copied. */
-export async function copyDiskHere(
-  storage: StorageDriver,
-  disk: DiskSpec,
-  options: CopyOptions,
+export function copyDiskHere(
+  env: Clock,
+  from: PeerDisk,
+  { storage, disk }: { readonly storage: StorageDriver; readonly disk: DiskSpec },
+  options: LoopControl & Pick<CopyOptions, 'beforeWrite'>,
 ): Promise<number> {
-  const size_bytes = disk.size * bytes_per_mib;
-  const packing = options.compress ? storage.packing : undefined;
-  let next = 0;
-  let done_bytes = 0;
-  let copied_bytes = 0;
-  let unflushed_bytes = 0;
-  let failed = false;
-  async function work(): Promise<void> {
-    while (next < size_bytes && !failed) {
-      const offset = next;
-      const length = Math.min(chunk_bytes, size_bytes - offset);
-      next += length;
-      if (options.isEqual !== undefined && (await options.isEqual(offset, length))) {
-        done_bytes += length;
-        options.progress(done_bytes);
-        continue;
-      }
-      const [hash = ''] = await storage.hash(disk, offset, length, length);
-      const ask: ReadAsk = {
-        disk: disk.uuid,
-        offset,
-        length,
-        hash,
-        ...(packing && { compress: true }),
-      };
-      let bytes = await askAgain(
-        options,
-        () => options.ask(ask),
-        () => failed,
-      );
-      if (packing && bytes instanceof Uint8Array && bytes.byteLength < length)
-        bytes = await packing.unpack(bytes, length);
-      if (bytes !== null) {
-        if (!(bytes instanceof Uint8Array) || bytes.byteLength !== length)
-          throw new Error(`the other host did not return ${length} bytes at offset ${offset}`);
-        await storage.write(disk, offset, bytes);
-        copied_bytes += length;
-        unflushed_bytes += length;
-      }
-      if (unflushed_bytes >= flush_bytes) {
-        unflushed_bytes = 0;
-        await storage.sync(disk);
-      }
-      done_bytes += length;
-      options.progress(done_bytes);
-    }
-  }
-  const workers = Array.from({ length: concurrent_ranges }, () =>
-    work().catch((error: unknown) => {
-      failed = true;
+  const packing = from.compress ? storage.packing : undefined;
+  // After one request has failed for good, the others must not go on retrying.
+  const failed = new AbortController();
+  const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])]);
+  async function read({ offset, length }: Extent, hash = ''): Promise<Bytes | null> {
+    const ask: ReadAsk = { disk: disk.uuid, offset, length, hash, ...(packing && { compress: true }) };
+    let bytes = await askAgain(env, signal, () => from.ask(ask)).catch((error: unknown) => {
+      failed.abort(error);
       throw error;
-    }),
+    });
+    if (bytes === null) return null;
+    if (packing && bytes instanceof Uint8Array && bytes.byteLength < length)
+      bytes = await packing.unpack(bytes, length);
+    if (bytes instanceof Uint8Array && bytes.byteLength === length) return pieceOf(bytes);
+    throw new Error(`the other host did not return ${length} bytes at offset ${offset}`);
+  }
+  const target = hashedTarget(
+    {
+      map: mapVolume(storage, disk),
+      write: (bytes, offset) => storage.write(disk, offset, bytes),
+      sync: () => storage.sync(disk),
+    },
+    ({ offset, length }) => storage.hash(disk, offset, length, length).then(([hash = '']) => hash),
   );
-  // Wait for all workers even if one fails, so that no worker still writes after this function has returned.
-  const ends = await Promise.allSettled(workers);
-  const failure = ends.find((end) => end.status === 'rejected');
-  if (failure !== undefined) throw failure.reason;
-  await storage.sync(disk);
-  return copied_bytes;
+  const size_bytes = disk.size * bytes_per_mib;
+  return copyExtents({ map: from.map, read }, target, { ...options, ...volume_chunks, size_bytes });
 }
 
 /**
- * Retries a request after transient errors, until it succeeds, fails with another error, or the retry timeout
- * expires. It also stops retrying once `isOver` returns true.
+ * Retries a request after transient errors, until it succeeds, fails with another error, the retry timeout
+ * expires, or the signal is aborted.
  */
-export async function askAgain<T>(
-  options: Pick<CopyOptions, 'now_ms' | 'pause'>,
-  ask: () => Promise<T>,
-  isOver: () => boolean,
-): Promise<T> {
-  const begun_ms = options.now_ms();
+export async function askAgain<T>(env: Clock, signal: AbortSignal, ask: () => Promise<T>): Promise<T> {
+  const begun_ms = env.now_ms();
   for (let step = 0; ; step += 1) {
+    signal.throwIfAborted();
     try {
       return await ask();
     } catch (error) {
-      const { code } = error as { code?: string };
-      const again = ['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed'].includes(
-        code ?? '',
-      );
-      if (!again || isOver() || options.now_ms() - begun_ms > retry_timeout_ms) throw error;
-      await options.pause(backoffDelay(100, 5_000, step));
+      const is_transient = transient_errors.includes((error as { code?: string }).code ?? '');
+      if (!is_transient || env.now_ms() - begun_ms > retry_timeout_ms) throw error;
+      await sleep(env, backoffDelay(100, 5_000, step));
     }
   }
 }
@@ -176,7 +140,15 @@ export async function catchUpToJudge(catchUp: () => Promise<void>): Promise<void
   });
 }
 
-/** Serves {@link read_method}, but only to nodes that the replicated state allows to read the disk. */
+/** Returns an instance's disk on the node `from`, which serves it with {@link serveDiskReads}. */
+export const diskOn = ({ ask }: ActionWorld, from: string, disk: string, compress: boolean): PeerDisk => ({
+  compress,
+  // Releases up to 0.3.0 lack this method, so their holes are hashed.
+  map: orAllData((offset, end) => ask(from, 'disk.map', { disk, offset, end }, map_timeout_ms)),
+  ask: (params) => ask(from, read_method, params),
+});
+
+/** Serves the data of disks, but only to nodes that the replicated state allows to read them. */
 export function serveDiskReads(deps: {
   readonly state: StateView;
   readonly drivers: Pick<Drivers, 'storage'>;
@@ -185,7 +157,7 @@ export function serveDiskReads(deps: {
   catchUp(): Promise<void>;
 }): void {
   const { state, drivers, mesh, node_uuid } = deps;
-  mesh.handle(read_method, async (from, { disk: uuid, ...range }) => {
+  async function diskFor(from: number, uuid: string): Promise<readonly [StorageDriver, DiskSpec]> {
     const known = state.get('instances', state.get('disks', uuid)?.instance ?? '');
     if (!known || !mayRead(state, known, from)) await catchUpToJudge(deps.catchUp);
     const disk = state.get('disks', uuid);
@@ -197,6 +169,12 @@ export function serveDiskReads(deps: {
     // The reader does not say when it is done, so the disk stays active until its instance is next stopped
     // here.
     await activateDisk(deps, { template: disk.dev_type, spec });
-    return readRange(storageOf(drivers, disk.dev_type), spec, range);
-  });
+    return [storageOf(drivers, disk.dev_type), spec];
+  }
+  mesh.handle(read_method, async (from, { disk, ...range }) =>
+    readRange(...(await diskFor(from, disk)), range),
+  );
+  mesh.handle('disk.map', async (from, { disk, offset, end }) =>
+    mapVolume(...(await diskFor(from, disk)))(offset, end),
+  );
 }

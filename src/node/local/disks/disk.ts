@@ -12,16 +12,24 @@ import { sleep } from '../../../runtime/sleep.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import type { HashAsk } from '../../base/peer-calls.ts';
-import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
+import type { Actions, ActionWorld } from '../../base/steps/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
-import { compareCopies, type Hasher, hash_method, hasherOf, mayDiscard } from '../mirror/compare.ts';
+import {
+  compareCopies,
+  type Hasher,
+  hash_method,
+  hasherOf,
+  mayDiscard,
+  replicaMaps,
+} from '../mirror/compare.ts';
 import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
 import { replicaProblem } from '../mirror/generations/check.ts';
 import { needNoOrphan } from '../mirror/guest-here.ts';
 import { readWholeReplica } from '../mirror/read-replica.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
+import { copying, pacer } from './copy-control.ts';
 import { deleteVolume } from './delete-volume.ts';
-import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
+import { copyDiskHere, diskOn } from './disk-copy.ts';
 import { ownerFence } from './provider-disks.ts';
 
 export const createDisk: Actions['disk.create'] = async (world, args) => {
@@ -71,39 +79,12 @@ export const infoOfDisk: Actions['disk.info'] = async (world, args) => {
   return { exists, path, size_mib: size, ...(outdated && { outdated }) };
 };
 
-/**
- * Returns the options with which a disk copy waits and reports progress. The copy is canceled when its job
- * step is aborted.
- */
-export function copying(
-  { env }: ActionWorld,
-  ctx: ActionContext,
-  text: string,
-  total: number,
-): Omit<CopyOptions, 'ask'> {
-  return {
-    now_ms: env.now_ms,
-    pause: (delay_ms) => sleep(env, delay_ms),
-    progress(done) {
-      ctx.signal.throwIfAborted();
-      ctx.progress({ text, done, total, unit: 'bytes', eta_s: null });
-    },
-  };
-}
-
-export const copyDisk: Actions['disk.copy'] = async (world, { disk, from, compress = false }, ctx) => {
-  const { spec, template } = specOf(world, disk);
-  const total = spec.size * bytes_per_mib;
+export const copyDisk: Actions['disk.copy'] = async (world, args, ctx) => {
+  const { spec, template } = specOf(world, args.disk);
+  const source = diskOn(world, args.from, args.disk, args.compress ?? false);
+  const control = copying(world, ctx, `copying disk ${spec.index}`, spec.size * bytes_per_mib);
   const copied_bytes = await withFencedStorage(world, template, [spec], ctx.signal, (storage) =>
-    copyDiskHere(storage, spec, {
-      ...copying(world, ctx, `copying disk ${spec.index}`, total),
-      compress,
-      ask(params) {
-        // This also cancels the copy while it is retrying a host that does not respond.
-        ctx.signal.throwIfAborted();
-        return world.ask(from, read_method, params);
-      },
-    }),
+    copyDiskHere(world.env, source, { storage, disk: spec }, control),
   );
   return { copied_bytes };
 };
@@ -138,14 +119,11 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
     return await world.ask(other, hash_method, ask);
   };
   const found = await compareCopies(own, there, {
+    ...copying(world, ctx, 'comparing', size_bytes),
     size_bytes,
-    bytes_per_s: resyncRate(state, mirrored, world.node_uuid),
-    now_ms: env.now_ms,
+    maps: replicaMaps(world, mirrored),
+    pace: pacer(env, () => resyncRate(state, mirrored, world.node_uuid)),
     pause: (delay_ms) => sleep(env, delay_ms),
-    progress(done) {
-      ctx.signal.throwIfAborted();
-      ctx.progress({ text: 'comparing', done, total: size_bytes, unit: 'bytes', eta_s: null });
-    },
   });
   // The administrator is shown every difference. But a difference is not recorded if it may come from blocks
   // that the guest has discarded, because that must not raise an alert.

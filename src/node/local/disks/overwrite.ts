@@ -5,20 +5,24 @@
  */
 
 import type { Instance } from '../../../config/model.ts';
-import { withSource } from '../../../drivers/storage/copy-source.ts';
-import { holesBy, readHoles } from '../../../drivers/storage/holes.ts';
+import type { Extent } from '../../../drivers/nbd/nbd-connection.ts';
+import { type CopySource, copyExtents } from '../../../drivers/storage/copy/copy-extents.ts';
+import { no_data } from '../../../drivers/storage/copy/data-map.ts';
+import { withSource } from '../../../drivers/storage/copy/reader.ts';
+import {
+  type Bytes,
+  pieceOf,
+  volume_chunks,
+  volumeTarget,
+} from '../../../drivers/storage/copy/volume-sides.ts';
 import type { DiskAccess, DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { type ActionContext, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { needNoGuest, ownDisks } from '../guests/instance.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
+import { copying } from './copy-control.ts';
 import { evictClients, hasClients } from './disk-clients.ts';
-import { chunk_bytes } from './disk-copy.ts';
-
-/** The amount of data that is read at a time. It is compared and written in smaller chunks. */
-const block_bytes = 8 * chunk_bytes;
-const zeros = Buffer.alloc(block_bytes);
 
 /**
  * Ensures that no guest and no former primary node can write to the instance's disks, and that the secondary
@@ -53,57 +57,38 @@ export async function withOverwrittenDisks<T>(
 
 /** Writes only the ranges that differ, so holes stay holes, and then syncs. Both offsets are in MiB. */
 async function overwriteRange(
+  world: ActionWorld,
   storage: StorageDriver,
   disk: DiskSpec,
   [from_mib, to_mib]: readonly [number, number],
-  read: (length: number, offset: number) => Promise<Buffer>,
+  source: CopySource<Bytes>,
   ctx: ActionContext,
 ): Promise<void> {
   if (from_mib >= to_mib) return;
-  const [text, total, end] = [
-    `writing disk ${disk.index}`,
-    disk.size * bytes_per_mib,
-    to_mib * bytes_per_mib,
-  ];
-  const isHole = holesBy(readHoles(await storage.activate(disk, 'exclusive'), ctx.signal));
-  const readPresent = async (length: number, offset: number): Promise<Uint8Array> =>
-    (await isHole(offset, length)) ? zeros : await storage.read(disk, offset, length);
-  for (let at = from_mib * bytes_per_mib; at < end; at += block_bytes) {
-    const length = Math.min(block_bytes, end - at);
-    const [wanted, present] = await Promise.all([read(length, at), readPresent(length, at)]);
-    if (wanted.length !== length)
-      throw new Error(
-        `the data for disk ${disk.index} ends at offset ${at + wanted.length}, before its recorded size`,
-      );
-    for (let from = 0; from < length; from += chunk_bytes) {
-      ctx.signal.throwIfAborted();
-      const chunk = wanted.subarray(from, from + chunk_bytes);
-      if (!chunk.equals(present.subarray(from, from + chunk_bytes)))
-        await storage.write(disk, at + from, chunk);
-    }
-    ctx.progress({ text, done: at + length, total, unit: 'bytes', eta_s: null });
-  }
-  await storage.sync(disk);
+  await storage.activate(disk, 'exclusive');
+  await copyExtents(source, volumeTarget(storage, disk), {
+    ...copying(world, ctx, `writing disk ${disk.index}`, disk.size * bytes_per_mib),
+    ...volume_chunks,
+    from_bytes: from_mib * bytes_per_mib,
+    size_bytes: to_mib * bytes_per_mib,
+  });
 }
 
 /** Zeroes the part by which a disk has grown since it had `size_mib`. */
 export function zeroBeyond(
+  world: ActionWorld,
   storage: StorageDriver,
   disk: DiskSpec,
   size_mib: number,
   ctx: ActionContext,
 ): Promise<void> {
-  return overwriteRange(
-    storage,
-    disk,
-    [size_mib, disk.size],
-    async (length) => zeros.subarray(0, length),
-    ctx,
-  );
+  const empty = { map: no_data, read: async () => pieceOf(new Uint8Array()) };
+  return overwriteRange(world, storage, disk, [size_mib, disk.size], empty, ctx);
 }
 
 /** Durably replaces the data of a disk with `size_mib` of raw data from `source`, followed by zeros. */
 export async function overwriteDisk(
+  world: ActionWorld,
   storage: StorageDriver,
   disk: DiskSpec,
   source: DiskAccess,
@@ -112,8 +97,14 @@ export async function overwriteDisk(
 ): Promise<void> {
   if (size_mib > disk.size)
     throw new Error(`disk ${disk.index} has ${disk.size} MiB, but its new data has ${size_mib} MiB`);
-  await withSource(source, ctx.signal, (from) =>
-    overwriteRange(storage, disk, [0, size_mib], (length, offset) => from.read(length, offset), ctx),
-  );
-  await zeroBeyond(storage, disk, size_mib, ctx);
+  await withSource(source, ctx.signal, (from) => {
+    async function read({ offset, length }: Extent): Promise<Bytes> {
+      const bytes = await from.read(length, offset);
+      if (bytes.length === length) return pieceOf(bytes);
+      const end = offset + bytes.length;
+      throw new Error(`the data for disk ${disk.index} ends at offset ${end}, before its recorded size`);
+    }
+    return overwriteRange(world, storage, disk, [0, size_mib], { map: from.map, read }, ctx);
+  });
+  await zeroBeyond(world, storage, disk, size_mib, ctx);
 }

@@ -9,15 +9,18 @@ import { unfitSource } from '../../../config/ha/good-replica.ts';
 import { saveMachine } from '../../../config/instances/machine/saved.ts';
 import type { Instance } from '../../../config/model.ts';
 import { addressesOf } from '../../../config/networks/pool.ts';
-import type { DiskSpec } from '../../../drivers/storage/types.ts';
+import { all_data } from '../../../drivers/storage/copy/data-map.ts';
+import { mapVolume } from '../../../drivers/storage/copy/volume-sides.ts';
+import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { namedPoolOf, withoutPlace } from '../../../ops/opcodes/disk/copied-pool.ts';
 import type { InstanceBackup } from '../../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import { type Actions, instanceOf } from '../../base/steps/types.ts';
 import { watchDoubt } from '../disks/capture.ts';
-import { copying, specOf } from '../disks/disk.ts';
-import { copyDiskHere, read_method, readRange } from '../disks/disk-copy.ts';
+import { copying } from '../disks/copy-control.ts';
+import { specOf } from '../disks/disk.ts';
+import { copyDiskHere, diskOn, type PeerDisk, readRange } from '../disks/disk-copy.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
@@ -69,6 +72,11 @@ export function backupOf(state: StateView, instance: Instance, wall_s: number): 
   };
 }
 
+const ownDisk = (storage: StorageDriver, spec: DiskSpec): PeerDisk => ({
+  map: mapVolume(storage, spec),
+  ask: (params) => readRange(storage, spec, params),
+});
+
 export const writeBackup: Actions['backup.write'] = async (
   world,
   { instance: uuid, from, compress = false },
@@ -89,16 +97,12 @@ export const writeBackup: Actions['backup.write'] = async (
       const image: DiskSpec = { ...spec, logical_id: backup.imageOf(name, spec.uuid, false) };
       await backup.images.create(image);
       if (from === world.node_uuid) await activateDisk(world, { template: disk_template, spec });
-      const total = spec.size * bytes_per_mib;
-      copied_bytes += await copyDiskHere(backup.images, image, {
-        ...copying(world, ctx, `copying disk ${spec.index}`, total),
-        compress: compress && from !== world.node_uuid,
-        ask(params) {
-          ctx.signal.throwIfAborted();
-          if (from !== world.node_uuid) return world.ask(from, read_method, params);
-          return readRange(storageOf(drivers, disk_template), spec, params);
-        },
-      });
+      const source: PeerDisk =
+        from === world.node_uuid
+          ? ownDisk(storageOf(drivers, disk_template), spec)
+          : diskOn(world, from, spec.uuid, compress);
+      const control = copying(world, ctx, `copying disk ${spec.index}`, spec.size * bytes_per_mib);
+      copied_bytes += await copyDiskHere(env, source, { storage: backup.images, disk: image }, control);
     }
     const doubt = doubtSoFar();
     const described = { ...backupOf(state, instance, env.wall_s()), ...(doubt && { doubt }) };
@@ -115,17 +119,17 @@ export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx)
   const { spec: whole, template } = specOf(world, disk);
   const spec = { ...whole, size: image_mib ?? whole.size };
   const more = { name, image, size_mib: spec.size };
+  const source: PeerDisk = {
+    map: all_data,
+    compress: compress && from !== world.node_uuid,
+    ask: (params) =>
+      from === world.node_uuid
+        ? readBackup(world.drivers.backup, { ...params, ...more })
+        : world.ask(from, backup_read_method, { ...params, ...more }),
+  };
+  const control = copying(world, ctx, `restoring disk ${spec.index}`, spec.size * bytes_per_mib);
   const copied_bytes = await withFencedStorage(world, template, [spec], ctx.signal, (storage) =>
-    copyDiskHere(storage, spec, {
-      ...copying(world, ctx, `restoring disk ${spec.index}`, spec.size * bytes_per_mib),
-      compress: compress && from !== world.node_uuid,
-      ask(params) {
-        ctx.signal.throwIfAborted();
-        return from === world.node_uuid
-          ? readBackup(world.drivers.backup, { ...params, ...more })
-          : world.ask(from, backup_read_method, { ...params, ...more });
-      },
-    }),
+    copyDiskHere(world.env, source, { storage, disk: spec }, control),
   );
   return { copied_bytes };
 };

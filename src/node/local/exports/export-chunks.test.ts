@@ -28,7 +28,7 @@ test('only the chunks with data are read from a sparse file, up to its last byte
   let reads = 0;
   const chunks = await withChunks({ kind: 'file', path }, last + 3, t.signal, ({ map, read }) => {
     const counted = (offset: number) => read(offset).finally(() => reads++);
-    return all(dataChunks({ map, read: counted }, last + 3, () => undefined));
+    return all(dataChunks({ map, read: counted }, last + 3, { progress: () => undefined }));
   });
   assert.deepEqual(
     chunks.map(({ offset, bytes }) => [offset, Buffer.from(bytes.filter(Boolean)).toString()]),

@@ -4,10 +4,13 @@
  */
 
 import { type ChunkReader, chunk_bytes, window_bytes } from '../../../drivers/export/types.ts';
+import { copyExtents } from '../../../drivers/storage/copy/copy-extents.ts';
+import { type DataMap, no_data, RangeBuilder } from '../../../drivers/storage/copy/data-map.ts';
+import { chunksWithData, type LoopControl, overlapped } from '../../../drivers/storage/copy/visit-chunks.ts';
+import { pieceOf, volume_chunks, writerTarget } from '../../../drivers/storage/copy/volume-sides.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { AskNode, PackedChunk } from '../../base/peer-calls.ts';
 import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
-import { copying } from '../disks/disk.ts';
 import { askAgain } from '../disks/disk-copy.ts';
 
 export interface Chunk {
@@ -15,46 +18,54 @@ export interface Chunk {
   readonly bytes: Uint8Array;
 }
 
-const max_concurrent = 4;
-
-/**
- * Runs `work` on a few items at a time, and yields the results in order. When the generator ends, no call of
- * `work` is still running.
- */
-export async function* overlapped<T, R>(
-  items: AsyncIterable<T>,
-  work: (item: T) => Promise<R>,
-): AsyncGenerator<R> {
-  const running: Promise<R>[] = [];
-  try {
-    for await (const item of items) {
-      const result = work(item);
-      // Avoid an unhandled rejection. The error is thrown later, when this result is awaited.
-      result.catch(() => undefined);
-      if (running.push(result) >= max_concurrent) yield await running.shift()!;
-    }
-    while (running.length > 0) yield await running.shift()!;
-  } finally {
-    await Promise.allSettled(running);
-  }
+/** Returns the offsets of the chunks that may hold data in the window that begins at `start`. */
+export async function offsetsIn(reader: ChunkReader, start: number, size_bytes: number): Promise<number[]> {
+  const window = { from_bytes: start, size_bytes: Math.min(size_bytes, start + window_bytes), chunk_bytes };
+  const offsets: number[] = [];
+  for await (const { offset } of chunksWithData([reader.map], window)) offsets.push(offset);
+  return offsets;
 }
 
-/**
- * Yields the chunks that are not all zeros, in order.
- * @param progress Is also called for skipped zeros. It can throw to cancel the reading.
- */
+/** Turns the answers of another host's {@link offsetsIn} into a map. */
+export const mapOfOffsets =
+  (askFor: (start: number) => Promise<readonly number[]>): DataMap =>
+  async (offset, end) => {
+    const builder = new RangeBuilder(offset);
+    for (const at of await askFor(offset)) {
+      builder.holeUntil(at);
+      builder.dataUntil(Math.min(end, at + chunk_bytes));
+    }
+    builder.holeUntil(Math.min(end, offset + window_bytes));
+    return builder.range;
+  };
+
+/** Copies the chunks that are not all zeros to a target that reads as zeros. */
+export async function copyChunks(
+  reader: ChunkReader,
+  size_bytes: number,
+  target: { write(bytes: Uint8Array, offset: number): Promise<unknown>; sync(): Promise<void> },
+  control: LoopControl,
+): Promise<void> {
+  await copyExtents(
+    { map: reader.map, read: ({ offset }) => reader.read(offset).then((bytes) => bytes && pieceOf(bytes)) },
+    writerTarget({ ...target, map: no_data }),
+    { ...control, ...volume_chunks, chunk_bytes, size_bytes },
+  );
+}
+
+/** Yields the chunks that are not all zeros, in order, for a reader that needs a stream. */
 export async function* dataChunks(
   reader: ChunkReader,
   size_bytes: number,
-  progress: (done_bytes: number) => void,
+  { progress, pace }: LoopControl,
 ): AsyncGenerator<Chunk> {
-  async function* offsets(): AsyncGenerator<number> {
-    for (let start = 0; start < size_bytes; start += window_bytes) yield* await reader.map(start);
-  }
-  const read = async (offset: number) => ({ offset, bytes: await reader.read(offset) });
-  for await (const { offset, bytes } of overlapped(offsets(), read)) {
+  const chunks = chunksWithData([reader.map], { size_bytes, chunk_bytes });
+  const read = async ({ offset }: { offset: number }) => ({ offset, bytes: await reader.read(offset) });
+  for await (const { offset, bytes } of overlapped(chunks, volume_chunks.concurrency, read)) {
     progress(offset);
-    if (bytes !== null) yield { offset, bytes };
+    if (bytes === null) continue;
+    yield { offset, bytes };
+    await pace?.(bytes.length);
   }
   progress(size_bytes);
 }
@@ -115,12 +126,5 @@ export async function unpackChunk({ backup }: Packer, { bytes, gzip }: PackedChu
  * end when the job step is aborted.
  */
 export function patientAsk(world: ActionWorld, ctx: ActionContext): AskNode {
-  const waiting = copying(world, ctx, '', 0);
-  return (node, method, params) => {
-    const ask = () => {
-      ctx.signal.throwIfAborted();
-      return world.ask(node, method, params);
-    };
-    return askAgain(waiting, ask, () => ctx.signal.aborted);
-  };
+  return (node, method, params) => askAgain(world.env, ctx.signal, () => world.ask(node, method, params));
 }

@@ -5,10 +5,18 @@
 
 import type { ChunkReader } from '../../../drivers/export/types.ts';
 import type { Actions } from '../../base/steps/types.ts';
-import { copying, specOf } from '../disks/disk.ts';
+import { copying } from '../disks/copy-control.ts';
+import { specOf } from '../disks/disk.ts';
 import { dump_timeout_ms, runOs } from '../guests/instance.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
-import { dataChunks, joinChunks, overlapped, patientAsk, unpackChunk } from './export-chunks.ts';
+import {
+  copyChunks,
+  dataChunks,
+  joinChunks,
+  mapOfOffsets,
+  patientAsk,
+  unpackChunk,
+} from './export-chunks.ts';
 
 export const restoreDump: Actions['export.restore'] = async (world, args, ctx) => {
   const { disk, from, path, size_bytes, os } = args;
@@ -16,17 +24,16 @@ export const restoreDump: Actions['export.restore'] = async (world, args, ctx) =
   const ask = patientAsk(world, ctx);
   const compress = args.compress && from !== world.node_uuid;
   const reader: ChunkReader = {
-    map: (offset) => ask(from, 'export.map', { path, offset }),
+    map: mapOfOffsets((offset) => ask(from, 'export.map', { path, offset })),
     async read(offset) {
       const chunk = await ask(from, 'export.read', { path, offset, compress });
       return chunk && (await unpackChunk(world.drivers, chunk));
     },
   };
-  const { progress } = copying(world, ctx, `restoring disk ${spec.index}`, size_bytes);
-  const chunks = dataChunks(reader, size_bytes, progress);
+  const control = copying(world, ctx, `restoring disk ${spec.index}`, size_bytes);
   if (os !== null) {
     const { instance } = world.state.get('disks', disk)!;
-    const dump = joinChunks(chunks, size_bytes);
+    const dump = joinChunks(dataChunks(reader, size_bytes, control), size_bytes);
     return await runOs(
       world,
       { instance, reinstall: false, force_variant: true, osparams: {} },
@@ -41,11 +48,9 @@ export const restoreDump: Actions['export.restore'] = async (world, args, ctx) =
         ),
     );
   }
-  await withFencedStorage(world, template, [spec], ctx.signal, async (storage) => {
-    // A new volume reads as zeros, so only the chunks that contain data are written.
-    for await (const _ of overlapped(chunks, ({ offset, bytes }) => storage.write(spec, offset, bytes)))
-      ctx.signal.throwIfAborted();
-    await storage.sync(spec);
+  await withFencedStorage(world, template, [spec], ctx.signal, (storage) => {
+    const write = (bytes: Uint8Array, offset: number) => storage.write(spec, offset, bytes);
+    return copyChunks(reader, size_bytes, { write, sync: () => storage.sync(spec) }, control);
   });
   return null;
 };

@@ -4,14 +4,16 @@
  */
 
 import type { Instance } from '../../../config/model.ts';
+import { overlapped } from '../../../drivers/storage/copy/visit-chunks.ts';
+import { volume_chunks } from '../../../drivers/storage/copy/volume-sides.ts';
 import { accessPath } from '../../../drivers/storage/types.ts';
 import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { type Capture, type CapturedDisk, watchDoubt, withCapture } from '../disks/capture.ts';
-import { copying } from '../disks/disk.ts';
+import { copying } from '../disks/copy-control.ts';
 import { dump_timeout_ms, osRunOf, resumeInCapture } from '../guests/instance.ts';
-import { type Chunk, cutIntoChunks, dataChunks, overlapped, packChunk, patientAsk } from './export-chunks.ts';
+import { type Chunk, copyChunks, cutIntoChunks, packChunk, patientAsk } from './export-chunks.ts';
 
 type SendArgs = NodeVerbs['export.send']['args'];
 
@@ -54,9 +56,12 @@ class Upload {
 
   async #sendRaw({ spec, source }: CapturedDisk): Promise<number> {
     const size_bytes = spec.size * 2 ** 20;
-    const { progress } = copying(this.#world, this.#ctx, `copying disk ${spec.index}`, size_bytes);
+    const control = copying(this.#world, this.#ctx, `copying disk ${spec.index}`, size_bytes);
+    const write = (bytes: Uint8Array, offset: number) => this.#put(spec.uuid, { offset, bytes });
+    // The other node syncs by itself, and at `export.finish`.
+    const target = { write, sync: async () => undefined };
     await this.#world.drivers.backup.withChunks(source, size_bytes, this.#ctx.signal, (reader) =>
-      this.#put(spec.uuid, dataChunks(reader, size_bytes, progress), () => undefined),
+      copyChunks(reader, size_bytes, target, control),
     );
     return size_bytes;
   }
@@ -78,29 +83,33 @@ class Upload {
     const text = `exporting disk ${spec.index}`;
     let total: number | null = null;
     let done = 0;
-    const onSent = (end: number): void => {
-      done = end;
-      this.#ctx.progress({ text, done, total: total && Math.max(total, done), unit: 'bytes', eta_s: null });
-    };
     const sink = {
       expect(bytes: number) {
         total = bytes;
       },
-      take: (dump: AsyncIterable<Uint8Array>) => this.#put(spec.uuid, cutIntoChunks(dump), onSent),
+      take: async (dump: AsyncIterable<Uint8Array>) => {
+        const put = (chunk: Chunk) => this.#put(spec.uuid, chunk);
+        for await (done of overlapped(cutIntoChunks(dump), volume_chunks.concurrency, put))
+          this.#ctx.progress({
+            text,
+            done,
+            total: total && Math.max(total, done),
+            unit: 'bytes',
+            eta_s: null,
+          });
+      },
     };
     await this.#world.drivers.os.exportDisk(run, spec.index, sink, this.#ctx.signal);
     return done;
   }
 
-  async #put(file: string, chunks: AsyncIterable<Chunk>, onSent: (end: number) => void): Promise<void> {
+  /** Resolves to the offset of the chunk's end. */
+  async #put(file: string, { offset, bytes }: Chunk): Promise<number> {
     const { to, compress } = this.#args;
-    const put = async ({ offset, bytes }: Chunk): Promise<number> => {
-      const chunk = await packChunk(this.#world.drivers, bytes, compress && to !== this.#world.node_uuid);
-      await this.#ask(to, 'export.put', { ...this.#draft, file, offset, chunk });
-      this.copied_bytes += bytes.length;
-      return offset + bytes.length;
-    };
-    for await (const end of overlapped(chunks, put)) onSent(end);
+    const chunk = await packChunk(this.#world.drivers, bytes, compress && to !== this.#world.node_uuid);
+    await this.#ask(to, 'export.put', { ...this.#draft, file, offset, chunk });
+    this.copied_bytes += bytes.length;
+    return offset + bytes.length;
   }
 }
 

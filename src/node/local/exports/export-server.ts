@@ -10,7 +10,7 @@ import type { Drivers } from '../../base/host/drivers.ts';
 import { findOpenStep } from '../../base/steps/open-step.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
 import { catchUpToJudge } from '../disks/disk-copy.ts';
-import { packChunk, unpackChunk } from './export-chunks.ts';
+import { offsetsIn, packChunk, unpackChunk } from './export-chunks.ts';
 
 export interface ExportServerDeps {
   readonly state: StateView;
@@ -59,18 +59,20 @@ export function serveExports({ state, drivers, mesh, node_uuid, catchUp }: Expor
     member: number,
     path: string,
     signal: AbortSignal,
-    use: (reader: ChunkReader) => Promise<T>,
+    use: (reader: ChunkReader, size_bytes: number) => Promise<T>,
   ): Promise<T> {
     const step = await needStep(
       member,
       'export.restore',
       (args) => args.from === node_uuid && args.path === path,
     );
-    return await backup.withChunks({ kind: 'file', path }, step.size_bytes, signal, use);
+    return await backup.withChunks({ kind: 'file', path }, step.size_bytes, signal, (reader) =>
+      use(reader, step.size_bytes),
+    );
   }
 
   mesh.handle('export.map', (member, { path, offset }, { signal }) =>
-    withDump(member, path, signal, (reader) => reader.map(offset)),
+    withDump(member, path, signal, (reader, size_bytes) => offsetsIn(reader, offset, size_bytes)),
   );
   mesh.handle('export.read', async (member, { path, offset, compress }, { signal }) => {
     const bytes = await withDump(member, path, signal, (reader) => reader.read(offset));

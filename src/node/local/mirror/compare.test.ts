@@ -5,6 +5,8 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
+import { all_data, mapOfExtents, no_data } from '../../../drivers/storage/copy/data-map.ts';
+import { pacer } from '../disks/copy-control.ts';
 import { chunk_bytes, compareCopies, type Hasher } from './compare.ts';
 
 const block = 4096;
@@ -24,12 +26,14 @@ const hasher =
     return hashes;
   };
 
-function compare(one: Hasher, two: Hasher, bytes_per_s = 0) {
+function compare(one: Hasher, two: Hasher, bytes_per_s = 0, maps = [all_data]) {
   let clock_ms = 0;
   const pause = async (delay_ms: number) => {
     clock_ms += delay_ms;
   };
-  const options = { size_bytes, bytes_per_s, now_ms: () => clock_ms, pause, progress: () => undefined };
+  const after = (delay_ms: number, callback: () => void) => void pause(delay_ms).then(callback);
+  const pace = pacer({ now_ms: () => clock_ms, after }, () => bytes_per_s);
+  const options = { size_bytes, maps, pace, pause, progress: () => undefined };
   return compareCopies(one, two, options).then((found) => ({ ...found, clock_ms }));
 }
 
@@ -72,4 +76,13 @@ test('what the guest writes meanwhile is no difference', async () => {
   two[block] = 255;
   const found = await compare(busy, hasher(two));
   assert.deepEqual([found.differing, found.restless_bytes], [[], block]);
+});
+
+test('a hole differs from data, and holes on both sides take no time', async () => {
+  const [empty, written] = [Buffer.alloc(size_bytes), Buffer.alloc(size_bytes)];
+  const last = { offset: size_bytes - block, length: block };
+  written.fill(1, last.offset);
+  const maps = [no_data, mapOfExtents(() => [last])];
+  assert.deepEqual((await compare(hasher(empty), hasher(written), 0, maps)).differing, [last]);
+  assert.equal((await compare(hasher(empty), hasher(empty), 1 << 20, [no_data, no_data])).clock_ms, 0);
 });

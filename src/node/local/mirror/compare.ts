@@ -8,11 +8,16 @@ import type { StateView } from '../../../config/api.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
+import { type DataMap, orAllData } from '../../../drivers/storage/copy/data-map.ts';
+import { type LoopControl, visitChunks } from '../../../drivers/storage/copy/visit-chunks.ts';
+import { mapVolume } from '../../../drivers/storage/copy/volume-sides.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { type Drivers, hypervisorOf, storageOf } from '../../base/host/drivers.ts';
 import type { HashAsk } from '../../base/peer-calls.ts';
+import type { ActionWorld } from '../../base/steps/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
-import { replicatedDisks } from './disks.ts';
+import { map_timeout_ms } from '../disks/peer-map.ts';
+import { type MirroredDisk, otherNode, replicatedDisks } from './disks.ts';
 
 export const hash_method = 'mirror.hash';
 
@@ -52,19 +57,16 @@ const max_ranges = 20;
 /** Returns the hashes of a range, one for each block of `block_bytes`. */
 export type Hasher = (ask: Omit<HashAsk, 'disk'>) => Promise<readonly string[]>;
 
-export interface CompareOptions {
+export interface CompareOptions extends LoopControl {
   readonly size_bytes: number;
-  /** The limit on the read rate, or 0 for no limit. */
-  readonly bytes_per_s: number;
+  /** The maps of both replicas. A chunk is skipped if it is a hole in both. */
+  readonly maps: readonly DataMap[];
   /**
    * True if the guest may discard data. Discarded data may read as zeros on only one replica, which then does
    * not count as a difference.
    */
   readonly discards?: boolean;
-  now_ms(): number;
   pause(delay_ms: number): Promise<void>;
-  /** Is called after each chunk. It may throw to cancel the comparison. */
-  progress(done_bytes: number): void;
 }
 
 export async function compareCopies(
@@ -72,12 +74,10 @@ export async function compareCopies(
   other: Hasher,
   options: CompareOptions,
 ): Promise<Comparison> {
-  const { size_bytes, bytes_per_s, now_ms, pause } = options;
+  const { size_bytes, maps } = options;
   const differing: Range[] = [];
   let restless_bytes = 0;
-  const begun_ms = now_ms();
-  for (let offset = 0; offset < size_bytes; offset += chunk_bytes) {
-    const length = Math.min(chunk_bytes, size_bytes - offset);
+  await visitChunks(maps, { ...options, chunk_bytes, concurrency: 1 }, async ({ offset, length }) => {
     const whole = { offset, length, block_bytes: length };
     const [one, two] = await Promise.all([own(whole), other(whole)]);
     if (one[0] !== two[0]) {
@@ -85,10 +85,8 @@ export async function compareCopies(
       for (const at of found.differing) join(differing, { offset: at, length: block_bytes });
       restless_bytes += found.restless * block_bytes;
     }
-    options.progress(offset + length);
-    const due_ms = bytes_per_s === 0 ? 0 : begun_ms + ((offset + length) / bytes_per_s) * 1000;
-    if (due_ms > now_ms()) await pause(due_ms - now_ms());
-  }
+    return length;
+  });
   const differing_bytes = differing.reduce((sum, { length }) => sum + length, 0);
   return {
     compared_bytes: size_bytes,
@@ -170,7 +168,21 @@ export function hasherOf(storage: StorageDriver, spec: DiskSpec): Hasher {
   return ({ offset, length, block_bytes: each }) => storage.hash(spec, offset, length, each);
 }
 
-/** Answers other nodes' {@link hash_method} requests for the replicas on this host. */
+/** Returns the maps of this host's replica and of the other one. */
+export function replicaMaps(
+  { drivers, ask, node_uuid }: Pick<ActionWorld, 'drivers' | 'ask' | 'node_uuid'>,
+  mirrored: MirroredDisk,
+): readonly DataMap[] {
+  const { disk, spec } = mirrored;
+  const other = otherNode(mirrored, node_uuid);
+  return [
+    mapVolume(storageOf(drivers, disk.dev_type), spec),
+    // Releases up to 0.3.0 lack this method, so their holes are hashed.
+    orAllData((offset, end) => ask(other, 'mirror.map', { disk: disk.uuid, offset, end }, map_timeout_ms)),
+  ];
+}
+
+/** Answers other nodes' requests for the hashes and the holes of the replicas on this host. */
 export function serveHashes(deps: {
   readonly state: StateView;
   readonly drivers: Pick<Drivers, 'storage'>;
@@ -178,14 +190,21 @@ export function serveHashes(deps: {
   readonly node_uuid: string;
 }): void {
   const { state, drivers, mesh, node_uuid } = deps;
-  mesh.handle(hash_method, async (_from, { disk: uuid, offset, length, block_bytes: each }) => {
+  function replicaOf(uuid: string): readonly [StorageDriver, DiskSpec] {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
     const found = instance && replicatedDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
     if (!found?.mirror.nodes.includes(node_uuid)) throw new Error(`disk ${uuid} has no replica on this node`);
+    return [storageOf(drivers, found.disk.dev_type), found.spec];
+  }
+  mesh.handle('mirror.map', async (_from, { disk, offset, end }) =>
+    mapVolume(...replicaOf(disk))(offset, end),
+  );
+  mesh.handle(hash_method, async (_from, { disk, offset, length, block_bytes: each }) => {
+    const [storage, spec] = replicaOf(disk);
     if (!(length > 0 && length <= chunk_bytes && each > 0 && length / each <= chunk_bytes / block_bytes))
       throw new Error(
         `invalid range of ${length} bytes in blocks of ${each}: expected at most ${chunk_bytes}`,
       );
-    return await storageOf(drivers, found.disk.dev_type).hash(found.spec, offset, length, each);
+    return await storage.hash(spec, offset, length, each);
   });
 }

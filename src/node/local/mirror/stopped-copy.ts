@@ -4,26 +4,31 @@
  * acknowledged, so it need not be sent again after a failure of either host's agent or of the secondary host.
  */
 
-import { holesBy } from '../../../drivers/storage/holes.ts';
-import { sleep } from '../../../runtime/sleep.ts';
+import type { Extent } from '../../../drivers/nbd/nbd-connection.ts';
+import { copyExtents } from '../../../drivers/storage/copy/copy-extents.ts';
+import { type Bytes, hashedTarget, mapVolume, pieceOf } from '../../../drivers/storage/copy/volume-sides.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import type { VolumeGuard } from '../../base/host/volume-guard.ts';
 import type { SyncAsk } from '../../base/peer-calls.ts';
+import { pacer } from '../disks/copy-control.ts';
+import { answerMap, peerMap } from '../disks/peer-map.ts';
 import { type MirroredDisk, otherNode, resyncRate } from './disks.ts';
 import type { FollowDeps, Follower } from './follow.ts';
 import type { MirrorLoopDeps } from './loop-deps.ts';
 
 const block_bytes = 1 << 20;
-/**
- * The size of a range is limited, because a start of the instance has to wait until the current range has
- * been read.
- */
+/** Releases up to 0.3.0 ask for the hashes of this much at a time. */
 const range_bytes = 16 * block_bytes;
 /**
  * The timeout for calls in which the secondary may have to sync a whole volume, or to map the holes of a
  * large file.
  */
 const slow_timeout_ms = 90_000;
+
+/** Each write waits for a sync on the secondary, so more of them would only queue up there. */
+const concurrency = 2;
+
+class Stopped extends Error {}
 
 export interface CopyPosition {
   /** The offset up to which the replicas are equal. */
@@ -46,38 +51,42 @@ export async function copyToSecondary(
   const storage = storageOf(drivers, disk.dev_type);
   const second = otherNode(mirrored, node_uuid);
   const of_disk: SyncAsk = { disk: disk.uuid, epoch: mirror.epoch };
-  const size_bytes = spec.size * block_bytes;
-  const isHoleHere = holesBy(drivers.mirror.holes(await storage.activate(spec, 'exclusive')));
+  await storage.activate(spec, 'exclusive');
   await ask(second, 'mirror.sync-begin', of_disk, slow_timeout_ms);
-  const isHoleThere = holesBy((window) =>
-    ask(second, 'mirror.sync-holes', { ...of_disk, window }, slow_timeout_ms),
+  if (!mayGoOn()) return false;
+
+  const read = ({ offset, length }: Extent, hash: string | undefined): Promise<Bytes | null> =>
+    volumes.inTurn(disk.uuid, async () => {
+      const [own] = await storage.hash(spec, offset, length, length);
+      return own === hash ? null : pieceOf(await storage.read(spec, offset, length));
+    });
+  const secondary = hashedTarget(
+    {
+      map: peerMap((question) =>
+        ask(second, 'mirror.sync-holes', { ...of_disk, ...question }, slow_timeout_ms),
+      ),
+      write: (bytes, offset) => ask(second, 'mirror.sync-write', { ...of_disk, offset, bytes }),
+      sync: async () => undefined,
+    },
+    (range) => ask(second, 'mirror.sync-hash', { ...of_disk, ...range }).then(([hash = '']) => hash),
   );
-
-  async function copyRange(offset: number, length: number): Promise<void> {
-    const [own, other] = await Promise.all([
-      volumes.inTurn(disk.uuid, () => storage.hash(spec, offset, length, block_bytes)),
-      ask(second, 'mirror.sync-hash', { ...of_disk, offset, length }),
-    ]);
-    for (const [index, hash] of own.entries()) {
-      if (hash === other[index]) continue;
-      const [at, begun_ms] = [offset + index * block_bytes, env.now_ms()];
-      const bytes = await volumes.inTurn(disk.uuid, () => storage.read(spec, at, block_bytes));
-      await ask(second, 'mirror.sync-write', { ...of_disk, offset: at, bytes });
-      const rate_bytes_s = resyncRate(state, mirrored, node_uuid);
-      const early_ms = rate_bytes_s === 0 ? 0 : begun_ms + (1000 * block_bytes) / rate_bytes_s - env.now_ms();
-      if (early_ms > 0) await sleep(env, early_ms);
-    }
+  try {
+    await copyExtents({ map: mapVolume(storage, spec), read }, secondary, {
+      from_bytes: position.done_bytes,
+      size_bytes: spec.size * block_bytes,
+      chunk_bytes: block_bytes,
+      concurrency,
+      pace: pacer(env, () => resyncRate(state, mirrored, node_uuid)),
+      progress(done_bytes) {
+        position.done_bytes = done_bytes;
+        if (!mayGoOn()) throw new Stopped();
+      },
+    });
+    return true;
+  } catch (error) {
+    if (error instanceof Stopped) return false;
+    throw error;
   }
-
-  while (position.done_bytes < size_bytes) {
-    if (!mayGoOn()) return false;
-    const offset = position.done_bytes;
-    const length = Math.min(range_bytes, size_bytes - offset);
-    const is_empty = (await isHoleHere(offset, length)) && (await isHoleThere(offset, length));
-    if (!is_empty) await copyRange(offset, length);
-    position.done_bytes += length;
-  }
-  return true;
 }
 
 /**
@@ -112,8 +121,7 @@ export function serveStoppedCopies(
   });
   mesh.handle('mirror.sync-holes', async (from, ask) => {
     const { disk, spec } = admitted(from, ask);
-    const access = await storageOf(drivers, disk.dev_type).activate(spec, 'exclusive');
-    return drivers.mirror.holes(access)(ask.window);
+    return answerMap(mapVolume(storageOf(drivers, disk.dev_type), spec), ask);
   });
   mesh.handle('mirror.sync-hash', (from, ask) =>
     volumes.inTurn(ask.disk, async () => {

@@ -31,22 +31,22 @@ interface Scene {
   readonly meanwhile?: Command;
 }
 
-/** What the first pass does for a disk of 16 MiB whose replicas differ in one block. */
+/** What the first pass does for a disk of 2 MiB whose replicas differ in one block. */
 async function firstPass({ guests = [], meanwhile }: Scene): Promise<readonly string[]> {
   const add = instanceAdd('web1', 'mirror', { admin_state: 'down' });
   const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
   const state = stateWith(
     ...three_nodes,
     { type: 'cluster-set', time, changes: { enabled_disk_templates: ['mirror'], feature_level: 4 } },
-    { ...add, disks: add.disks.map((disk) => ({ ...disk, size: 16, mirror })) },
+    { ...add, disks: add.disks.map((disk) => ({ ...disk, size: 2, mirror })) },
   );
   const env = createTestEnv();
   const acts: string[] = [];
   const note = (act: string) => async () => void acts.push(act);
   const storage = {
     activate: async () => ({}),
-    hash: async () => ['same', 'own'],
-    read: async () => new Uint8Array(1),
+    hash: async (_disk, offset) => [offset === 0 ? 'same' : 'own'],
+    read: async () => new Uint8Array(1 << 20),
   };
   const loop = createStoppedLoop({
     env,
@@ -57,12 +57,13 @@ async function firstPass({ guests = [], meanwhile }: Scene): Promise<readonly st
     drivers: {
       hypervisors: new Map([['kvm', { list: async () => guests }]]),
       storage: new Map([['mirror', storage]]),
-      mirror: { withdraw: note('withdraw'), close: note('close'), holes: () => async () => new Uint8Array() },
+      mirror: { withdraw: note('withdraw'), close: note('close') },
     },
-    async ask(_node: string, method: string) {
+    async ask(_node: string, method: string, { offset }) {
       acts.push(method);
-      if (method === 'mirror.sync-hash' && meanwhile) accept(state, meanwhile);
-      return ['same', 'other'];
+      if (method === 'mirror.sync-holes') return new Uint8Array();
+      if (method === 'mirror.sync-hash' && offset > 0 && meanwhile) accept(state, meanwhile);
+      return [offset === 0 ? 'same' : 'other'];
     },
     propose: async ({ type }: Command) => void acts.push(type),
   } as unknown as MirrorLoopDeps);
@@ -71,7 +72,15 @@ async function firstPass({ guests = [], meanwhile }: Scene): Promise<readonly st
   return acts;
 }
 
-const copying = ['withdraw', 'close', 'mirror.sync-begin', 'mirror.sync-hash', 'mirror.sync-write'];
+const copying = [
+  'withdraw',
+  'close',
+  'mirror.sync-begin',
+  'mirror.sync-holes',
+  'mirror.sync-hash',
+  'mirror.sync-hash',
+  'mirror.sync-write',
+];
 
 test('writers are shut out first, and only what differs is sent', async () => {
   assert.deepEqual(await firstPass({}), [...copying, 'mirror-in-sync']);

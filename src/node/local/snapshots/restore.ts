@@ -22,11 +22,13 @@ export const restoreSnapshot: Actions['snapshot.restore'] = (world, args, step) 
       const disk = diskIn(disks, args.disks[index]);
       const { size } = volume.snapshot;
       if (args.from === world.node_uuid) {
-        await withOpenVolume(snapshot, volume, (source) => overwriteDisk(storage, disk, source, size, ctx));
+        await withOpenVolume(snapshot, volume, (source) =>
+          overwriteDisk(world, storage, disk, source, size, ctx),
+        );
         continue;
       }
       await fetchVolume(world, { ...args, index }, storage, { ...disk, size }, ctx);
-      await zeroBeyond(storage, disk, size, ctx);
+      await zeroBeyond(world, storage, disk, size, ctx);
     }
     return null;
   });
@@ -39,7 +41,7 @@ export const cloneDisks: Actions['instance.clone'] = (world, args, ctx) => {
   return withOverwrittenDisks(world, args.instance, ctx, (storage, disks) =>
     withCapture(world, source, { freeze: args.freeze, signal: ctx.signal }, async (capture) => {
       for (const [index, { spec, source: data }] of capture.disks.entries())
-        await overwriteDisk(storage, diskIn(disks, args.disks[index]), data, spec.size, ctx);
+        await overwriteDisk(world, storage, diskIn(disks, args.disks[index]), data, spec.size, ctx);
       return null;
     }),
   );

@@ -10,6 +10,7 @@ import { bytes_per_mib } from '../../../text/quantities.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { withCapture } from '../disks/capture.ts';
+import { copying } from '../disks/copy-control.ts';
 import { hostVolumes, removeVolumes, snapshotOf, writeOrRemove } from './volumes.ts';
 
 type Taken = NodeVerbs['snapshot.take']['result'];
@@ -99,8 +100,7 @@ function takeCopy(
         await storage.copy(volume, source, {
           may_share: false,
           keeps_reserve: true,
-          signal: ctx.signal,
-          progress: (done) => ctx.progress({ text, done, total, unit: 'bytes', eta_s: null }),
+          ...copying(world, ctx, text, total),
         });
         await storage.deactivate(volume);
       }

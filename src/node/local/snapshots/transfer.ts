@@ -5,7 +5,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import type { Snapshot } from '../../../config/model.ts';
-import { holesBy, readHoles } from '../../../drivers/storage/holes.ts';
+import { mapVolume } from '../../../drivers/storage/copy/volume-sides.ts';
 import { needReserve } from '../../../drivers/storage/space-reserve.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { isReachable, nodeName } from '../../../ops/opcodes/snapshot/snapshot-lookup.ts';
@@ -13,8 +13,9 @@ import { bytes_per_mib } from '../../../text/quantities.ts';
 import { findOpenStep } from '../../base/steps/open-step.ts';
 import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
-import { copying } from '../disks/disk.ts';
-import { catchUpToJudge, copyDiskHere, readRange } from '../disks/disk-copy.ts';
+import { copying } from '../disks/copy-control.ts';
+import { catchUpToJudge, copyDiskHere, type PeerDisk, readRange } from '../disks/disk-copy.ts';
+import { answerMap, peerMap } from '../disks/peer-map.ts';
 import { unlessStalled } from './unless-stalled.ts';
 import {
   type HostVolume,
@@ -58,6 +59,7 @@ export function yieldingToFailover(
 /**
  * Copies the snapshot's volume at `index` from the node `from` to `target`, which must have the volume's
  * size.
+ * @param keeps_reserve Whether the copy must fail before it fills a file system (space-reserve.ts).
  */
 export async function fetchVolume(
   world: ActionWorld,
@@ -65,39 +67,29 @@ export async function fetchVolume(
   storage: StorageDriver,
   target: DiskSpec,
   ctx: ActionContext,
+  keeps_reserve = false,
 ): Promise<void> {
   const name = nodeName(world.state, from);
-  const isHoleHere = holesBy(readHoles(await storage.activate(target, 'exclusive'), ctx.signal));
-  // If this call fails, assume that there are no holes. The ranges are then requested one by one, with
-  // retries.
-  const isHoleThere = holesBy((window) =>
-    world.ask(from, holes_method, { snapshot, index, window }).catch(() => new Uint8Array()),
-  );
-  await copyDiskHere(storage, target, {
-    isEqual: async (offset, length) =>
-      (await isHoleHere(offset, length)) && (await isHoleThere(offset, length)),
-    ...copying(world, ctx, `copying disk ${index} of the snapshot from ${name}`, target.size * bytes_per_mib),
+  const access = await storage.activate(target, 'exclusive');
+  const source: PeerDisk = {
+    map: peerMap((question) => world.ask(from, holes_method, { snapshot, index, ...question })),
     ask(range) {
-      ctx.signal.throwIfAborted();
       // Do not retry a node that is down, because the job holds the instance's lock, which a failover needs.
       if (!isReachable(world.state, from)) throw new Error(`node ${name} is down`);
       return world.ask(from, read_method, { ...range, snapshot, index });
     },
-  });
-}
-
-/**
- * Wraps the driver so that each write to a file first checks that the file system keeps its reserve of free
- * space. A sparse file takes up space only as it is written.
- */
-async function keepingReserve(storage: StorageDriver, volume: DiskSpec): Promise<StorageDriver> {
-  const access = await storage.activate(volume, 'exclusive');
-  if (access.kind !== 'file') return storage;
-  return {
-    ...storage,
-    write: (disk, offset, bytes) =>
-      needReserve(access.path, bytes.length).then(() => storage.write(disk, offset, bytes)),
   };
+  const text = `copying disk ${index} of the snapshot from ${name}`;
+  await copyDiskHere(
+    world.env,
+    source,
+    { storage, disk: target },
+    {
+      ...copying(world, ctx, text, target.size * bytes_per_mib),
+      beforeWrite:
+        keeps_reserve && access.kind === 'file' ? (bytes) => needReserve(access.path, bytes) : undefined,
+    },
+  );
 }
 
 export const copySnapshot: Actions['snapshot.copy'] = (world, { optional, ...args }, step) =>
@@ -119,7 +111,7 @@ function copyVolumes(
       allow(is_file ? create_limit_ms : write_limit_ms + volume.size * zeroing_ms_per_mib);
       await storage.create(volume);
       allow(write_limit_ms);
-      await fetchVolume(world, { ...args, index }, await keepingReserve(storage, volume), volume, yielding);
+      await fetchVolume(world, { ...args, index }, storage, volume, yielding, true);
     }
     return null;
   });
@@ -161,9 +153,10 @@ export function serveSnapshotReads(
       throw new Error(`member ${member} is not copying snapshot ${snapshot} from here`);
     return volume;
   }
-  mesh.handle(holes_method, async (member, { snapshot, index, window }) => {
+  mesh.handle(holes_method, async (member, { snapshot, index, ...question }) => {
     const volume = await volumeFor(member, snapshot, index);
-    return readHoles(await volume.storage.activate(volume.snapshot, 'exclusive'))(window);
+    await volume.storage.activate(volume.snapshot, 'exclusive');
+    return answerMap(mapVolume(volume.storage, volume.snapshot), question);
   });
   mesh.handle(read_method, async (member, { snapshot, index, ...range }) => {
     const volume = await volumeFor(member, snapshot, index);

@@ -8,6 +8,7 @@ import { createImageDriver } from '../../../drivers/image/image-driver.ts';
 import { skip } from '../../../drivers/image/testing/fixtures.ts';
 import type { OpenImage } from '../../../drivers/image/types.ts';
 import { runCommand } from '../../../drivers/process/run-command.ts';
+import { all_data } from '../../../drivers/storage/copy/data-map.ts';
 import { createImageFileDriver } from '../../../drivers/storage/file/image-file.ts';
 import type { TransferDisk } from '../../../drivers/transfer/types.ts';
 import { bootTimeMs } from '../../../keeper/boot-clock.ts';
@@ -34,6 +35,7 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
   } as const;
   await storage.create(spec);
   const rows = {
+    cluster: {},
     disks: { ...spec, dev_type: 'sharedfile', instance: 'web' },
     instances: { name: 'web', hypervisor: 'fake', disk_template: 'sharedfile', disks: [spec.uuid] },
   };
@@ -59,8 +61,10 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
     },
     mayStart: () => null,
     adopt: (pid: number) => client.adopt(pid),
-    ask: async (_node: string, _method: string, { offset, length }: ReadAsk) =>
-      (await source()).subarray(offset, offset + length),
+    ask: async (_node: string, method: string, { offset, length }: ReadAsk) =>
+      method === 'disk.map'
+        ? all_data(0, spec.size << 20)
+        : (await source()).subarray(offset, offset + length),
     generations: { advance: async () => undefined },
   } as unknown as ActionWorld;
   const ctx = { signal: t.signal, progress: () => undefined };

@@ -10,7 +10,8 @@ import { withChunks } from '../../../export/data-chunks.ts';
 import { findProgram } from '../../../process/program-path.ts';
 import { runCommand } from '../../../process/run-command.ts';
 import { createLocalProcessKeeper } from '../../../process/testing/local-process-keeper.ts';
-import { withSource } from '../../../storage/copy-source.ts';
+import { withSource } from '../../../storage/copy/reader.ts';
+import { chunksWithData } from '../../../storage/copy/visit-chunks.ts';
 import { withDiskFiles } from '../../../storage/uri/uri-files.ts';
 import { guestSpec } from '../../../testing/guest-spec.ts';
 import { needsQemu, needsRoot } from '../../../testing/needs.ts';
@@ -171,7 +172,8 @@ const readers: Record<string, (rig: Rig, disk: CaptureExport) => Promise<Buffer>
   'an export': (_rig, disk) =>
     withChunks(accessOf(disk), 4 * mib, signal, async (reader) => {
       const bytes = Buffer.alloc(4 * mib);
-      for (const offset of await reader.map(0)) bytes.set((await reader.read(offset)) ?? [], offset);
+      for await (const { offset } of chunksWithData([reader.map], { size_bytes: 4 * mib, chunk_bytes: mib }))
+        bytes.set((await reader.read(offset)) ?? [], offset);
       return bytes;
     }),
   'an export script': ({ dir }, disk) =>

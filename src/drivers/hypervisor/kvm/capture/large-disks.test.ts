@@ -50,8 +50,10 @@ test('data beyond 2 TiB is found and read, in a capture and in a file', { skip }
     { kind: 'file', path },
   ] as const)
     await withChunks(source, size, t.signal, async (reader) => {
-      assert.deepEqual(await reader.map(0), []);
-      assert.equal((await reader.map(2 * tib)).at(-1), size - chunk_bytes);
+      assert.deepEqual(await reader.map(0, window_bytes), { end: window_bytes, data: [] });
+      const { offset, length } = (await reader.map(0, size)).data.at(-1)!;
+      assert.ok(offset >= 2 * tib && offset <= size - chunk_bytes);
+      assert.equal(offset + length, size);
       assert.ok(last_chunk.equals((await reader.read(size - chunk_bytes))!));
     });
 });

@@ -8,7 +8,7 @@ import test, { type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runCommand } from '../../../process/run-command.ts';
 import { createLocalProcessKeeper } from '../../../process/testing/local-process-keeper.ts';
-import { withSource } from '../../../storage/copy-source.ts';
+import { withSource } from '../../../storage/copy/reader.ts';
 import { freezableDirectory } from '../../../testing/freezable-directory.ts';
 import { guestSpec } from '../../../testing/guest-spec.ts';
 import { without_loop_devices } from '../../../testing/loop-device.ts';

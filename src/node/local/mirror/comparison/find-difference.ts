@@ -2,6 +2,7 @@
  * Compares one chunk of a disk's two replicas. The result raises an alert directly, so a difference must be
  * found twice.
  */
+import { all_data } from '../../../../drivers/storage/copy/data-map.ts';
 import { type CompareOptions, compareCopies, type Hasher, type Range } from '../compare.ts';
 
 /**
@@ -24,8 +25,7 @@ export async function findDifference(
       hash({ ...ask, offset: chunk.offset + ask.offset });
   const options = {
     size_bytes: chunk.length,
-    bytes_per_s: 0,
-    now_ms: () => 0,
+    maps: [all_data],
     ...given,
     progress: () => undefined,
   };

@@ -9,6 +9,7 @@ import { comparisonOf } from '../../../../config/disks/comparisons.ts';
 import type { ComparisonOutcome } from '../../../../config/disks/tables.ts';
 import { timeScale } from '../../../../config/ha/ha-settings.ts';
 import type { Disk } from '../../../../config/model.ts';
+import { chunksWithData } from '../../../../drivers/storage/copy/visit-chunks.ts';
 import { clusterOf } from '../../../../ops/opcodes/common/lookup.ts';
 import { sleep } from '../../../../runtime/sleep.ts';
 import { startTask, type Task } from '../../../../runtime/task.ts';
@@ -16,7 +17,7 @@ import { bytes_per_mib } from '../../../../text/quantities.ts';
 import { hypervisorOf, storageOf } from '../../../base/host/drivers.ts';
 import type { ActionWorld } from '../../../base/steps/types.ts';
 import type { Mesh } from '../../../base/typed-mesh.ts';
-import { chunk_bytes, type Hasher, hash_method, hasherOf, mayDiscard } from '../compare.ts';
+import { chunk_bytes, type Hasher, hash_method, hasherOf, mayDiscard, replicaMaps } from '../compare.ts';
 import { type MirroredDisk, mirroredDisks, otherNode } from '../disks.ts';
 import { isUsedByJob } from '../used-by-job.ts';
 import { findDifference } from './find-difference.ts';
@@ -231,13 +232,14 @@ export class ComparisonLoop {
     );
     const options = { pause, discards: await mayDiscard(this.#world, mirrored.instance) };
     const size_bytes = spec.size * bytes_per_mib;
-    while (progress.done_bytes < size_bytes) {
+    if (!(await this.#claimBoth(mirrored, false))) throw new Interrupted();
+    const range = { from_bytes: progress.done_bytes, size_bytes, chunk_bytes };
+    for await (const { offset, length } of chunksWithData(replicaMaps(this.#world, mirrored), range)) {
       if (!(await this.#claimBoth(mirrored, false))) throw new Interrupted();
       const begun_ms = env.now_ms();
-      const length = Math.min(chunk_bytes, size_bytes - progress.done_bytes);
-      const differs_at = await findDifference(own, other, { offset: progress.done_bytes, length }, options);
+      const differs_at = await findDifference(own, other, { offset, length }, options);
       if (differs_at !== null) return differs_at;
-      progress.done_bytes += length;
+      progress.done_bytes = offset + length;
       progress.failures = 0;
       const bytes_per_s = clusterParameter(clusterOf(state), 'replica_compare_rate') * bytes_per_mib;
       await pause(begun_ms + (1000 * length) / bytes_per_s - env.now_ms());

@@ -57,6 +57,7 @@ const describes: Readonly<Record<ClusterParameterName, 'hosts' | 'policy'>> = {
   require_authentication: 'policy',
   replica_compare_days: 'policy',
   replica_compare_rate: 'policy',
+  copy_rate: 'policy',
   audit_days: 'policy',
   audit_size: 'policy',
   audit_syslog: 'policy',

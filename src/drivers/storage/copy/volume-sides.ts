@@ -1,0 +1,72 @@
+/** The sources and targets of copies whose bytes pass through this process. */
+
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import type { Extent } from '../../nbd/nbd-connection.ts';
+import { isZero } from '../data-extents.ts';
+import type { DiskSpec, StorageDriver } from '../types.ts';
+import type { CopyTarget, Piece } from './copy-extents.ts';
+import { all_data, type DataMap, orAllData } from './data-map.ts';
+
+/**
+ * Each chunk is a message of its own, so that other messages can be sent in between. It is also the most that
+ * a fenced writer may leave unsynced.
+ */
+export const volume_chunks = { chunk_bytes: bytes_per_mib, concurrency: 4 } as const;
+
+const zeros = Buffer.alloc(4 * bytes_per_mib);
+
+export interface Bytes extends Piece {
+  readonly bytes: Uint8Array;
+}
+
+/** The piece has at most one part, because every write to a volume is costly. */
+export const pieceOf = (bytes: Uint8Array): Bytes => ({
+  bytes,
+  length: bytes.length,
+  data: isZero(bytes) ? [] : [{ offset: 0, length: bytes.length }],
+});
+
+export const mapVolume = (storage: StorageDriver, disk: DiskSpec): DataMap =>
+  orAllData((offset, end) => storage.mapData?.(disk, offset, end) ?? all_data(offset, end));
+
+interface Writer {
+  readonly map: DataMap;
+  /** If present, bytes that the target already has are not written, so that thin volumes stay thin. */
+  read?(range: Extent): Promise<Uint8Array>;
+  write(bytes: Uint8Array, offset: number): Promise<unknown>;
+  sync(): Promise<void>;
+}
+
+export function writerTarget({ map, read, write, sync }: Writer): CopyTarget<Bytes> {
+  async function put(bytes: Uint8Array, offset: number, is_hole: boolean): Promise<number> {
+    const { length } = bytes;
+    if (!is_hole && read && Buffer.compare(await read({ offset, length }), bytes) === 0) return 0;
+    await write(bytes, offset);
+    return length;
+  }
+  return {
+    map,
+    write: ({ bytes }, part, offset, is_hole) =>
+      put(bytes.subarray(part.offset, part.offset + part.length), offset, is_hole),
+    zero: ({ offset, length }) => put(zeros.subarray(0, length), offset, false),
+    sync,
+  };
+}
+
+/** An active volume that may hold older data. If `storage` is fenced, so are the writes. */
+export const volumeTarget = (storage: StorageDriver, disk: DiskSpec): CopyTarget<Bytes> =>
+  writerTarget({
+    map: mapVolume(storage, disk),
+    read: ({ offset, length }) => storage.read(disk, offset, length),
+    write: (bytes, offset) => storage.write(disk, offset, bytes),
+    sync: () => storage.sync(disk),
+  });
+
+/** A target that is compared by hashes, because the source is on another host. */
+export function hashedTarget(
+  side: Omit<Writer, 'read'>,
+  hash: (range: Extent) => Promise<string>,
+): CopyTarget<Bytes> {
+  const { map, write, sync } = writerTarget(side);
+  return { map, write, sync, hash };
+}

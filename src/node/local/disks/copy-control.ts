@@ -1,0 +1,52 @@
+/** Connects a long copy to its job step: it reports the progress, limits the rate and cancels the copy. */
+
+import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
+import type { LoopControl } from '../../../drivers/storage/copy/visit-chunks.ts';
+import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
+import { sleep } from '../../../runtime/sleep.ts';
+import { bytes_per_mib } from '../../../text/quantities.ts';
+import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
+
+type Env = ActionWorld['env'];
+
+/** The first seconds of a copy say little about its speed. */
+const least_estimate_ms = 2_000;
+
+/**
+ * Returns a function that waits as long as the given bytes may take. A stall earns no burst afterwards.
+ * @param bytesPerSecond Returns the current limit, or 0 if there is none.
+ */
+export function pacer(env: Env, bytesPerSecond: () => number): (bytes: number) => Promise<void> {
+  let due_ms = env.now_ms();
+  return async (bytes) => {
+    const [now_ms, rate] = [env.now_ms(), bytesPerSecond()];
+    due_ms = rate === 0 ? now_ms : Math.max(now_ms, due_ms + (1000 * bytes) / rate);
+    if (due_ms > now_ms) await sleep(env, due_ms - now_ms);
+  };
+}
+
+/**
+ * Returns the control of one copy, which begins now.
+ * @param total The size of the disk in bytes.
+ * @param rate_mib_s Replaces the cluster's limit, which is read anew for each chunk.
+ */
+export function copying(
+  { env, state }: Pick<ActionWorld, 'env' | 'state'>,
+  ctx: ActionContext,
+  text: string,
+  total: number,
+  rate_mib_s?: number,
+): LoopControl & { readonly signal: AbortSignal } {
+  const begun_ms = env.now_ms();
+  return {
+    signal: ctx.signal,
+    pace: pacer(env, () => (rate_mib_s ?? clusterParameter(clusterOf(state), 'copy_rate')) * bytes_per_mib),
+    progress(done, { done_bytes, left_bytes } = { done_bytes: done, left_bytes: total - done }) {
+      ctx.signal.throwIfAborted();
+      const elapsed_ms = env.now_ms() - begun_ms;
+      const is_known = elapsed_ms >= least_estimate_ms && done_bytes > 0;
+      const eta_s = is_known ? Math.ceil((elapsed_ms * left_bytes) / done_bytes / 1000) : null;
+      ctx.progress({ text, done, total, unit: 'bytes', eta_s });
+    },
+  };
+}
