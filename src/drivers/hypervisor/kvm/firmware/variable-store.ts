@@ -174,8 +174,8 @@ export function writesToReplace(store: Buffer, id: VariableId, data: Buffer): re
   const dirty_bytes = store.subarray(end, store_at.end).findLastIndex((byte) => byte !== erased) + 1;
   const old = used === undefined ? [] : [used];
   const added = { offset: end, record };
-  // The record grows in the firmware's own steps, so that it always covers what has been written. Bytes behind
-  // the last record would keep the guest from starting.
+  // The record grows in the firmware's own steps, so that it always covers what has been written. Bytes
+  // behind the last record would keep the guest from starting.
   return [
     ...mark(state_deleted, ...unused),
     ...mark(state_being_replaced, ...old),
