@@ -71,3 +71,11 @@ test('no write is still running when a copy has failed', async () => {
   await assert.rejects(copyExtents(ones, target, options), /refused/);
   assert.equal(running, 0);
 });
+
+test('the check of the free space counts the writes that are under way', async () => {
+  const asked = [];
+  const target = writerTarget({ map: no_data, write: () => setImmediate(), sync: async () => undefined });
+  const beforeWrite = async (bytes) => void asked.push(bytes / mib);
+  await copyExtents(ones, target, { ...options, size_bytes: 3 * mib, beforeWrite });
+  assert.deepEqual(asked, [1, 2, 3]);
+});

@@ -39,7 +39,10 @@ export interface CopyTarget<P extends Piece> {
 }
 
 export interface CopyOptions extends LoopOptions {
-  /** Called before this many bytes are written. It rejects to keep a reserve of free space. */
+  /**
+   * Called before each write, with its size and that of the writes that are still under way. It rejects to
+   * keep a reserve of free space.
+   */
   readonly beforeWrite?: ((bytes: number) => Promise<void>) | undefined;
 }
 
@@ -53,7 +56,7 @@ async function copyChunk<P extends Piece>(
   source: CopySource<P>,
   target: CopyTarget<P>,
   chunk: Visit,
-  { beforeWrite }: CopyOptions,
+  claim: (bytes: number) => Promise<void>,
 ): Promise<number> {
   const { offset, length } = chunk;
   const [in_source, in_target] = chunk.has_data;
@@ -61,7 +64,7 @@ async function copyChunk<P extends Piece>(
   const piece = await source.read(chunk, await target.hash?.({ offset, length }));
   if (piece === null) return 0;
   const parts = in_target && piece.length > 0 ? [{ offset: 0, length: piece.length }] : piece.data;
-  if (parts.length > 0) await beforeWrite?.(parts.reduce((sum, part) => sum + part.length, 0));
+  if (parts.length > 0) await claim(parts.reduce((sum, part) => sum + part.length, 0));
   let written_bytes = 0;
   for (const part of parts)
     written_bytes += await target.write(piece, part, offset + part.offset, !in_target);
@@ -80,12 +83,18 @@ export async function copyExtents<P extends Piece>(
   target: CopyTarget<P>,
   options: CopyOptions,
 ): Promise<number> {
+  const claims = Array<number>(options.concurrency).fill(0);
   let unsynced_bytes = 0;
   let syncing = Promise.resolve();
   let written_bytes: number;
   try {
     written_bytes = await visitChunks([source.map, target.map], options, async (chunk) => {
-      const bytes = await copyChunk(source, target, chunk, options);
+      const claim = async (bytes: number): Promise<void> => {
+        claims[chunk.slot] = bytes;
+        await options.beforeWrite?.(claims.reduce((sum, each) => sum + each, 0));
+      };
+      const bytes = await copyChunk(source, target, chunk, claim);
+      claims[chunk.slot] = 0;
       unsynced_bytes += bytes;
       if (unsynced_bytes < max_unsynced_bytes) return bytes;
       // The copy continues during one sync, but waits for it before the next.

@@ -135,7 +135,7 @@ export async function visitChunks(
   options: LoopOptions,
   visit: (chunk: Visit) => Promise<number>,
 ): Promise<number> {
-  let [cost_bytes, done_bytes] = [0, 0];
+  let [cost_bytes, done_bytes, position] = [0, 0, 0];
   const visited = overlapped(chunksWithData(maps, options), options.concurrency, async (chunk, slot) => ({
     chunk,
     bytes: await visit({ ...chunk, slot }),
@@ -144,10 +144,11 @@ export async function visitChunks(
     cost_bytes += bytes;
     done_bytes += chunk.length;
     options.signal?.throwIfAborted();
-    options.progress(chunk.offset + chunk.length, { done_bytes, left_bytes: chunk.left_bytes });
+    position = chunk.offset + chunk.length;
+    options.progress(position, { done_bytes, left_bytes: chunk.left_bytes });
     if (bytes > 0) await options.pace?.(bytes);
   }
   options.signal?.throwIfAborted();
-  options.progress(options.size_bytes, { done_bytes, left_bytes: 0 });
+  if (position < options.size_bytes) options.progress(options.size_bytes, { done_bytes, left_bytes: 0 });
   return cost_bytes;
 }

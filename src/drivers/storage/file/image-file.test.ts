@@ -114,7 +114,10 @@ test('a copy has the same bytes, is as large as it is to be, and takes not enoug
     await driver.copy(own, fileAt('/nowhere'), { ...options, may_share });
     await driver.remove(own);
   }
-  assert.deepEqual(told, [4 << 20, 6 << 20]);
+  assert.deepEqual(
+    told,
+    [4, 8, 12, 16, 20, 24, 28, 32].map((mib) => mib << 20),
+  );
   assert.equal((await readFile(source)).subarray(0, bytes.length).equals(bytes), true);
 });
 
