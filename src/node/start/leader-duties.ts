@@ -105,7 +105,7 @@ export interface LeaderDutiesDeps {
   onUnconfirmed(node_uuid: string): void;
   /** These two methods query and switch off another host's power through an out-of-band program. */
   isPowered(program: string, node: string): Promise<boolean>;
-  powerOff(program: string, node: string): Promise<void>;
+  powerOff(program: string, node: string, confirm: () => void): Promise<void>;
   /** The crash injection for tests. Null in production. */
   readonly crash: CrashPoint | null;
 }

@@ -211,7 +211,8 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
           memberRemoved: (member) => tellRemoved({ env, mesh, state }, member),
           onUnconfirmed: (uuid) => deps.admission.noteUnconfirmed(uuid),
           isPowered: (program, node) => isPowered(power_world, program, node),
-          powerOff: (program, node) => powerOff(power_world, program, node, power_off_timeout_ms),
+          powerOff: (program, node, confirm) =>
+            powerOff(power_world, program, node, power_off_timeout_ms, confirm),
           crash: deps.crash,
           services: deps.services,
           masterIp: () => watch?.view(),

@@ -117,7 +117,7 @@ export interface HaLoopDeps {
   /**
    * Switches another host off through an out-of-band program, with a timeout. Rejects if the program fails.
    */
-  powerOff(program: string, node: string): Promise<void>;
+  powerOff(program: string, node: string, confirm: () => void): Promise<void>;
   /**
    * Is called in each pass while a node is unreachable, because its failover timeout can pass without any
    * other event.

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { accept, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
 import { bmcError } from '../../../drivers/power/bmc/protocol.ts';
-import { isPowered, outOfBand } from './out-of-band.ts';
+import { isPowered, outOfBand, powerOff } from './out-of-band.ts';
 import { serveRelayed } from './routes.ts';
 
 const url = 'ipmi://192.0.2.9';
@@ -79,4 +79,19 @@ test('the BMC of another host gives no evidence, and gets no command', async () 
   await assert.rejects(isPowered(on('node-3'), url, 'node1'), /belongs to the host of node node2/);
   await assert.rejects(outOfBand(on('node-3'), cycle()), /belongs to the host of node node2/);
   assert.deepEqual(actions, []);
+});
+
+test('a node that comes back while a route to its BMC is sought is not switched off', async () => {
+  let is_back = false;
+  const { on, actions } = cluster(['node-3'], {
+    is_relay_lost: () => {
+      is_back = true;
+      return false;
+    },
+  });
+  const confirm = () => assert.ok(!is_back, 'the node is back');
+  await assert.rejects(powerOff(on('node-2'), url, 'node1', 1000, confirm), /the node is back/);
+  assert.deepEqual(actions, []);
+  await powerOff(on('node-2'), url, 'node1', 1000, () => undefined);
+  assert.deepEqual(actions, ['power-off from node-3']);
 });

@@ -16,13 +16,15 @@ function namingBmc(url: string): (error: unknown) => never {
   };
 }
 
-async function askBmc(world: PowerWorld, request: OobRequest): Promise<OobResult> {
+async function askBmc(world: PowerWorld, request: OobRequest, confirm?: () => void): Promise<OobResult> {
   const read = (one: OobRequest) =>
     throughAnyHost(world, one.node, (via) => requestVia(world, via, 'run', one, one.timeout_ms));
   if (onlyReads(request)) return (await read(request)).value;
   // A command is sent through one host only, because a host that fails to answer may still carry it out.
   const { via, value } = await read({ ...request, command: 'power-status' });
   if (!value.ran) return value;
+  // Finding a host that reaches the BMC can take over a minute.
+  confirm?.();
   return await requestVia(world, via, 'run', request, longestActionMs(request.timeout_ms));
 }
 
@@ -73,12 +75,14 @@ export function isPowered(world: PowerWorld, program: string, node_name: string)
 
 /**
  * Switches off a node that the leader has given up, unless it has booted again by the time a host gets to it.
+ * @param confirm Is called just before the command is sent to a BMC, and throws to withhold it.
  */
 export async function powerOff(
   world: PowerWorld,
   program: string,
   node_name: string,
   timeout_ms: number,
+  confirm: () => void,
 ): Promise<void> {
   if (!isBmc(program)) {
     await world.drivers.power.outOfBand(program, 'power-off', node_name, timeout_ms);
@@ -86,7 +90,8 @@ export async function powerOff(
   }
   const node = uuidOf(world, node_name);
   const { boot } = world.state.get('nodes', node)!;
-  const { ran } = await outOfBand(world, { node, program, command: 'power-off', boot, timeout_ms });
+  const request = { node, program, command: 'power-off', boot, timeout_ms } as const;
+  const { ran } = await askBmc(world, request, confirm).catch(namingBmc(program));
   if (!ran) throw new DriverError('failed', `node ${node_name} has rebooted in the meantime`);
 }
 

@@ -136,6 +136,7 @@ function setUp(count: number, ...names: readonly string[]) {
     recorded: [] as string[],
     fails: false,
     /** Is called with each command before it is applied. */
+    onRoute: (): void => undefined,
     onPropose: (_command: Extract<Command, { type: 'node-power-off' }>): void => undefined,
     leader: () =>
       createPowerOff({
@@ -157,7 +158,9 @@ function setUp(count: number, ...names: readonly string[]) {
               : { ...before.power_off!, state: now, result: text };
           nodes.set(told.uuid, { ...before, power_off });
         },
-        async powerOff(program, name) {
+        async powerOff(program, name, confirm) {
+          rig.onRoute();
+          confirm();
           rig.run.push(`${program} ${name}`);
           if (rig.fails) throw new Error('no route to the board');
         },
@@ -266,4 +269,13 @@ test('an attempt whose leader did not live to record its end counts as failed', 
   assert.deepEqual(rig.run, []);
   await rig.look(leader, 6_000);
   assert.deepEqual(rig.run, ['/oob n2']);
+});
+
+test('a node that comes back while its BMC is being reached is not switched off', async () => {
+  const rig = setUp(10, 'n2');
+  rig.onRoute = () => {
+    rig.wanted = [];
+  };
+  await rig.look(rig.leader());
+  assert.deepEqual([rig.run, rig.recorded], [[], ['n2 begun', 'n2 failed']]);
 });

@@ -76,8 +76,11 @@ export interface PowerOffDeps {
   log(level: 'info' | 'warn', message: string, fields?: Record<string, unknown>): void;
   nodes(): readonly Node[];
   propose(command: Command): Promise<unknown>;
-  /** Runs `PROGRAM power-off NODE` with a timeout. Rejects if the program fails. */
-  powerOff(program: string, node: string): Promise<void>;
+  /**
+   * Runs `PROGRAM power-off NODE` with a timeout. Rejects if the program fails.
+   * @param confirm Is called after each wait that precedes the command. It throws to withhold the command.
+   */
+  powerOff(program: string, node: string, confirm: () => void): Promise<void>;
   /**
    * Returns the nodes that should be switched off now, or an empty list once this node is no longer the
    * leader.
@@ -150,17 +153,17 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
       note(deps.nodes());
     };
     await record('begun', reason);
-    // Recording the attempt took time, so the reason for the power-off may be gone.
-    if (!deps.wanted().some((one) => one.uuid === uuid && one.boot === boot)) {
-      await record(
-        'failed',
+    function confirm(): void {
+      if (deps.wanted().some((one) => one.uuid === uuid && one.boot === boot)) return;
+      throw new Error(
         'power-off skipped: the node is reachable again or has recovered, or more nodes became unreachable',
       );
-      return;
     }
-    deps.log('warn', 'powering off a node', { node: name, boot, reason });
     try {
-      await deps.powerOff(program, name);
+      // Recording the attempt took time, so the reason for the power-off may be gone.
+      confirm();
+      deps.log('warn', 'powering off a node', { node: name, boot, reason });
+      await deps.powerOff(program, name, confirm);
     } catch (error) {
       const { message } = error as Error;
       deps.log('warn', 'cannot power off a node', { node: name, boot, error: message });
