@@ -186,8 +186,12 @@ for (const suite of ['bookworm', 'trixie'])
       await host.sh(`mkdir ${drop_in}; printf '%s\\n' '${lines.join("' '")}' >${drop_in}/short.conf`);
       await host.sh('skein cluster modify --ha host_shutdown_ms=30m; skein instance start web1');
       await guestRuns();
+      await host.sh('systemctl daemon-reload; systemctl stop --no-block skeind');
+      // A reload, as by the installation of any package, makes systemd forget that it has granted more time.
+      await until('the stop to begin', () => host.sh('journalctl --unit skeind | grep "guests have 1320 s"'));
       await host.sh('systemctl daemon-reload; systemctl stop skeind');
-      assert.equal(await unit('Result'), 'success');
+      const journal = await host.sh('journalctl --unit skeind --lines 30');
+      assert.equal(await unit('Result'), 'success', journal);
       await host.sh(`rm -r ${drop_in}; systemctl daemon-reload; systemctl start skeind`);
       await until('the guest to stop', () => host.sh('skein instance shutdown --timeout 0 web1'));
     });

@@ -14,7 +14,7 @@ import {
 } from '../../runtime/submit.ts';
 import { prepareOwnHost } from '../cluster/shutdown.ts';
 import { type EvacuateOptions, evacuateOp, proposeEvacuation } from './node-evacuate.ts';
-import { fitStopTime } from './stop-time.ts';
+import { withStopTime } from './stop-time.ts';
 
 export type DrainOptions = Pick<EvacuateOptions, 'to' | 'allowRestart' | 'force' | 'localDisks'> &
   SubmitOptions;
@@ -96,11 +96,9 @@ export async function goDownCommand(
   const node_name = name ?? own_name;
   if (node_name === own_name && !options.submit && !options.printJobid && !options.dryRun) {
     const priority = parsePriority(options.priority ?? 'normal');
-    const status = await prepareOwnHost(session, {
-      ...(await fitStopTime(session, limits)),
-      priority,
-      reason: jobReason(session, options),
-    });
+    const status = await withStopTime(session, limits, (fitted) =>
+      prepareOwnHost(session, { ...fitted, priority, reason: jobReason(session, options) }),
+    );
     if (status !== null) return status;
   }
   return submitJobs(session, [[{ OP_ID: 'OP_NODE_GO_DOWN', node_name, ...limits }]], options);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { rowsHandler, runCli, startFakeAgent } from '../../testing/fake-agent.ts';
@@ -8,7 +8,12 @@ import { unit_timeout_s } from './stop-time.ts';
 const agent = await startFakeAgent();
 after(() => agent.close());
 agent.handle('status', () => ({ name: 'n1' }));
-agent.handle('host.prepare-shutdown', () => ({ job: null }));
+const drop_in = join(agent.dir, 'system/skeind.service.d/zz-stop-time.conf');
+let during_stop = '';
+agent.handle('host.prepare-shutdown', () => {
+  during_stop = existsSync(drop_in) ? readFileSync(drop_in, 'utf8') : '';
+  return { job: null };
+});
 
 const notified = join(agent.dir, 'notified');
 writeFileSync(join(agent.dir, 'systemd-notify'), `#!/bin/sh\necho "$@" >${notified}\n`, { mode: 0o755 });
@@ -52,4 +57,10 @@ test('nothing changes with the default limit, with an unknown one, or outside of
   assert.deepEqual(await goDown(5, in_unit), [undefined, '', false]);
   assert.deepEqual(await goDown(null, in_unit), [undefined, '', false]);
   assert.deepEqual(await goDown(60, { PATH: agent.dir }), [undefined, '', false]);
+});
+
+test('the unit itself has the longer timeout during the stop, in case systemd is reloaded', async () => {
+  await goDown(15, in_unit);
+  assert.match(during_stop, /^TimeoutStopSec=1200s$/m);
+  assert.ok(!existsSync(drop_in));
 });

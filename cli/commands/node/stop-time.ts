@@ -3,6 +3,8 @@
  * the service and its guests.
  */
 import { execFile } from 'node:child_process';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { longest_service_moves_ms } from '../../../src/config/ha/ha-parameters.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -42,20 +44,51 @@ function askForTime({ terminal }: Session, seconds: number): Promise<boolean> {
 }
 
 /**
- * Asks systemd for the time that the shutdown needs. If that much is not available, the returned limits allow
- * less time for moving guests.
+ * Runs `stop` while a drop-in of the unit has the longer timeout. `systemctl daemon-reload`, which any package
+ * may run, makes systemd forget an extension and count from the unit's timeout again.
  */
-export async function fitStopTime(session: Session, limits: Limits): Promise<Limits> {
-  if (!session.terminal.env['NOTIFY_SOCKET']) return limits;
+async function survivingReloads<T>(
+  session: Session,
+  notify_socket: string,
+  seconds: number,
+  stop: () => Promise<T>,
+): Promise<T> {
+  // The socket is in systemd's runtime directory. Of several drop-ins, the last name wins.
+  const drop_in = join(dirname(notify_socket), 'system/skeind.service.d/zz-stop-time.conf');
+  const warn = ({ message }: Error): void =>
+    session.terminal.err(`WARNING: cannot change the stop timeout of the unit: ${message}\n`);
+  await mkdir(dirname(drop_in), { recursive: true })
+    .then(() => writeFile(drop_in, `[Service]\nTimeoutStopSec=${seconds}s\n`, { mode: 0o644 }))
+    .catch(warn);
+  try {
+    return await stop();
+  } finally {
+    await rm(drop_in, { force: true }).catch(warn);
+  }
+}
+
+/**
+ * Asks systemd for the time that the shutdown needs, and runs `stop`. If that much is not available, `stop`
+ * gets limits that allow less time for moving guests.
+ */
+export async function withStopTime<T>(
+  session: Session,
+  limits: Limits,
+  stop: (limits: Limits) => Promise<T>,
+): Promise<T> {
+  const notify_socket = session.terminal.env['NOTIFY_SOCKET'];
+  if (!notify_socket) return await stop(limits);
   const wanted_s = limits.time_limit ?? (await configuredLimit(session));
   const rest_s = (limits.shutdown_timeout ?? 120) + waits_s;
-  if (wanted_s + rest_s <= unit_timeout_s) return limits;
+  if (wanted_s + rest_s <= unit_timeout_s) return await stop(limits);
   const most_s = Math.min(wanted_s, longest_service_moves_ms / 1000);
-  const is_extended = await askForTime(session, most_s + rest_s);
-  const time_limit = is_extended ? most_s : Math.max(0, unit_timeout_s - rest_s);
-  if (time_limit < wanted_s)
-    session.terminal.err(
-      `WARNING: guests have ${time_limit} s to move instead of ${wanted_s} s, because systemd does not wait longer\n`,
-    );
-  return { ...limits, time_limit };
+  return await survivingReloads(session, notify_socket, most_s + rest_s, async () => {
+    const is_extended = await askForTime(session, most_s + rest_s);
+    const time_limit = is_extended ? most_s : Math.max(0, unit_timeout_s - rest_s);
+    if (time_limit < wanted_s)
+      session.terminal.err(
+        `WARNING: guests have ${time_limit} s to move instead of ${wanted_s} s, because systemd does not wait longer\n`,
+      );
+    return await stop({ ...limits, time_limit });
+  });
 }
