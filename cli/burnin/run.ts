@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { burnin_source } from '../../src/config/burnin/names.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
+import { unlessAborted } from '../../src/runtime/unless-aborted.ts';
 import { seconds } from '../../src/text/quantities.ts';
 import { failureText } from '../../src/text/terms.ts';
 import type { Row } from '../output/fields.ts';
@@ -37,16 +38,6 @@ export function jobFailure({ id, ops }: Job): Error {
   return new Error(
     failed ? `${failureText(opFailure(failed).message)} (job ${id})` : `job ${id} was canceled`,
   );
-}
-
-/** Rejects with the signal's reason as soon as it is aborted. The work itself goes on. */
-export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    signal.addEventListener('abort', abort, { once: true });
-    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
-  });
 }
 
 export class Run {

@@ -5,6 +5,7 @@
  */
 
 import { hash } from 'node:crypto';
+import { isZero } from '../storage/data-extents.ts';
 import { cluster_bytes } from './disk-reader.ts';
 
 export const record_bytes = 36;
@@ -14,11 +15,7 @@ export interface BlockChecksum {
   readonly sum: Buffer;
 }
 
-const zeros = Buffer.alloc(cluster_bytes);
-export const zero_sum: Buffer = hash('sha256', zeros, 'buffer');
-
-/** Returns whether all bytes are zero. `bytes` must not be longer than one cluster. */
-export const isZero = (bytes: Uint8Array): boolean => zeros.subarray(0, bytes.length).equals(bytes);
+export const zero_sum: Buffer = hash('sha256', Buffer.alloc(cluster_bytes), 'buffer');
 
 /** Hashes one cluster in the thread pool, so that the copy goes on meanwhile. */
 export async function sumOf(cluster: Buffer): Promise<Buffer> {

@@ -16,5 +16,10 @@ export function dataExtents(bytes: Buffer): readonly Extent[] {
   return extents;
 }
 
-export const isZero = (bytes: Uint8Array): boolean =>
-  dataExtents(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)).length === 0;
+export function isZero(bytes: Uint8Array): boolean {
+  for (let offset = 0; offset < bytes.length; offset += zero_block.length) {
+    const length = Math.min(zero_block.length, bytes.length - offset);
+    if (zero_block.compare(bytes, offset, offset + length, 0, length) !== 0) return false;
+  }
+  return true;
+}

@@ -3,8 +3,9 @@
  * the way.
  */
 
-import { type BlockChecksum, isZero } from '../../nbd/block-checksums.ts';
+import type { BlockChecksum } from '../../nbd/block-checksums.ts';
 import { type DiskExport, DiskReader } from '../../nbd/disk-reader.ts';
+import { isZero } from '../../storage/data-extents.ts';
 import type { BackupFormat, Changes, Endpoint, FileSum } from '../types.ts';
 import { writeBlocks } from './block-stream.ts';
 import { type ChecksumSource, ChecksumWriter, readChecksums, type Written } from './checksum-file.ts';

@@ -79,3 +79,9 @@ test('the check of the free space counts the writes that are under way', async (
   await copyExtents(ones, target, { ...options, size_bytes: 3 * mib, beforeWrite });
   assert.deepEqual(asked, [1, 2, 3]);
 });
+
+test('a canceled loop does not wait for a map that never arrives', async () => {
+  const cancel = new AbortController();
+  const frozen = () => new Promise(() => cancel.abort(new Error('canceled')));
+  await assert.rejects(visitChunks([frozen], { ...options, signal: cancel.signal }, assert.fail), /canceled/);
+});

@@ -1,8 +1,9 @@
 /**
- * The loop over the chunks of a disk, which every copy and comparison uses (docs/internals/copying.md). It
- * skips the chunks that are holes on all sides, so its cost follows the data.
+ * The loop over the chunks of a disk, for copies and comparisons (docs/internals/copying.md). It skips the
+ * chunks that are holes on all sides, so its cost follows the data.
  */
 
+import { unlessAborted } from '../../../runtime/unless-aborted.ts';
 import type { Extent } from '../../nbd/nbd-connection.ts';
 import type { DataMap, MappedRange } from './data-map.ts';
 
@@ -91,7 +92,9 @@ export async function* chunksWithData(
   for (let offset = options.from_bytes ?? 0; offset < size_bytes; ) {
     options.signal?.throwIfAborted();
     const end = Math.min(offset + chunk_bytes, size_bytes);
-    const hole_ends = await Promise.all(cursors.map((cursor) => cursor.holeEnd(offset)));
+    // A map changes nothing, so a canceled loop need not wait for that of a frozen host.
+    const mapped = Promise.all(cursors.map((cursor) => cursor.holeEnd(offset)));
+    const hole_ends = await unlessAborted(mapped, options.signal);
     const has_data = hole_ends.map((hole_end) => hole_end < end);
     if (has_data.includes(true)) {
       const left_bytes = Math.max(...cursors.map((cursor) => cursor.dataLeft(end)));

@@ -28,7 +28,7 @@ export function pacer(env: Env, bytesPerSecond: () => number): (bytes: number) =
 /**
  * Returns the control of one copy, which begins now.
  * @param total The size of the disk in bytes.
- * @param rate_mib_s Replaces the cluster's limit, which is read anew for each chunk.
+ * @param rate_mib_s Replaces the cluster's limit, which is read again for each chunk.
  */
 export function copying(
   { env, state }: Pick<ActionWorld, 'env' | 'state'>,
