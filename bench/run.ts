@@ -35,6 +35,7 @@ import { mirrorComparison } from './mirror-comparison.ts';
 import { mirrorLoad } from './mirror-load.ts';
 import { nicRate } from './nic-rate.ts';
 import { noElection } from './no-election.ts';
+import { leader_passes } from './passes.ts';
 import { placement } from './placement.ts';
 import { member_list } from './projects/member-list.ts';
 import { repairs } from './repair.ts';
@@ -70,6 +71,7 @@ const figures: readonly Figure[] = [
   drained,
   scale,
   outages,
+  leader_passes,
   webUi,
   ganeti,
   lvmCreate,

@@ -85,8 +85,9 @@ function hvLayers(
 
 /** Replaces the alias `memory` with `maxmem` and `minmem`. If those are given too, they take precedence. */
 export function withoutMemoryAlias(beparams: Params): Params {
+  if (beparams['memory'] === undefined) return beparams;
   const { memory, ...rest } = beparams;
-  return memory === undefined ? beparams : { maxmem: memory, minmem: memory, ...rest };
+  return { maxmem: memory, minmem: memory, ...rest };
 }
 
 /** Returns an instance's backend parameters. The layers are: built-in defaults, cluster, instance. */

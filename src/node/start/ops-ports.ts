@@ -23,6 +23,7 @@ import { backoffDelay } from '../../runtime/backoff.ts';
 import type { Env } from '../../runtime/env.ts';
 import { sleep } from '../../runtime/sleep.ts';
 import { startTask } from '../../runtime/task.ts';
+import { ownPace, runPinned } from '../base/api/paced.ts';
 import type { Mesh } from '../base/typed-mesh.ts';
 import { forecastFailures } from '../cluster/ha/what-if.ts';
 import { nodeAsker } from '../cluster/leader/ask-node.ts';
@@ -232,7 +233,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
       const shared = ask.scope === 'configuration' ? {} : await deps.sharedFacts();
       const { leader, configuration } = replica.status();
       const view = { state, live: liveNodes(), leader, voters: configuration.voters, wall_s: env.wall_s() };
-      return verifyCluster({ ...view, ...shared, held: deps.held() }, ask);
+      const known = { ...view, ...shared, held: deps.held() };
+      return await runPinned(known, (pinned) => verifyCluster(pinned, ask), ownPace(env));
     },
     measuredLoad: () => measuredLoad(deps),
     periodLoads: () => periodLoads(deps),

@@ -56,9 +56,9 @@ export function policySubject(
 /** Returns the limited properties of an instance from its current configuration. */
 export function policySubjectOf(state: StateView, cluster: Cluster, instance: Instance): PolicySubject {
   return policySubject(fillBeParams(cluster, instance), {
-    disks_mib: dataDisks(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? [])).map(
-      ({ size }) => size,
-    ),
+    disks_mib: dataDisks(
+      instance.disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined),
+    ).map(({ size }) => size),
     nic_count: instance.nics.length,
     disk_template: instance.disk_template,
   });

@@ -11,6 +11,7 @@ import { isReplicated, usesDrbd } from '../../config/disk-templates.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import type { Evidence, Job, OpInput } from '../../config/model.ts';
 import { createState } from '../../config/store/state.ts';
+import { runAtOnce } from '../../node/base/api/paced.ts';
 import { verifyCluster } from '../../node/services/problems/verify-view.ts';
 import type { PlacementQueue } from '../placement-types.ts';
 import {
@@ -247,7 +248,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           return report ? [[uuid, report] as const] : [];
         });
         const known = { state, live: new Map(reports), wall_s: clock.wall_s() };
-        return verifyCluster({ ...known, leader: 1, voters: this.voters() }, ask);
+        return runAtOnce(verifyCluster({ ...known, leader: 1, voters: this.voters() }, ask));
       },
       evidence: (uuid) => evidence.get(uuid) ?? null,
       barLease(uuid) {

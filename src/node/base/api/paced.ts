@@ -2,6 +2,9 @@
  * Helpers that process large values in small steps, so that other work can run in between
  * (request-scheduler.ts).
  */
+import type { StateView } from '../../../config/api.ts';
+import type { Env } from '../../../runtime/env.ts';
+import { sleep } from '../../../runtime/sleep.ts';
 import { redactSecrets } from '../../../text/redact.ts';
 import type { Pace } from './request-scheduler.ts';
 
@@ -61,6 +64,43 @@ export async function runPaced<T>(steps: Steps<T>, pace: Pace): Promise<T> {
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done) return step.value;
     await pace(step.value);
+  }
+}
+
+/** Runs steps that read `input.state`. They all see it as it is now, although entries are applied between them. */
+export async function runPinned<Input extends { readonly state: StateView }, T>(
+  input: Input,
+  steps: (input: Input) => Steps<T>,
+  pace: Pace,
+): Promise<T> {
+  const pinned = input.state.pin?.();
+  try {
+    return await runPaced(steps({ ...input, state: pinned ?? input.state }), pace);
+  } finally {
+    pinned?.release();
+  }
+}
+
+const own_slice_ms = 8;
+
+/** Returns the pace of one piece of the agent's own work, which must not wait behind the requests of users. */
+export function ownPace(env: Pick<Env, 'now_ms' | 'after'>): Pace {
+  let until_ms = env.now_ms() + own_slice_ms;
+  return async () => {
+    if (env.now_ms() < until_ms) return;
+    await sleep(env, 0);
+    until_ms = env.now_ms() + own_slice_ms;
+  };
+}
+
+const items_per_step = 64;
+
+/** Calls `visit` for each item, in steps. A call must take no more than some microseconds. */
+export function* eachInSteps<T>(items: Iterable<T>, visit: (item: T) => void): Steps<void> {
+  let count = 0;
+  for (const item of items) {
+    visit(item);
+    if (++count % items_per_step === 0) yield 0;
   }
 }
 

@@ -5,10 +5,11 @@
 
 import { instancePriority } from '../../../config/ha/start-order.ts';
 import type { Evidence, Instance, Node } from '../../../config/model.ts';
+import { eachInSteps, runAtOnce, type Steps } from '../../base/api/paced.ts';
 import { durationText } from './duration-text.ts';
 import { evidenceFor, isSuspect } from './evidence.ts';
 import type { HaAction } from './ha-types.ts';
-import { no_memory, observe, probationMs } from './observe.ts';
+import { type HaMemory, no_memory, observe, probationMs } from './observe.ts';
 import { subjectOf, symptomsOf } from './planner/diagnose.ts';
 import { step_texts } from './planner/explain.ts';
 import { needlessJob, type Plan, planRepair } from './planner/plan-repair.ts';
@@ -26,20 +27,32 @@ export function inRepairOrder(a: Instance, b: Instance): number {
   return instancePriority(b) - instancePriority(a) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
 }
 
+type Observed = HaWorld & { readonly memory: HaMemory };
+
+/** Decides a whole pass at once. The leader itself pauses between the steps of {@link decideRepairs}. */
 export function decide(world: HaWorld): readonly HaAction[] {
-  const memory = world.memory ?? observe(no_memory, world);
-  const storm = memory.storm.on;
-  const health = world.nodes
-    .map((node) => nodeHealth(world, node, storm, memory.calm_since_ms.get(node.uuid)))
-    .filter((action) => action !== null);
+  const observed = { ...world, memory: world.memory ?? observe(no_memory, world) };
+  const repairs = runAtOnce(decideRepairs(observed));
+  const holds = repairs.filter(({ type }) => type === 'hold');
+  return [...holds, ...decideHealth(observed), ...repairs.slice(holds.length)];
+}
+
+export function decideHealth(world: Observed): readonly HaAction[] {
+  const { storm, calm_since_ms } = world.memory;
+  return world.nodes.flatMap((node) => nodeHealth(world, node, storm.on, calm_since_ms.get(node.uuid)) ?? []);
+}
+
+/** During a mass failure, the first action says that failovers are on hold. */
+export function* decideRepairs(world: Observed): Steps<readonly HaAction[]> {
+  const { memory } = world;
   const held: string[] = [];
-  const repairs = repair({ ...world, memory }, held);
-  if (!storm) return [...health, ...repairs];
+  const repairs = yield* repair(world, held);
+  if (!memory.storm.on) return repairs;
   const silent = memory.suspect_since_ms.size;
   const waiting =
     held.length === 0 ? '' : ` for ${held.length} ${held.length === 1 ? 'instance' : 'instances'}`;
   const reason = `${silent} of ${world.nodes.length} nodes became unreachable together; automatic failover is on hold${waiting} until nodes return or an operator resumes it`;
-  return [{ type: 'hold', reason }, ...health, ...repairs];
+  return [{ type: 'hold', reason }, ...repairs];
 }
 
 /**
@@ -109,13 +122,16 @@ function isCalm(world: HaWorld, node: Node, calm_since_ms: number | undefined): 
  * those with a higher priority.
  * @param held Receives the instances that mass-failure protection holds back.
  */
-function repair(world: HaWorld, held: string[]): readonly HaAction[] {
-  const subjects = world.instances.flatMap((instance) => subjectOf(world, instance) ?? []);
+function* repair(world: HaWorld, held: string[]): Steps<readonly HaAction[]> {
+  const subjects: Subject[] = [];
   const actions: HaAction[] = [];
   const due: (Extract<Plan, { type: 'act' }> & { readonly subject: Subject })[] = [];
-  for (const subject of subjects) {
-    const { uuid, name } = subject.instance;
-    if (world.busy.has(uuid)) continue;
+  yield* eachInSteps(world.instances, (instance) => {
+    const subject = subjectOf(world, instance);
+    if (subject === null) return;
+    subjects.push(subject);
+    const { uuid, name } = instance;
+    if (world.busy.has(uuid)) return;
     const symptoms = symptomsOf(subject);
     const needless = needlessJob(subject, symptoms);
     const plan = needless ? null : planRepair(subject, symptoms);
@@ -123,15 +139,16 @@ function repair(world: HaWorld, held: string[]): readonly HaAction[] {
       actions.push({ type: 'stop-job', job: needless.id, reason: `instance ${name} no longer needs it` });
     if (plan?.type === 'none' && plan.hindrance?.cause === 'held') held.push(uuid);
     if (plan?.type === 'act') due.push({ ...plan, subject });
-    if (plan?.type !== 'stop-job') continue;
+    if (plan?.type !== 'stop-job') return;
     const reason = `instance ${name} needs ${step_texts[plan.remedy.step]}: ${plan.symptom.text}`;
     actions.push({ type: 'stop-job', job: plan.job.id, reason });
-  }
+  });
   if (due.length === 0) return actions;
   const works = ({ symptom }: Plan): number => Number(symptom.harm === 'at-risk');
   due.sort((a, b) => works(a) - works(b) || inRepairOrder(a.subject.instance, b.subject.instance));
+  yield 0;
   const takeSlot = createSlots(world, subjects);
-  for (const { subject, symptom, remedy } of due)
+  yield* eachInSteps(due, ({ subject, symptom, remedy }) => {
     if (takeSlot(subject, remedy))
       actions.push({
         type: 'repair',
@@ -141,5 +158,6 @@ function repair(world: HaWorld, held: string[]): readonly HaAction[] {
         reason: remedy.reason ?? symptom.text,
         is_urgent: symptom.harm !== 'at-risk',
       });
+  });
   return actions;
 }

@@ -15,13 +15,15 @@ import type { Machine as NodeMachine } from '../../../config/nodes/tables.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { startTask } from '../../../runtime/task.ts';
+import { ownPace, runPinned, type Steps } from '../../base/api/paced.ts';
 import type { Machine } from '../../base/store/machine.ts';
 import { CommandRefused } from '../leader/command-refused.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
 import { createActions } from './actions.ts';
 import { type ColdStartDeps, createColdStartWatch } from './cold-start.ts';
 import {
-  decide,
+  decideHealth,
+  decideRepairs,
   evidenceFor,
   evidenceOn,
   type HaMemory,
@@ -238,6 +240,19 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   const hasMoved = ({ instances }: HaWorld, uuid: string): boolean =>
     byUuid(instances, uuid)?.owner.epoch !== state.get('instances', uuid)?.owner.epoch;
 
+  /** All steps see the cluster as it was when the pass began. */
+  function* plan(
+    known: HaWorld,
+    waiting: readonly string[],
+  ): Steps<{ seen: HaWorld; actions: readonly HaAction[] }> {
+    const observed = { ...known, memory };
+    sightings = yield* noteSightings({ ...observed, sightings });
+    jobs.review({ ...known, sightings });
+    yield 0;
+    const seen = { ...observed, sightings, attempts: jobs.attempts(), busy: new Set(waiting) };
+    return { seen: { ...seen, state }, actions: yield* decideRepairs(seen) };
+  }
+
   async function pass(): Promise<void> {
     const waiting = cold_start?.isActive() ? await cold_start.look() : [];
     await recordHeartbeats();
@@ -248,19 +263,19 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     const silent = view.silentNodes(cluster);
     power.look(silent);
     if (silent.length > 0) deps.onSilence?.();
+    const pace = ownPace(env);
     const known = view.world(cluster);
     memory = observe(memory, known);
-    sightings = noteSightings({ ...known, memory, sightings });
-    jobs.review({ ...known, sightings });
-    const seen: HaWorld = { ...known, memory, sightings, attempts: jobs.attempts(), busy: new Set(waiting) };
-    const actions = decide(seen);
-    power_off.look();
-    if (!actions.some((action) => action.type === 'hold')) holdEnded();
     const perform = (action: HaAction): Promise<void> => attempt(ports, action.type, () => act(action));
     if (signal.aborted) return;
     // These actions start together, so that each lost node is barred from new leases in the same event-loop
     // turn in which it was judged lost. Otherwise it could renew its lease in between.
-    await Promise.all(actions.filter((action) => !('instance' in action)).map(perform));
+    const judged = decideHealth({ ...known, memory }).map(perform);
+    const { seen, actions } = await runPinned(known, (pinned) => plan(pinned, waiting), pace);
+    power_off.look();
+    if (!actions.some((action) => action.type === 'hold')) holdEnded();
+    if (signal.aborted) return;
+    await Promise.all([...judged, ...actions.filter((action) => !('instance' in action)).map(perform)]);
     if (signal.aborted) return;
     // During the wait above, another job may have moved an instance, which makes its repair obsolete.
     const wanted = actions

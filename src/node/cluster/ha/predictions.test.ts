@@ -2,6 +2,7 @@
  * Tests that the reports and query fields which predict the effect of a node failure agree with each other.
  * They use the real placement code.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Disk, Instance, Node } from '../../../config/model.ts';
@@ -11,6 +12,7 @@ import { aDisk, aNode, anInstance, aReport, sceneState } from '../../../ops/test
 import type { LiveNode } from '../../../ops/types.ts';
 import type { FailoverAsk } from '../../../placement/allocate/failover-plans.ts';
 import { makeReport } from '../../../placement/reports.ts';
+import { runAtOnce } from '../../base/api/paced.ts';
 import { verifyCluster } from '../../services/problems/verify-view.ts';
 import { withPrediction } from './predicted-losses.ts';
 import { predictTakeovers, protectionJudge } from './protection.ts';
@@ -53,11 +55,13 @@ async function predict({ count = 3, nodes: changes = {}, reports = {}, instances
   assert.equal(loss.quorum_lost === undefined, what_if.quorum.survives);
   const { stranded, remarks } = redundancyIn(forecasts);
   const verify = [
-    ...verifyCluster(view, {
-      scope: 'all',
-      reports: nodes.map(({ uuid }) => ({ uuid, report: null, problem: '' })),
-      stranded,
-    }),
+    ...runAtOnce(
+      verifyCluster(view, {
+        scope: 'all',
+        reports: nodes.map(({ uuid }) => ({ uuid, report: null, problem: '' })),
+        stranded,
+      }),
+    ),
     ...remarks,
   ]
     .map(({ line }) => line)

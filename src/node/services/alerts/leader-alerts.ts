@@ -2,11 +2,15 @@
  * The leader's part in alerting, for one Raft term. It records in the Raft log which problems have become
  * alerts or have been resolved, and delivers these changes to the webhooks and mail addresses.
  */
+
 import type { Command } from '../../../config/commands.ts';
 import { timeScale } from '../../../config/ha/ha-settings.ts';
+import { ownPace, runPinned, type Steps } from '../../base/api/paced.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { FactCollector } from '../health/collect-facts.ts';
-import { findProblems, isUndecided } from '../problems/find-problems.ts';
+import type { Facts } from '../problems/facts.ts';
+import { isUndecided, problemSteps } from '../problems/find-problems.ts';
+import type { Finding } from '../problems/problem.ts';
 import { Courier, type CourierPorts } from './courier.ts';
 import { no_memory, review } from './review.ts';
 
@@ -50,18 +54,31 @@ export function createLeaderAlerts(
       propose({ type: 'alerts-delivered', time: env.wall_s(), uuid, serial, sent }),
   });
 
-  async function look(): Promise<void> {
-    const facts = collector.now(true);
-    const scale = timeScale(facts.cluster);
-    const findings = findProblems(facts);
-    const { raised, resolved, ...next } = review(memory, {
+  function* judge(
+    facts: Facts,
+    scale: number,
+  ): Steps<ReturnType<typeof review> & { findings: readonly Finding[] }> {
+    const findings = yield* problemSteps(facts);
+    yield 0;
+    const verdict = review(memory, {
       now_ms: env.now_ms(),
       wall_s: facts.wall_s,
       scale,
       findings,
-      alerts: state.list('alerts'),
+      alerts: facts.state.list('alerts'),
       isUndecided: (alert) => isUndecided(facts, alert),
     });
+    return { ...verdict, findings };
+  }
+
+  async function look(): Promise<void> {
+    const facts = collector.now(true);
+    const scale = timeScale(facts.cluster);
+    const { raised, resolved, findings, ...next } = await runPinned(
+      facts,
+      (pinned) => judge(pinned, scale),
+      ownPace(env),
+    );
     memory = next.memory;
     if (raised.length + resolved.length > 0)
       await propose({ type: 'alerts-change', time: facts.wall_s, raised, resolved });

@@ -1,9 +1,11 @@
 /** The methods of the local API that judge the cluster. They answer with or without a leader. */
+
 import * as z from 'zod';
 import { namesAllowed } from '../../../config/access/api-token.ts';
 import type { NamedKind } from '../../../ops/rights.ts';
 import { mayAll, needAll, readsHosts } from '../../base/api/bearer.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
+import { runPinned } from '../../base/api/paced.ts';
 import { type Pace, unpaced } from '../../base/api/request-scheduler.ts';
 import type { Member } from '../../base/member-types.ts';
 import { isMember } from '../access/members/reader.ts';
@@ -11,7 +13,7 @@ import type { FactCollector } from './collect-facts.ts';
 import type { Health, Readable } from './health-types.ts';
 import { readReadiness } from './readiness/read-readiness.ts';
 import type { Readiness } from './readiness/readiness-types.ts';
-import { everything, summarize } from './summarize.ts';
+import { everything, summarySteps } from './summarize.ts';
 
 const patterns = z.array(z.string());
 
@@ -22,9 +24,9 @@ export async function readHealth(
   pace: Pace = unpaced,
 ): Promise<Health> {
   const facts = await collector.read();
-  await pace();
-  const stale_s = Math.round((member.env.now_ms() - member.appliedAt()) / 1000);
-  return summarize(facts, readable, facts.leader === null ? stale_s : null);
+  const stale_s =
+    facts.leader === null ? Math.round((member.env.now_ms() - member.appliedAt()) / 1000) : null;
+  return await runPinned(facts, (pinned) => summarySteps(pinned, readable, stale_s), pace);
 }
 
 export interface HealthDeps {

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { createImageFileDriver } from '../../../drivers/storage/file/image-file.ts';
 import { aCluster, aNode, stateOf } from '../../../ops/testing/placement-state.ts';
+import { runAtOnce } from '../../base/api/paced.ts';
 import { verifyCluster } from '../problems/verify-view.ts';
 import { sharedFacts } from './shared-facts.ts';
 
@@ -31,7 +32,7 @@ async function uncheckedIn({ directory = tmpdir(), driver = files, expires = fal
     ...parts,
   });
   const view = { state, live: new Map(), wall_s: 0, voters: [1], ...shared };
-  return verifyCluster(view, { scope: 'nodes', reports: [], stranded: null })
+  return runAtOnce(verifyCluster(view, { scope: 'nodes', reports: [], stranded: null }))
     .map(({ line: [type, , , , text] }) => `${type} ${text}`)
     .filter((line) => line.includes('could not check'));
 }

@@ -3,6 +3,7 @@
 import { isAmong } from '../../../config/access/api-token.ts';
 import type { Node } from '../../../config/model.ts';
 import { startChecksAge } from '../../../ops/planning/obstacles.ts';
+import { runAtOnce, type Steps } from '../../base/api/paced.ts';
 import {
   type Facts,
   instanceState,
@@ -11,7 +12,7 @@ import {
   reportOf,
   shouldRun,
 } from '../problems/facts.ts';
-import { findProblems, toProblem } from '../problems/find-problems.ts';
+import { problemSteps, toProblem } from '../problems/find-problems.ts';
 import { groupProblems } from '../problems/group-problems.ts';
 import { essentialVoters } from '../problems/kinds/cluster/redundancy.ts';
 import { guestsWithoutFailover } from '../problems/kinds/instances/protection.ts';
@@ -89,7 +90,7 @@ function redundancyOf(facts: Facts, mayRead: (subject: Subject) => boolean): Hea
 }
 
 /** @param stale_s The age of this node's copy of the state if no leader answered, and otherwise null. */
-export function summarize(facts: Facts, readable: Readable, stale_s: number | null): Health {
+export function* summarySteps(facts: Facts, readable: Readable, stale_s: number | null): Steps<Health> {
   const { state, leader } = facts;
   const owned = new Set(
     readable.projects?.flatMap((project) =>
@@ -102,9 +103,12 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
       : isAmong(name, readable[type]) || (type === 'instance' && owned.has(name));
   const mayReadNode = (name: string): boolean => mayRead({ type: 'node', name });
   const reads_all = readable.node.includes('*') && readable.instance.includes('*');
-  const findings = findProblems({ ...facts, reader_projects: readable.projects ?? [] }).filter(
+  const findings = (yield* problemSteps({ ...facts, reader_projects: readable.projects ?? [] })).filter(
     ({ subject }) => mayRead(subject),
   );
+  yield 0;
+  const redundancy = readable.without_cluster ? unknown_redundancy : redundancyOf(facts, mayRead);
+  yield 0;
 
   const shown_nodes = state.list('nodes').filter(({ name }) => mayReadNode(name));
   const nodes = { total: shown_nodes.length, online: 0, drained: 0, offline: 0, unreachable: 0 };
@@ -134,6 +138,10 @@ export function summarize(facts: Facts, readable: Readable, stale_s: number | nu
     nodes,
     instances,
     capacity: capacityOf(facts, shown_nodes),
-    redundancy: readable.without_cluster ? unknown_redundancy : redundancyOf(facts, mayRead),
+    redundancy,
   };
 }
+
+/** Runs {@link summarySteps} in one turn of the event loop. */
+export const summarize = (facts: Facts, readable: Readable, stale_s: number | null): Health =>
+  runAtOnce(summarySteps(facts, readable, stale_s));

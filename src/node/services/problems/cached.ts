@@ -1,8 +1,7 @@
 /** Keeps the findings that depend only on the configuration, because the alerts ask every two seconds. */
-import type { StateView } from '../../../config/api.ts';
 import type { Facts } from './facts.ts';
 
-const tables = ['cluster', 'groups', 'nodes', 'instances', 'disks'] as const;
+const tables = ['instances', 'disks', 'cluster', 'groups', 'nodes'] as const;
 
 /**
  * Returns a function that calls `find` again only if the cluster, its groups, nodes, instances or disks have
@@ -11,13 +10,14 @@ const tables = ['cluster', 'groups', 'nodes', 'instances', 'disks'] as const;
 export function ofConfiguration<T>(
   find: (facts: Pick<Facts, 'state' | 'cluster'>) => T,
 ): (facts: Facts) => T {
-  const results = new WeakMap<StateView, { readonly lists: readonly unknown[]; readonly found: T }>();
+  // The key is a list and not the state, because each pass has a pinned view of its own.
+  const results = new WeakMap<object, { readonly lists: readonly unknown[]; readonly found: T }>();
   return (facts) => {
     const lists = tables.map((table) => facts.state.list(table));
-    const last = results.get(facts.state);
+    const last = results.get(lists[0]!);
     if (last?.lists.every((list, at) => list === lists[at])) return last.found;
     const found = find(facts);
-    results.set(facts.state, { lists, found });
+    results.set(lists[0]!, { lists, found });
     return found;
   };
 }

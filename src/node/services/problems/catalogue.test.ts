@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { aDisk, anInstance, aReport } from '../../../ops/testing/placement-state.ts';
 import { type Runbook, runbooks } from '../../../text/runbook-pages.ts';
+import { runAtOnce } from '../../base/api/paced.ts';
 import { createContext } from '../query/context.ts';
 import { InstanceRow } from '../query/instance-row.ts';
 import { entries } from './catalogue.ts';
@@ -102,7 +103,7 @@ for (const [kind, line, scene] of cases)
     assert.ok(problem && problem.alert_after_s <= 45, JSON.stringify(findProblems(facts)));
     const view = { ...facts, leader: 1, voters: [1, 2, 3] };
     const reports = facts.state.list('nodes').map(({ uuid }) => ({ uuid, report: null, problem: '' }));
-    const verdict = verifyCluster(view, { scope: 'all', reports, stranded: [] }).find(
+    const verdict = runAtOnce(verifyCluster(view, { scope: 'all', reports, stranded: [] })).find(
       (one) => one.problem === problem.id,
     );
     assert.equal(verdict?.line.join(' ').slice(0, line.length), line);
@@ -141,7 +142,11 @@ test('the list calls a mirror in sync only while both of its nodes report', () =
   assert.equal(rowOf({}).mirror, 'in sync');
   const dead = rowOf({ nodes: { n2: { health: 'lost' } } });
   assert.equal(dead.mirror, 'secondary n2 is down');
-  assert.ok(problemsByInstance(() => dead.context)('vm').some(({ kind }) => kind === 'replica-unreachable'));
+  assert.ok(
+    runAtOnce(problemsByInstance(dead.context))
+      .get('vm')
+      .some(({ kind }) => kind === 'replica-unreachable'),
+  );
   assert.equal(rowOf(on('n1', { age_ms: 9_000 })).mirror, 'primary n1 is unreachable');
   assert.equal(rowOf({ reports: { n2: null } }, true).mirror, 'unknown');
 });

@@ -6,6 +6,7 @@
 import { runbookFor } from '../../../errors/advice.ts';
 import { redactSecrets } from '../../../text/redact.ts';
 import type { Runbook } from '../../../text/runbook-pages.ts';
+import { eachInSteps, runAtOnce, type Steps } from '../../base/api/paced.ts';
 import type { Problem, Subject } from '../health/health-types.ts';
 import { entries } from './catalogue.ts';
 import type { Facts } from './facts.ts';
@@ -81,13 +82,22 @@ const scope = ({ subject }: Finding): number => ['cluster', 'node', 'instance'].
  * The worst come first. Among equals, causes (the cluster, then nodes) come before their effects, and then
  * the oldest.
  */
-export function findProblems(facts: Facts): readonly Finding[] {
+export function* problemSteps(facts: Facts): Steps<readonly Finding[]> {
   const began = ({ since }: Finding): number => since ?? facts.wall_s;
-  const findings = merged(all_entries.flatMap((entry) => entry.find(facts)).map(complete));
+  const found: Finding[] = [];
+  for (const entry of all_entries) {
+    yield* eachInSteps(entry.find(facts), (one) => found.push(complete(one)));
+    yield 0;
+  }
+  const findings = merged(found);
+  yield 0;
   return withStorageCauses(facts, findings).toSorted(
     (a, b) => rank(a) - rank(b) || scope(a) - scope(b) || began(a) - began(b),
   );
 }
+
+/** Finds the problems in one turn of the event loop, which is too long for an agent of a large cluster. */
+export const findProblems = (facts: Facts): readonly Finding[] => runAtOnce(problemSteps(facts));
 
 /**
  * Returns whether the facts that an alert depends on are missing, in which case the alert stays active. For

@@ -1,18 +1,14 @@
 /** Presents the catalogue's problems by instance, for `instance why` and the column `problems`. Pure. */
-import { findProblems } from './find-problems.ts';
+import type { Steps } from '../../base/api/paced.ts';
+import { problemSteps } from './find-problems.ts';
 import { factsOfLeader, type LeaderView } from './leader-facts.ts';
 import type { Finding } from './problem.ts';
 
-/**
- * Returns a function that gives an instance's problems, the worst first. Its first call finds all of them.
- */
-export function problemsByInstance(view: () => LeaderView): (instance_name: string) => readonly Finding[] {
-  let found: ReadonlyMap<string, readonly Finding[]> | undefined;
-  return (name) => {
-    found ??= Map.groupBy(
-      findProblems(factsOfLeader(view())).filter(({ subject }) => subject.type === 'instance'),
-      ({ subject }) => subject.name,
-    );
-    return found.get(name) ?? [];
-  };
+/** Finds the problems of the instances by their names, the worst first. */
+export function* problemsByInstance(view: LeaderView): Steps<ReadonlyMap<string, readonly Finding[]>> {
+  const findings = yield* problemSteps(factsOfLeader(view));
+  return Map.groupBy(
+    findings.filter(({ subject }) => subject.type === 'instance'),
+    ({ subject }) => subject.name,
+  );
 }

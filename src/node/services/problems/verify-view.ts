@@ -4,8 +4,9 @@ import type { NodeReport, Verdict, VerifyAsk } from '../../../ops/opcodes/verify
 import type { LiveNode } from '../../../ops/types.ts';
 import type { NodeVerifyReport } from '../../../ops/verbs/host-verbs.ts';
 import { redactSecrets } from '../../../text/redact.ts';
+import { eachInSteps, type Steps } from '../../base/api/paced.ts';
 import { type Facts, nodeOfSubject } from './facts.ts';
-import { findProblems, lineDefaults } from './find-problems.ts';
+import { lineDefaults, problemSteps } from './find-problems.ts';
 import { rootCauses } from './group-problems.ts';
 import { factsOfLeader, type LeaderView } from './leader-facts.ts';
 import type { Finding } from './problem.ts';
@@ -75,22 +76,24 @@ function verdictsOf(finding: Finding, cause: string): readonly Verdict[] {
 }
 
 /** Returns the problems that the configuration shows by itself, as if every node were healthy and idle. */
-function ofConfiguration(facts: Facts): readonly Finding[] {
+function* ofConfiguration(facts: Facts): Steps<readonly Finding[]> {
   const connected = new Set(facts.state.list('nodes').map(({ uuid }) => uuid));
   const unobserved = { ...facts, connected, live: new Map(), unanswered: new Map(), stranded: null };
   // Ganeti checks disks and N+1 with the nodes of each group.
   const of_groups = ['EINSTANCEFAULTYDISK', 'EINSTANCEMISSINGDISK', 'ENODEN1'];
-  return findProblems(unobserved).filter(
+  return (yield* problemSteps(unobserved)).filter(
     (finding) => !of_groups.includes(finding.verify?.[0]?.code ?? lineDefaults(finding).code),
   );
 }
 
-function inScope(facts: Facts, { scope, reports, stranded }: VerifyAsk): readonly Finding[] {
-  if (scope === 'configuration') return ofConfiguration(facts);
-  const all = findProblems(facts).filter(({ kind }) => stranded !== null || kind !== 'redundancy-lost');
+function* inScope(facts: Facts, { scope, reports, stranded }: VerifyAsk): Steps<readonly Finding[]> {
+  if (scope === 'configuration') return yield* ofConfiguration(facts);
+  const all = (yield* problemSteps(facts)).filter(
+    ({ kind }) => stranded !== null || kind !== 'redundancy-lost',
+  );
   const asked = new Set(reports.map(({ uuid }) => uuid));
   if (scope === 'all' && asked.size === facts.state.count('nodes')) return all;
-  const general = new Set(ofConfiguration(facts).map(({ id }) => id));
+  const general = new Set((yield* ofConfiguration(facts)).map(({ id }) => id));
   return all.filter(({ id, subject }) => {
     const node = nodeOfSubject(facts, subject);
     return general.has(id) ? scope === 'all' : node === undefined || asked.has(node.uuid);
@@ -102,12 +105,11 @@ function uncheckedVerdict({ cluster }: Facts, { code, what, why }: Unchecked): V
   return { line: ['WARNING', code, 'cluster', cluster.cluster_name, text] };
 }
 
-export function verifyCluster(view: VerifyView, ask: VerifyAsk): readonly Verdict[] {
+export function* verifyCluster(view: VerifyView, ask: VerifyAsk): Steps<readonly Verdict[]> {
   const facts = factsOf(view, ask.reports, ask.stranded);
-  const findings = inScope(facts, ask);
+  const findings = yield* inScope(facts, ask);
   const rootOf = rootCauses(findings, false);
-  return [
-    ...findings.flatMap((finding) => verdictsOf(finding, rootOf(finding))),
-    ...(view.unchecked ?? []).map((check) => uncheckedVerdict(facts, check)),
-  ];
+  const verdicts: Verdict[] = [];
+  yield* eachInSteps(findings, (finding) => verdicts.push(...verdictsOf(finding, rootOf(finding))));
+  return [...verdicts, ...(view.unchecked ?? []).map((check) => uncheckedVerdict(facts, check))];
 }

@@ -9,7 +9,7 @@ import { type ApiContext, ApiFailure } from '../../base/api/api-server.ts';
 import { inspectsCluster, needs, readsCluster } from '../../base/api/bearer.ts';
 import { knownLeader } from '../../base/api/member-calls.ts';
 import { clusterMethod, no_params } from '../../base/api/method.ts';
-import { releasable, runPaced } from '../../base/api/paced.ts';
+import { releasable, runPaced, runPinned } from '../../base/api/paced.ts';
 import { readState } from '../../base/api/read-state.ts';
 import type { Pace } from '../../base/api/request-scheduler.ts';
 import { version } from '../../base/host/version.ts';
@@ -82,8 +82,8 @@ interface Answer extends QueryAnswer {
 type Question = z.output<typeof cells_schema>;
 
 /**
- * Runs the query in slices that let other work proceed. If that run shows that details of guests or a new
- * prediction of failovers are needed, it gets them and runs the query again. Most queries need only one run.
+ * Runs the query in slices that let other work proceed. If that run shows that details of guests, problems or
+ * a new prediction of failovers are needed, it gets them and runs the query again. Most queries run once.
  */
 async function runInSlices(
   member: Member,
@@ -99,17 +99,29 @@ async function runInSlices(
     needs_prediction ||= takeover === undefined;
     return takeover;
   };
+  let needs_problems = false;
+  function askForProblems(): undefined {
+    needs_problems = true;
+  }
   const first_run = releasable(pace);
   let found: QueryAnswer | null = await runPaced(
-    query.steps({ ...world, takeoverOf, guestDetails: (node) => void needed.add(node) }),
+    query.steps({
+      ...world,
+      takeoverOf,
+      problemsOf: askForProblems,
+      guestDetails: (node) => void needed.add(node),
+    }),
     first_run.pace,
   );
-  if ((needed.size === 0 && !needs_prediction) || world.stale) return found;
+  if ((needed.size === 0 && !needs_prediction && !needs_problems) || world.stale) return found;
   found = null;
   await first_run.release();
   const predicted = needs_prediction ? await currentTakeovers(member) : recent;
   const guestDetails = await surveyGuests(member, needed);
-  return runPaced(query.steps({ ...world, takeoverOf: predicted, guestDetails }), pace);
+  // The catalogue needs the whole state, also for a reader who sees only a part of it.
+  const problems = needs_problems ? await runPinned(predictionView(member), problemsByInstance, pace) : null;
+  const problemsOf = (name: string) => problems?.get(name)?.map(({ kind }) => kind) ?? [];
+  return runPaced(query.steps({ ...world, takeoverOf: predicted, problemsOf, guestDetails }), pace);
 }
 
 /**
@@ -166,10 +178,7 @@ async function answer(member: Member, question: Question, { pace }: ApiContext):
         : null;
     const { configuration } = member.replica.status();
     const leader = knownLeader(member);
-    // The catalogue needs the whole state, also for a reader who sees only a part of it.
-    const problems = problemsByInstance(() => predictionView(member));
     const world = await surveyed(member, what, {
-      ...(!stale && { problemsOf: (name: string) => problems(name).map(({ kind }) => kind) }),
       state: who && scope ? visibleState(who, scope.tables) : state,
       live: new Map(member.liveNodes()),
       lags: member.lags(),

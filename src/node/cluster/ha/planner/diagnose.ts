@@ -3,6 +3,7 @@
 import { byUuid } from '../../../../config/by-uuid.ts';
 import { attemptKey } from '../../../../config/ha/repair-attempts.ts';
 import type { Instance } from '../../../../config/model.ts';
+import { eachInSteps, type Steps } from '../../../base/api/paced.ts';
 import { isHealthy } from '../evidence.ts';
 import { isReportedDown } from '../repair/attempts.ts';
 import type { HaWorld, Sighting } from '../world.ts';
@@ -56,9 +57,9 @@ export function symptomsOf(subject: Subject): readonly Symptom[] {
 }
 
 /** Returns the present symptoms of all instances. Those that `world` has already keep their time. */
-export function noteSightings(world: HaWorld): ReadonlyMap<string, Sighting> {
+export function* noteSightings(world: HaWorld): Steps<ReadonlyMap<string, Sighting>> {
   const found = new Map<string, Sighting>();
-  for (const instance of world.instances) {
+  yield* eachInSteps(world.instances, (instance) => {
     const subject = subjectOf(world, instance);
     for (const symptom of subject === null ? [] : symptomsOf(subject)) {
       const key = attemptKey(instance.uuid, symptom.cause);
@@ -66,6 +67,6 @@ export function noteSightings(world: HaWorld): ReadonlyMap<string, Sighting> {
       const before = world.sightings?.get(key);
       found.set(key, before?.variant === variant ? before : { variant, since_ms: world.now_ms });
     }
-  }
+  });
   return found;
 }

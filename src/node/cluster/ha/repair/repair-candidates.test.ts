@@ -2,6 +2,7 @@
  * Tests on random, changing clusters that each repair decider gives the same result for the preselected
  * candidates as for all instances.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StateView } from '../../../../config/api.ts';
@@ -20,6 +21,7 @@ import {
 } from '../../../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { randomFrom } from '../../../../placement/model/random.ts';
+import { runAtOnce } from '../../../base/api/paced.ts';
 import { backHome } from '../back-home.ts';
 import { decide, no_memory } from '../decide.ts';
 import type { HeardNode } from '../ha-types.ts';
@@ -171,7 +173,7 @@ function decisions(world: HaWorld) {
   const silent = world.nodes.map(({ uuid, name, boot }) => ({ uuid, name, boot, program: 'oob' }));
   return {
     actions: decide(world),
-    symptoms: [...noteSightings(world).keys()],
+    symptoms: [...runAtOnce(noteSightings(world)).keys()],
     back: backHome(world, new Map(world.nodes.map(({ uuid }) => [uuid, now_ms - 100_000]))),
     power: nodesToPowerOff(world, silent),
     notes,

@@ -37,7 +37,8 @@ export type RepairCandidates = (
 export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): RepairCandidates {
   let standing: Kept<ReadonlySet<string>> | undefined;
   let on_nodes = new Map<string, Kept<readonly Instance[]>>();
-  const disksOf = ({ disks }: Instance) => disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const disksOf = ({ disks }: Instance): readonly Disk[] =>
+    disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined);
 
   return (view, also) => {
     const uuids = view.nodes.filter((node) => isInGoodStanding(view, node)).map(({ uuid }) => uuid);
@@ -47,7 +48,7 @@ export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): 
       view.nodes.map((node) => {
         const owned = state.find('instances', `owner ${node.uuid}`);
         const live = good.has(node.uuid) ? view.live.get(node.uuid) : undefined;
-        const unsettled = () => owned.filter((one) => !isAtRest(one, disksOf(one), live, good));
+        const unsettled = () => owned.filter((one) => !isAtRest(one, disksOf, live, good));
         return [node.uuid, keep(on_nodes.get(node.uuid), [owned, good, live?.boot, live?.guests], unsettled)];
       }),
     );
@@ -82,7 +83,7 @@ function isInGoodStanding(view: NodeView, node: Node): boolean {
  */
 function isAtRest(
   instance: Instance,
-  disks: readonly Disk[],
+  disksOf: (instance: Instance) => readonly Disk[],
   live: LiveNode | undefined,
   good: ReadonlySet<string>,
 ): boolean {
@@ -95,7 +96,7 @@ function isAtRest(
   if (isReportedDown(instance, live, 0, undefined)) return false;
   if (hasFailedStateDisk(instance, live)) return false;
   if (diskHang(instance, live) || primaryStall(instance, live)) return false;
-  return disks.every(
+  return disksOf(instance).every(
     ({ mirror }) =>
       mirror === undefined ||
       (mirror.own_failed !== true &&

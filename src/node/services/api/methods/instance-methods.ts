@@ -14,6 +14,7 @@ import { ApiFailure } from '../../../base/api/api-server.ts';
 import { mayRead, pinned } from '../../../base/api/bearer.ts';
 import { read_timeout_ms } from '../../../base/api/member-calls.ts';
 import { clusterMethod } from '../../../base/api/method.ts';
+import { runPinned } from '../../../base/api/paced.ts';
 import { readState } from '../../../base/api/read-state.ts';
 import { hypervisorOf } from '../../../base/host/drivers.ts';
 import type { Member } from '../../../base/member-types.ts';
@@ -120,9 +121,10 @@ export const instance_methods = {
         ...(!(found && mayUseConsole(who, found)) && { no_console: true }),
       });
     },
-    async run(member, { instance: name, brief, no_console }) {
+    async run(member, { instance: name, brief, no_console }, { pace }) {
       const { state } = member;
       await readState(member, false, true);
+      const findings = await runPinned(predictionView(member), problemsByInstance, pace);
       const instance = findNamedInstance(state, name);
       if (!instance)
         throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
@@ -149,8 +151,7 @@ export const instance_methods = {
       const [first = '', ...others] = remarks.map(remarkText);
       const guest = guestWhy(state, instance, report, member.env.wall_s());
       const last_words = guest.has_last_words && !no_console && { has_last_words: true };
-      const problemsOf = problemsByInstance(() => predictionView(member));
-      const problems = problemsOf(instance.name).map((finding) => toProblem(finding, !brief));
+      const problems = (findings.get(instance.name) ?? []).map((finding) => toProblem(finding, !brief));
       if (brief) return { lines: [first, ...guest.lines], problems, reasons: [], log, ...last_words };
       const unknown = unknownLines(
         { state, live: member.liveNodes(), wall_s: member.env.wall_s() },

@@ -1,14 +1,14 @@
 /** Collects the facts for the checklist of readiness. Readers share the answers of hosts and targets. */
 import type { BackupTarget } from '../../../../config/backups/backups.ts';
 import { within } from '../../../../runtime/within.ts';
-import { mapPaced, runPaced } from '../../../base/api/paced.ts';
+import { mapPaced, runPaced, runPinned } from '../../../base/api/paced.ts';
 import type { Pace } from '../../../base/api/request-scheduler.ts';
 import type { HostSetup } from '../../../base/host/host-setup.ts';
 import type { Member } from '../../../base/member-types.ts';
 import { protectionJudge, type TakeoverOf } from '../../../cluster/ha/protection.ts';
 import { hasOwnConfiguration } from '../../../local/backups/config/methods.ts';
 import { type Facts, predictionViewOf } from '../../problems/facts.ts';
-import { findProblems } from '../../problems/find-problems.ts';
+import { problemSteps } from '../../problems/find-problems.ts';
 import { currentTakeovers, recentTakeovers } from '../../query/recent-takeovers.ts';
 import { type BackgroundValue, backgroundValue } from '../background-value.ts';
 import type { FactCollector } from '../collect-facts.ts';
@@ -96,7 +96,7 @@ export async function readReadiness(
   const failing = failures && new Map(failures);
   const failing_alert_targets =
     failing && facts.state.list('alert_targets').filter(({ uuid }) => failing.has(uuid)).length;
-  const problems = findProblems(facts);
+  const problems = await runPinned(facts, problemSteps, pace);
   return runPaced(
     judgeReadiness({ ...facts, problems, setups, guests, has_configuration, failing_alert_targets }),
     pace,

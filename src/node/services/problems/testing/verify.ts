@@ -1,9 +1,11 @@
 /** Runs the catalogue as `cluster verify` does, on a state and on answers that a test gives. */
+
 import type { StateView } from '../../../../config/api.ts';
 import type { Verdict, VerifyAsk } from '../../../../ops/opcodes/verify/finding.ts';
 import { aReport } from '../../../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import type { NodeVerifyReport } from '../../../../ops/verbs/host-verbs.ts';
+import { runAtOnce } from '../../../base/api/paced.ts';
 import { verifyCluster } from '../verify-view.ts';
 
 export interface Verification {
@@ -42,7 +44,7 @@ export function verified(state: StateView, given: Verification = {}): readonly V
     }));
   const live = new Map(nodes.map(({ uuid }) => [uuid, aReport(given.live?.[uuid])]));
   const view = { state, live, wall_s, voters: nodes.map(({ member }) => member) };
-  return verifyCluster(view, { scope: 'all', reports, stranded })
+  return runAtOnce(verifyCluster(view, { scope: 'all', reports, stranded }))
     .map(({ line }) => line)
     .filter(([, code]) => codes?.includes(code) ?? true);
 }
@@ -50,5 +52,7 @@ export function verified(state: StateView, given: Verification = {}): readonly V
 /** Returns the lines of the half of a verification that reads only the configuration. */
 export function verifiedConfiguration(state: StateView): readonly Verdict['line'][] {
   const view = { state, live: new Map(), wall_s: 0, voters: state.list('nodes').map(({ member }) => member) };
-  return verifyCluster(view, { scope: 'configuration', reports: [], stranded: null }).map(({ line }) => line);
+  return runAtOnce(verifyCluster(view, { scope: 'configuration', reports: [], stranded: null })).map(
+    ({ line }) => line,
+  );
 }

@@ -107,6 +107,7 @@ export function withStorageCauses(facts: Facts, findings: readonly Finding[]): r
   const cause_of = new Map(
     sharedFailures(facts).flatMap((one) => effectsOf(facts, one).map((id) => [id, one.finding.id])),
   );
+  if (cause_of.size === 0) return findings;
   return findings.map((finding) => {
     const causes = [finding.id, ...(finding.causes ?? [])].flatMap((id) => cause_of.get(id) ?? []);
     return causes.length === 0 ? finding : { ...finding, causes: [...causes, ...(finding.causes ?? [])] };
