@@ -7,6 +7,7 @@ import { runCommand } from '../process/run-command.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
 import { waitFor } from '../testing/wait-for.ts';
 import type { DriverError } from '../types.ts';
+import { LinkMonitor } from './link-monitor.ts';
 import { createMasterIpDriver } from './master-ip-driver.ts';
 import type { MasterIpParams } from './types.ts';
 
@@ -137,6 +138,32 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
       ['CLUSTER_IP_VERSION=4', 'MASTER_IP=192.0.2.50', 'MASTER_NETDEV=eth0', 'MASTER_NETMASK=32'],
     );
     assert.match(warnings.pop() ?? '', /careful/);
+  });
+
+  test('the periodic checks run no program while nothing changes, and still see each change', async () => {
+    await network();
+    const links = new LinkMonitor();
+    let readings = 0;
+    const hasAddress = () =>
+      links.remembered('address', () => {
+        readings += 1;
+        return driver.holds(v4);
+      });
+    const isRemembered = async () => {
+      const before = readings;
+      await hasAddress();
+      return readings === before;
+    };
+    await driver.start(v4);
+    await waitFor('the result to be remembered', 20_000, isRemembered);
+    assert.equal(await hasAddress(), true);
+    await driver.stop(v4);
+    await waitFor('the removal to be noticed', 5_000, async () => !(await hasAddress()));
+
+    await waitFor('the result to be remembered again', 20_000, isRemembered);
+    await ip('link', 'set', 'peer0', 'down');
+    await waitFor('the lost carrier to be noticed', 5_000, async () => !(await isRemembered()));
+    await ip('link', 'set', 'peer0', 'up');
   });
 
   test('a stop that fails or hangs: the address is removed directly, and the error says both', async (t) => {

@@ -14,8 +14,9 @@ import { fileURLToPath } from 'node:url';
 import { default_path, findProgram, requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
+import { LinkMonitor } from './link-monitor.ts';
 import { inspectNetdev } from './netdev.ts';
-import type { MasterIpDriver, MasterIpParams } from './types.ts';
+import type { MasterIpDriver, MasterIpParams, MasterIpWatch } from './types.ts';
 
 export interface MasterIpDriverOptions {
   /** The timeout for one run of the script. */
@@ -182,10 +183,27 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
       return (await held(params)).length > 0;
     },
 
+    watch: createWatch(),
+  };
+}
+
+function createWatch(): MasterIpWatch {
+  const links = new LinkMonitor();
+  return {
+    async holds(params) {
+      check(params);
+      // A missing address is never remembered, because the start script would be run again for it.
+      return await links.remembered(
+        `address ${params.ip}`,
+        async () => (await held(params)).length > 0,
+        Boolean,
+      );
+    },
+
     async inspect(params) {
       check(params);
       const { netdev, script } = params;
-      const state = await inspectNetdev(netdev);
+      const state = await links.remembered(`link ${netdev}`, () => inspectNetdev(netdev));
       if (script === '' || (await findProgram(script)) !== null) return state;
       return { ...state, script_problem: `the script ${script} is missing or not executable` };
     },

@@ -37,9 +37,13 @@ export interface MasterIpDriver {
   stop(params: MasterIpParams): Promise<void>;
   /** Whether the address is on this host. */
   holds(params: MasterIpParams): Promise<boolean>;
-  /**
-   * Checks the interface and the script without changing anything. Simulated hosts have no interfaces, so
-   * their driver lacks this method.
-   */
-  inspect?(params: MasterIpParams): Promise<NetdevState>;
+  /** Simulated hosts have no interfaces, so their driver lacks this. */
+  readonly watch?: MasterIpWatch;
+}
+
+/** The checks that are repeated all the time. They cost little while the host's interfaces do not change. */
+export interface MasterIpWatch {
+  holds(params: MasterIpParams): Promise<boolean>;
+  /** Checks the interface and the script without changing anything. */
+  inspect(params: MasterIpParams): Promise<NetdevState>;
 }

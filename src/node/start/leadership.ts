@@ -40,7 +40,7 @@ const external_removal_ms = 1_300;
  * A new leader's duties keep its event loop busy, so they are delayed by at most this long to let the master
  * IP come up first.
  */
-const address_head_start_ms = 50;
+const address_head_start_ms = 15;
 /** How long calls wait for a new leader. It covers that delay and the commit of the term's first entry. */
 const takeover_ms = 500;
 
@@ -275,14 +275,13 @@ function watchMaster(
 ): MasterWatch | null {
   const { env, mesh, replica, drivers, events, file } = deps;
   const { state } = deps.machine;
-  if (drivers.paths === undefined || drivers.master_ip.inspect === undefined) return null;
-  const { holds, inspect } = drivers.master_ip;
+  if (drivers.paths === undefined || drivers.master_ip.watch === undefined) return null;
   return startMasterWatch({
     env,
     state,
     mesh,
     role,
-    driver: { holds, inspect },
+    driver: drivers.master_ip.watch,
     ports: drivers.paths.ports,
     self: file.member,
     params: () => masterParams(deps),

@@ -11,7 +11,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
 import { canonical } from '../../../config/networks/addresses.ts';
 import type { MemberId } from '../../../consensus/types.ts';
-import type { MasterIpDriver, MasterIpParams, NetdevState } from '../../../drivers/master-ip/types.ts';
+import type { MasterIpParams, MasterIpWatch, NetdevState } from '../../../drivers/master-ip/types.ts';
 import type { PortDriver } from '../../../drivers/paths/types.ts';
 import type { Env } from '../../../runtime/env.ts';
 import { startTask } from '../../../runtime/task.ts';
@@ -38,7 +38,7 @@ export interface MasterWatchDeps {
   readonly env: Pick<Env, 'after' | 'now_ms' | 'log'>;
   readonly state: Pick<StateView, 'get' | 'list'>;
   readonly mesh: Pick<Mesh, 'handle' | 'call' | 'isUp'>;
-  readonly driver: Required<Pick<MasterIpDriver, 'holds' | 'inspect'>>;
+  readonly driver: MasterIpWatch;
   readonly ports: Pick<PortDriver, 'connect'>;
   readonly role: Pick<MasterRole, 'standing' | 'restore' | 'retryNow' | 'trouble'>;
   readonly self: MemberId;
