@@ -70,7 +70,7 @@ export interface Image {
  * not delayed.
  */
 const records_per_turn = 256;
-const bytes_per_turn = 512 * 1024;
+const bytes_per_turn = 128 * 1024;
 
 const packr = new Packr({ useRecords: false });
 const meta_key = 'meta';

@@ -18,7 +18,7 @@ import { proposeJoin } from './propose-join.ts';
 import { createSubmitter } from './submit-jobs.ts';
 
 export interface LeaderMethodsDeps {
-  readonly env: Pick<Env, 'after' | 'wall_s'>;
+  readonly env: Pick<Env, 'after' | 'now_ms' | 'wall_s'>;
   readonly requests: Pick<RequestScheduler, 'run'>;
   readonly state: StateView;
   readonly replica: ReplicaApi;

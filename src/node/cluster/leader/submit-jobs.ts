@@ -22,7 +22,7 @@ import { CommandRefused } from './command-refused.ts';
 import { checkJobMemory, job_memory_limits } from './job-memory.ts';
 
 export interface SubmitDeps {
-  readonly env: Pick<Env, 'after' | 'wall_s'>;
+  readonly env: Pick<Env, 'after' | 'now_ms' | 'wall_s'>;
   readonly state: StateView;
   readonly secrets: Pick<ClusterKey, 'sealJobs'>;
   readonly requests: Pick<RequestScheduler, 'run'>;
@@ -39,7 +39,9 @@ type Propose = LeaderDuties['propose'];
 const large_bytes = 128 * 1024;
 /** Measuring stops at this size, which is also the limit for the text of a request. */
 const largest_bytes = bytes_per_mib;
-const pause_ms = 20;
+/** The least pause between two large submissions. It grows to the time that the last one took. */
+const least_pause_ms = 20;
+const longest_pause_ms = 500;
 
 export function createSubmitter(
   deps: SubmitDeps,
@@ -51,14 +53,20 @@ export function createSubmitter(
     of_caller: job_memory_limits.unfinished_bytes,
     refusal: () => new CommandRefused('full', 'too many large jobs are being submitted; try again later'),
   });
+  // A lease renewal takes several turns on several nodes, and should wait for at most one large entry.
+  let next_large_ms = 0;
   return async (given, from, signal) => {
     const read = () => readJobs(deps, given.jobs, from, signal);
     if (sizeOf(given, large_bytes) <= large_bytes)
       return submit(deps, propose, given.request_id, await read());
     async function submitLarge(): Promise<readonly number[]> {
       const jobs = await read();
-      await sleep(deps.env, pause_ms);
-      return submit(deps, propose, given.request_id, jobs);
+      const { now_ms } = deps.env;
+      await sleep(deps.env, Math.max(least_pause_ms, next_large_ms - now_ms()));
+      const begun_ms = now_ms();
+      const ids = await submit(deps, propose, given.request_id, jobs);
+      next_large_ms = now_ms() + Math.min(longest_pause_ms, now_ms() - begun_ms);
+      return ids;
     }
     const weight = Math.min(sizeOf(given, largest_bytes), largest_bytes);
     return large.run(given.jobs[0]?.project ?? '', submitLarge, { weight, signal });

@@ -21,6 +21,7 @@ import { eventProject } from './attribution.ts';
 import { subjectOf, watchChanges } from './changes.ts';
 import { holdersOf, RemoteCopy } from './copies.ts';
 import { endOfJob } from './describe.ts';
+import { EndedJobs } from './ended-jobs.ts';
 import { type JobFacts, jobFacts, jobRecords } from './job-records.ts';
 import { Outbox } from './outbox.ts';
 import { type Actor, type AuditEvent, type AuditRecord, type ChangeWatcher, makeRecord } from './record.ts';
@@ -49,6 +50,7 @@ export class Audit {
     (records) => this.#write(records),
     (error) => this.#warn('cannot store audit records', error),
   );
+  readonly #ended: EndedJobs;
   readonly #unwatch: readonly (() => void)[];
   readonly #countAges: FileAges;
   readonly #pruning: Task;
@@ -58,6 +60,7 @@ export class Audit {
   constructor(member: Member) {
     const { env, mesh, options, file } = member;
     this.#member = member;
+    this.#ended = new EndedJobs(env);
     // Each cluster has its own directory, so that a host that joins another cluster does not bring these
     // records along.
     const dir = join(options.data_dir, 'audit', file.cluster_uuid);
@@ -74,7 +77,7 @@ export class Audit {
     mesh.handle('audit.add', (_from, { records }) => this.#write(records));
     mesh.handle('audit.files', () => this.#files.summaries());
     mesh.handle('audit.read', async (_from, filter, { signal }) => {
-      await this.#briefly(this.#local.settled);
+      await this.#briefly(this.#ended.settled.then(() => this.#local.settled));
       const recent = [...this.#problems.values()].filter(({ until_ms }) => until_ms > env.now_ms());
       return { records: await this.#files.read(filter, signal), problems: recent.map(({ text }) => text) };
     });
@@ -132,6 +135,7 @@ export class Audit {
   async stop(): Promise<void> {
     this.#refusals.flush();
     for (const unwatch of this.#unwatch) unwatch();
+    this.#ended.finish();
     const copies = [...this.#copies.values()];
     this.#copies.clear();
     for (const copy of copies) copy.stop();
@@ -225,10 +229,15 @@ export class Audit {
       if (!facts || job.end_timestamp === null) continue;
       const leads = replica.status().role === 'leader';
       if (!leads && !this.#is_holder) continue;
-      for (const record of jobRecords(job, facts)) {
-        if (this.#is_holder) void this.#local.add(record);
-        if (leads) this.#forward(record);
-      }
+      const is_holder = this.#is_holder;
+      this.#ended.add(job.ops.length, () =>
+        this.#guarded(() => {
+          for (const record of jobRecords(job, facts)) {
+            if (is_holder) void this.#local.add(record);
+            if (leads) this.#forward(record);
+          }
+        }),
+      );
     }
   }
 
@@ -275,7 +284,11 @@ export class Audit {
     if (was_holder || !this.#is_holder) return;
     // A new holder records the jobs that have already ended. Only a job's own `project` field is used,
     // because the names in an old job may refer to other objects by now.
-    for (const job of state.list('jobs'))
-      if (job.end_timestamp !== null) void this.#local.add(endOfJob(job, projectByUuid(state, job.project)));
+    for (const job of state.list('jobs').filter(({ end_timestamp }) => end_timestamp !== null)) {
+      const project = projectByUuid(state, job.project);
+      this.#ended.add(job.ops.length, () =>
+        this.#guarded(() => void this.#local.add(endOfJob(job, project))),
+      );
+    }
   }
 }

@@ -22,18 +22,30 @@ export function actionOf(op: unknown): string {
   return /^OP_([A-Z\d_]+)$/.exec(valuesOf([op], 'OP_ID')[0] ?? '')?.[1] ?? 'UNKNOWN';
 }
 
+const uuid_params: ReadonlyMap<string, string> = new Map([
+  ['instance_name', 'instance_uuid'],
+  ['node_name', 'node_uuid'],
+]);
+const plain_types = ['string', 'number', 'boolean'];
+
 /**
  * Returns the distinct values of a parameter in all sources. The name `a.b` means the field `b` of the
  * parameter `a`. For an instance or a node, its UUID is used if the name is missing.
  */
 export function valuesOf(sources: readonly unknown[], name: string): readonly string[] {
-  const values = name.split('.').reduce((outer, key) => {
-    const by_uuid = key.replace(/^(instance|node)_name$/, '$1_uuid');
-    const present = outer.map((source) => fieldOf(source, key) ?? fieldOf(source, by_uuid));
-    return present.filter((value) => value !== undefined).flat();
-  }, sources);
-  const plain = values.filter((value) => ['string', 'number', 'boolean'].includes(typeof value));
-  return [...new Set(plain.map(String))];
+  let values = sources;
+  for (const key of name.includes('.') ? name.split('.') : [name]) {
+    const by_uuid = uuid_params.get(key) ?? key;
+    const inner: unknown[] = [];
+    for (const source of values) {
+      const value = fieldOf(source, key) ?? fieldOf(source, by_uuid);
+      if (Array.isArray(value)) for (const item of value) inner.push(item);
+      else if (value !== undefined) inner.push(value);
+    }
+    values = inner;
+  }
+  const plain = values.filter((value) => plain_types.includes(typeof value)).map(String);
+  return plain.length > 1 ? [...new Set(plain)] : plain;
 }
 
 function allowedBy(rule: MethodRule, sources: readonly unknown[]): Pick<AuditRecord, 'objects' | 'details'> {

@@ -24,13 +24,17 @@ export interface JobFacts {
 
 const instanceParam = (input: OpInput): string => (input['kind'] === 'instance' ? 'name' : 'instance_name');
 
+const object_params = ['name', 'node_name', 'group_name', 'network_name', 'target_node'];
+
 function namesOf(state: StateView, input: OpInput): Readonly<Record<string, string>> {
-  const named = ['name', 'node_name', 'group_name', 'network_name', 'target_node'].flatMap((param) => {
-    const [uuid = ''] = valuesOf([input], param);
-    const found = state.get('nodes', uuid) ?? state.get('groups', uuid) ?? state.get('networks', uuid);
-    return found ? [[param, found.name]] : [];
-  });
-  return Object.fromEntries(named);
+  const names: Record<string, string> = {};
+  for (const param of object_params) {
+    const [uuid] = valuesOf([input], param);
+    const found =
+      uuid && (state.get('nodes', uuid) ?? state.get('groups', uuid) ?? state.get('networks', uuid));
+    if (found) names[param] = found.name;
+  }
+  return names;
 }
 
 export function jobFacts(state: StateView, job: Job, known?: JobFacts): JobFacts {
