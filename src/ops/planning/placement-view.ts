@@ -64,6 +64,8 @@ interface Frame {
   /** Maps a node's UUID to its index in the view. */
   readonly node_at: ReadonlyMap<string, number>;
   readonly obstaclesOf: ObstacleFinder;
+  /** The rows are kept one by one too, so that a change costs little on a node with many instances. */
+  readonly rows: WeakMap<Instance, Kept<Placed>>;
 }
 
 /**
@@ -91,6 +93,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
   let finder: Kept<ObstacleFinder> | undefined;
   let nodes = new Map<string, PlacementNode>();
   const loads = new WeakMap<Node, Kept<Load>>();
+  const rows: Frame['rows'] = new WeakMap();
   const ownedBy = (node_uuid: string) => state.find('instances', `owner ${node_uuid}`);
 
   function keptLoad(frame: Frame, node: Node, report: LiveNode | undefined, chosen: readonly Chosen[]): Load {
@@ -139,7 +142,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
     order = keep(order, uuids, () => new Map(uuids.map((uuid, at) => [uuid, at])));
     const unmet = only ? [] : unmetRequirements(state, live);
     finder = keep(finder, [JSON.stringify(unmet)], () => obstacleFinder(state, unmet));
-    const frame = { cluster, node_at: order.value, obstaclesOf: finder.value };
+    const frame = { cluster, node_at: order.value, obstaclesOf: finder.value, rows };
     const reports = uuids.map((uuid) => live(uuid));
     const chosen = choicesByNode(state, choices);
     const node_loads = node_list.map((node, at) =>
@@ -252,6 +255,8 @@ function loadOf(
   const running = new Map(guests.map((guest) => [guest.uuid, guest]));
   const here: Placed[] = [];
   let kept_mib = 0;
+  const host = state.get('nodes', node)!;
+  const common = [frame.cluster, frame.node_at, frame.obstaclesOf, host, state.get('groups', host.group)];
   const owned = state.find('instances', `owner ${node}`);
   for (const instance of new Set([...owned, ...chosen.map((one) => one.instance)])) {
     const { uuid, owner } = instance;
@@ -262,7 +267,7 @@ function loadOf(
         kept_mib += promisedTo(running.get(uuid), countedMemory(state, instance, node, running.get(uuid)));
       continue;
     }
-    const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
+    const disks = instance.disks.map((disk) => state.get('disks', disk)).filter((disk) => disk !== undefined);
     const made = making.get(uuid);
     const copies = disks[0]?.mirror?.nodes;
     const second = copies?.find((other) => other !== node);
@@ -274,7 +279,11 @@ function loadOf(
       second,
       starts: made?.starts ?? false,
     };
-    here.push(placed(state, frame, where, running.get(uuid)));
+    const guest = running.get(uuid);
+    const made_of = [...common, ...disks, where.instance, where.starts, guest];
+    const row = keep(frame.rows.get(instance), made_of, () => placed(state, frame, where, guest));
+    frame.rows.set(instance, row);
+    here.push(row.value);
   }
   return {
     rows: here.map(({ row }) => row).sort((a, b) => (a.uuid < b.uuid ? -1 : 1)),

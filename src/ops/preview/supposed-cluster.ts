@@ -2,10 +2,12 @@
  * The cluster as it would be after the steps that a preview has gone through so far. It lays those changes
  * over the real state and the nodes' real reports, and changes neither.
  */
+
 import type { StateView } from '../../config/api.ts';
+import { type Kept, keep } from '../../config/memoize.ts';
 import type { Disk, Instance, Node, TableName, Tables } from '../../config/model.ts';
 import { fillBeParams } from '../../config/params.ts';
-import { type Indexed, type Term, terms_of } from '../../config/store/index-keys.ts';
+import { type ByTable, type Indexed, type Term, terms_of } from '../../config/store/index-keys.ts';
 import { clusterOf, guardWouldChange, needInstance, needNode } from '../opcodes/common/lookup.ts';
 import type { LiveNode } from '../types.ts';
 
@@ -13,12 +15,24 @@ type Live = (node_uuid: string) => LiveNode | undefined;
 type Changed = Instance | Disk | Node;
 type Guest = LiveNode['guests'][number];
 
+const known_terms = new WeakMap<object, readonly Term[]>();
+
+/** The terms of every changed object are needed again after each step. */
+function termsOf<T extends TableName>(table: T, object: Tables[T]): readonly Term[] {
+  const by_table: ByTable<readonly Term[]> = terms_of;
+  const terms = known_terms.get(object) ?? by_table[table]?.(object) ?? [];
+  known_terms.set(object, terms);
+  return terms;
+}
+
 export class SupposedCluster {
   readonly state: StateView;
   readonly #real: StateView;
   readonly #realLive: Live;
   readonly #wall_s: number;
   readonly #changed = new Map<TableName, Map<string, Changed>>();
+  /** The results of `list` and `find`, by table and term. */
+  readonly #found = new Map<string, Kept<readonly unknown[]>>();
   readonly #reports = new Map<string, LiveNode>();
 
   constructor(real: StateView, live: Live, wall_s: number) {
@@ -29,9 +43,9 @@ export class SupposedCluster {
       index: real.index,
       get: <T extends TableName>(table: T, key: string) =>
         (this.#changed.get(table)?.get(key) as Tables[T] | undefined) ?? real.get(table, key),
-      list: (table) => this.#withChanges(table, real.list(table), () => true),
+      list: (table) => this.#kept(table, '', real.list(table), () => true),
       find: <T extends Indexed>(table: T, term: Term) =>
-        this.#withChanges(table, real.find(table, term), (object) => terms_of[table](object).includes(term)),
+        this.#kept(table, term, real.find(table, term), (object) => termsOf(table, object).includes(term)),
       count: (table) => real.count(table),
       foresee: (command) => real.foresee(command),
     };
@@ -126,7 +140,24 @@ export class SupposedCluster {
   }
 
   #put(table: 'instances' | 'disks' | 'nodes', object: Changed): void {
+    const before = this.state.get(table, object.uuid);
+    for (const term of ['', ...termsOf(table, object), ...(before ? termsOf(table, before) : [])])
+      this.#found.delete(`${table} ${term}`);
     this.#changed.set(table, (this.#changed.get(table) ?? new Map()).set(object.uuid, object));
+  }
+
+  /** As in the real state, the same array is returned until one of its objects changes. */
+  #kept<T extends TableName>(
+    table: T,
+    term: string,
+    real: readonly Tables[T][],
+    belongs: (object: Tables[T]) => boolean,
+  ): readonly Tables[T][] {
+    if (!this.#changed.has(table)) return real;
+    const key = `${table} ${term}`;
+    const found = keep(this.#found.get(key), [real], () => this.#withChanges(table, real, belongs));
+    this.#found.set(key, found);
+    return found.value as readonly Tables[T][];
   }
 
   /** Returns the real array itself if no change concerns it, so that caches stay valid. */
@@ -135,8 +166,7 @@ export class SupposedCluster {
     real: readonly Tables[T][],
     belongs: (object: Tables[T]) => boolean,
   ): readonly Tables[T][] {
-    const changed = this.#changed.get(table);
-    if (changed === undefined) return real;
+    const changed = this.#changed.get(table)!;
     const kept = (real as readonly Changed[]).filter(({ uuid }) => !changed.has(uuid));
     const added = [...changed.values()].filter((object) => belongs(object as Tables[T]));
     if (kept.length === real.length && added.length === 0) return real;

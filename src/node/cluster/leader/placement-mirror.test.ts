@@ -20,20 +20,20 @@ test('the thread is sent the instances of nodes where something changed, and has
     const anew = createPlacementViewer(world.state).parts(live, choices, scope);
     assert.deepEqual(mirror.take(structuredClone(diff)), anew);
     return diff.on_nodes
-      .flatMap((rows) => (rows === null || rows === 'same' ? [] : rows.map(({ name }) => name)))
+      .flatMap((rows) => (rows === null || rows === 'same' ? [] : rows.rows.map(({ name }) => name)))
       .sort()
       .join();
   }
   assert.deepEqual([sent([], new Set([node_uuid(2)])), sent(), sent()], ['b', 'a,c', '']);
   assert.deepEqual([sent([], new Set([node_uuid(1)])), sent()], ['', ''], 'other nodes are not forgotten');
   reports.set(node_uuid(1), aReport({}, [['stray', 64]]));
-  assert.equal(sent(), 'a');
+  assert.equal(sent(), '', 'the report changes the row of the node, but none of an instance');
 
   const move: Choice = { kind: 'move', job: 1, op: 0, instance: 'inst-b', node: node_uuid(3) };
   const grow = { OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name: 'b', disk: 0, amount: 64 };
-  assert.deepEqual([sent([move]), sent([move])], ['b,c', '']);
+  assert.deepEqual([sent([move]), sent([move])], ['b', '']);
   await runOp(world, grow);
-  assert.deepEqual([sent([move]), sent([{ ...move, node: node_uuid(1) }]), sent()], ['b,c', 'a,b,c', 'a,b']);
+  assert.deepEqual([sent([move]), sent([{ ...move, node: node_uuid(1) }]), sent()], ['b', 'b', 'b']);
 
   const making: Choice = {
     kind: 'making',
@@ -43,7 +43,7 @@ test('the thread is sent the instances of nodes where something changed, and has
     starts: false,
     unmade: [{ size: 0 }],
   };
-  assert.deepEqual([sent([making]), sent([{ ...making, starts: true }]), sent()], ['a', 'a', 'a']);
+  assert.deepEqual([sent([making]), sent([{ ...making, starts: true }]), sent()], ['', 'a', 'a']);
 
   for (const [op, rows] of [
     [grow, 'b'],

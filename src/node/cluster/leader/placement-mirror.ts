@@ -34,7 +34,7 @@ export interface ViewDiff {
    * The instances of each node. `same` means the rows that were last sent for that position, even if requests
    * about other nodes came in between.
    */
-  readonly on_nodes: readonly (Rows | 'same' | null)[];
+  readonly on_nodes: readonly (ListDiff<PlacementInstance> | 'same' | null)[];
   readonly unowned: Rows;
   readonly refusals: readonly (Refusal | null)[];
   readonly tags: readonly string[];
@@ -65,6 +65,11 @@ export function createMirrorSender(): MirrorSender {
   const groups = createListSender<PlacementCluster['groups'][number]>();
   const nodes = createListSender<PlacementCluster['nodes'][number]>();
   let sent: readonly (Rows | undefined)[] = [];
+  const lists: ((rows: Rows) => ListDiff<PlacementInstance>)[] = [];
+  function diffAt(rows: Rows, at: number): ListDiff<PlacementInstance> {
+    lists[at] ??= createListSender();
+    return lists[at](rows);
+  }
   return {
     diff({ cluster, refusals, on_nodes, unowned }) {
       const before = sent;
@@ -72,7 +77,7 @@ export function createMirrorSender(): MirrorSender {
       return {
         groups: groups(cluster.groups),
         nodes: nodes(cluster.nodes),
-        on_nodes: on_nodes.map((rows, at) => (rows === before[at] ? 'same' : rows)),
+        on_nodes: on_nodes.map((rows, at) => (rows === before[at] ? 'same' : rows && diffAt(rows, at))),
         unowned,
         refusals,
         tags: cluster.tags,
@@ -105,23 +110,29 @@ export interface Mirror {
 export function createMirror(): Mirror {
   const groups = createListCopy<PlacementCluster['groups'][number]>();
   const nodes = createListCopy<PlacementCluster['nodes'][number]>();
-  let kept: readonly (Rows | undefined)[] = [];
+  const kept: (Rows | undefined)[] = [];
   return {
     take(diff) {
       const { tags, policy, refusals, unowned } = diff;
-      const on_nodes = diff.on_nodes.map((rows, at) => (rows === 'same' ? kept[at]! : rows));
-      kept = on_nodes.map((rows, at) => rows ?? kept[at]);
+      const on_nodes = diff.on_nodes.map((rows, at) =>
+        rows === 'same' ? kept[at]! : rows && patched(kept[at] ?? [], rows),
+      );
+      for (const [at, rows] of on_nodes.entries()) if (rows !== null) kept[at] = rows;
       const cluster = { groups: groups(diff.groups), nodes: nodes(diff.nodes), tags, policy };
       return { cluster, refusals, on_nodes, unowned };
     },
   };
 }
 
+function patched<T>(list: readonly T[], { rows, from }: ListDiff<T>): readonly T[] {
+  let next = 0;
+  return Array.from(from, (at) => (at === -1 ? rows[next++]! : list[at]!));
+}
+
 function createListCopy<T>(): (diff: ListDiff<T>) => readonly T[] {
   let list: readonly T[] = [];
-  return ({ rows, from }) => {
-    let next = 0;
-    list = Array.from(from, (at) => (at === -1 ? rows[next++]! : list[at]!));
+  return (diff) => {
+    list = patched(list, diff);
     return list;
   };
 }
