@@ -98,7 +98,7 @@ export async function foresee(
   const first = session.remote ? forUpload(catalog) : catalog;
   const routed = instances.map((each) => {
     const through = each.nodes[0] === entry.node ? [first] : [first, each.catalog];
-    return { ...each, catalogs: each.nodes[0] === entry.direct || each.disks.length === 0 ? [] : through };
+    return { ...each, catalogs: entry.directly(each.nodes[0]) || each.disks.length === 0 ? [] : through };
   });
   const own = ops.map(({ length }) => routed.splice(0, length));
   // The test copy is created first.
@@ -136,10 +136,10 @@ export async function checkRoutes(
   const entry = await entryOf(session, cluster);
   for (const op of opsOf(plan, options)) {
     const place = places.get(op.instance_name)!;
-    const is_direct = place.nodes[0] === entry.direct;
-    const skein_disk_images = op.disks.map(() => (is_direct ? stand_in.path : ''));
-    await runOp(session, { ...op, ...onNodes(place), skein_disk_images }, { dry_run: true });
-    if (is_direct || op.disks.length === 0) continue;
+    const direct = op.disks.length === 0 ? {} : entry.directly(place.nodes[0]);
+    const skein_disk_images = op.disks.map(() => (direct ? stand_in.path : ''));
+    await runOp(session, { ...op, ...onNodes(place), ...direct, skein_disk_images }, { dry_run: true });
+    if (direct) continue;
     const image = { image_name: stand_in.image, source: stand_in.path, project: options.project ?? null };
     await runOp(session, { OP_ID: 'OP_IMAGE_ADD', ...image, node_name: entry.node }, { dry_run: true });
   }

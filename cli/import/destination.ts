@@ -1,5 +1,6 @@
 /** Runs the jobs of an import, and creates an instance from local images. */
 
+import { levelHas } from '../../src/config/levels.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { failureText } from '../../src/text/terms.ts';
@@ -94,16 +95,26 @@ export async function runOp(
 export const warningsIn = (log: Job['ops'][number]['log']): readonly string[] =>
   log.flatMap(([, , kind, text]) => (kind === 'warning' ? logText(text) : []));
 
-/**
- * Returns the name of the node at which the disks enter the cluster. It is also `direct` if its jobs can read
- * the files where they are. The disks reach any other node through the image catalog.
- */
-export async function entryOf(
-  session: Session,
-  { feature_level }: ClusterFacts,
-): Promise<{ readonly node: string; readonly direct: string | null }> {
+export interface Entry {
+  /** The name of the node at which the disks enter the cluster. */
+  readonly node: string;
+  /**
+   * Returns the parameters with which a job reads the files where they are, for an instance on this node.
+   * Null means that the disks must go through the image catalog.
+   */
+  directly(primary: string | undefined): { readonly skein_images_node?: string } | null;
+}
+
+export async function entryOf(session: Session, { feature_level }: ClusterFacts): Promise<Entry> {
   const { name: node } = await session.call('status', {});
-  return { node, direct: session.remote === null && feature_level >= paths_level ? node : null };
+  return {
+    node,
+    directly(primary) {
+      if (session.remote !== null) return null;
+      if (primary === node) return feature_level >= paths_level ? {} : null;
+      return levelHas(feature_level, 'reading images on another node') ? { skein_images_node: node } : null;
+    },
+  };
 }
 
 export interface Place {
@@ -148,9 +159,11 @@ async function choosePlace(session: Session, op: OpInput, checked: Place | undef
 export async function createFromFiles(delivery: Delivery, op: OpInput, record: Creation): Promise<Place> {
   const { session, cluster, options, signal, files, places } = delivery;
   const place = await choosePlace(session, op, places?.get(record.name));
+  const direct = (await entryOf(session, cluster)).directly(place.nodes[0]);
+  const route = files.some((file) => file !== null) && direct;
   const create = (skein_disk_images: readonly string[]) =>
-    runOp(session, { ...op, ...onNodes(place), skein_disk_images }, { signal, record });
-  if (place.nodes[0] === (await entryOf(session, cluster)).direct) {
+    runOp(session, { ...op, ...onNodes(place), ...route, skein_disk_images }, { signal, record });
+  if (direct !== null) {
     await create(files.map((file) => file ?? ''));
     return place;
   }

@@ -101,6 +101,7 @@ const since = {
   'stopping a guest on an offline node': 7,
   'the protection of replicas that differ': 7,
   'matching disks by their identity': 7,
+  'reading images on another node': 7,
   'the mark of a doubtful copy': 7,
   'the protection of the copies on a node that leaves': 7,
   'a replica that is set aside': 7,

@@ -1,4 +1,5 @@
 /** Tests what all imports from other hypervisors share, with a VMware guest at a mounted path. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -6,6 +7,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { onWorkstation } from '../hosts/workstation/support.ts';
 import { installed } from './installation.ts';
 import { cli, cliOk, rows, waitUntil, withLab } from './support.ts';
 
@@ -72,6 +74,11 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   assert.match((await run('web --dry-run --allow-path absent')).stderr, /--allow-path absent/);
   assert.match((await run('web --start --network VMNetwork=br0')).stderr, /no NIC is on.*VM Network/s);
 
+  // From a workstation, the disks go through the image catalog.
+  const workstation = await onWorkstation(lab, 'desk', 'admin');
+  const remotely = async (line: string) => ({
+    stderr: (await workstation(`import vmware ${store} --temp-dir ${temp} ${line}`)).err,
+  });
   const unpause = async () =>
     cliOk(lab, 'n1', ['filter', 'delete', String((await rows(lab, 'n1', 'filter'))[0]!['uuid'])]);
   const adding = '[["opcode", ["=", "OP_ID", "OP_IMAGE_ADD"]]]';
@@ -89,7 +96,10 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
     '-t',
     'file',
   ];
-  const child = spawn(installed('skein'), ['--socket', lab.node('n1').socket, ...args], { stdio: 'ignore' });
+  const child = spawn(installed('skein'), args, {
+    stdio: 'ignore',
+    env: { ...process.env, SKEIN_CONFIG_DIR: join(lab.dir, 'workstation'), SKEIN_REMOTE: 'desk' },
+  });
   const lastJob = async () => (await cli(lab, 'n1', ['job', 'list'])).stdout.trim().split('\n').at(-1)!;
   await waitUntil(async () => (await lastJob()).includes('IMAGE_ADD'), 'the job for the image');
   child.kill('SIGINT');
@@ -100,7 +110,7 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   // The filter pauses the creation after the copy, but not its dry runs.
   const paused = '[["opcode", ["&", ["=", "OP_ID", "OP_INSTANCE_CREATE"], ["!", ["?", "dry_run"]]]]]';
   await cliOk(lab, 'n1', ['filter', 'add', '--predicates', paused, '--action', 'PAUSE']);
-  const changing = run('web --confirm-stopped -n n2 -t file');
+  const changing = remotely('web --confirm-stopped -n n2 -t file');
   await waitUntil(async () => (await rows(lab, 'n1', 'image')).length > 0, 'the disk is in the catalog');
   fs.writeFileSync(join(store, 'web', 'a disk-flat.vmdk'), web.fill(7, 0, 512));
   await unpause();
@@ -111,7 +121,7 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   for (const stops_again of [false, true]) {
     const removing = adding.replace('ADD', 'REMOVE');
     await cliOk(lab, 'n1', ['filter', 'add', '--predicates', removing, '--action', 'PAUSE']);
-    const overtaken = run('web --confirm-stopped -n n2 -t file');
+    const overtaken = remotely('web --confirm-stopped -n n2 -t file');
     await waitUntil(
       async () => /(queued|waiting) +IMAGE_REMOVE/.test(await lastJob()),
       'the paused clean-up',
@@ -128,8 +138,10 @@ test('guests arrive whole on any node, and a failed import leaves no instance', 
   assert.match(direct.stderr, /Imported web as web on n1/);
   assert.doesNotMatch(direct.stderr, /Sending/);
   assert(diskOf(join(lab.dir, 'n1'), 'web').equals(web));
+  // The disks reach another node without the catalog.
+  await cliOk(lab, 'n1', ['filter', 'add', '--predicates', adding, '--action', 'REJECT']);
   const sent = await run('db --confirm-stopped -n n2 -t sharedfile --pool bulk --start');
-  assert.match(sent.stderr, /Sending.*Imported db as db on n2.*Started db/s);
+  assert.match(sent.stderr, /Imported db as db on n2.*Started db/s);
   assert(diskOf(pool, 'db').equals(db));
   await waitUntil(async () => (await instances()).includes('db running'), "n2's report of the started guest");
   assert.deepEqual(await instances(), ['db running', 'web ADMIN_down', 'web-test running']);

@@ -2,15 +2,17 @@
  * Tests when `--shutdown` stops a guest, and when it starts the guest again. The cluster is real. The source
  * is a script that answers as virsh does, so that a test can choose how long a shutdown takes.
  */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, describe, test } from 'node:test';
+import { afterEach, before, describe, test } from 'node:test';
 import { bios, diskXml, domainXml } from '../../cli/import/libvirt/testing/samples.ts';
 import { labPowerOff } from '../../cli/lab/faults.ts';
+import { onWorkstation } from '../hosts/workstation/support.ts';
 import { installed } from './installation.ts';
 import { cli, cliOk, rowOf, rows, suiteLab, waitUntil } from './support.ts';
 
@@ -54,6 +56,7 @@ describe('an import with --shutdown', { skip }, () => {
   async function dropFilters(): Promise<void> {
     for (const { uuid } of await rows(lab(), 'n1', 'filter')) await run(`filter delete ${uuid}`);
   }
+  before(() => onWorkstation(lab(), 'desk', 'admin'));
   afterEach(async () => {
     if (is_cut) return;
     await dropFilters();
@@ -73,10 +76,13 @@ describe('an import with --shutdown', { skip }, () => {
     fs.writeFileSync(at('disk.raw'), randomBytes(size_mib << 20));
     fs.writeFileSync(at('web1.xml'), domainXml(diskXml(at('disk.raw')) + nic, `<uuid>${uuid}</uuid>${bios}`));
     const changes = (): string => fs.readFileSync(at('changes'), 'utf8').trim().replaceAll('\n', ' ');
-    function start(line: string) {
+    /** From a workstation, the disks go through the image catalog. */
+    function start(line: string, is_remote = false) {
+      const remote = { SKEIN_CONFIG_DIR: join(lab().dir, 'workstation'), SKEIN_REMOTE: 'desk' };
+      const socket = is_remote ? [] : ['--socket', lab().node('n1').socket];
       const args = `import libvirt local web1 --shutdown --temp-dir ${dir} ${line}`.split(' ');
-      const child = spawn(installed('skein'), ['--socket', lab().node('n1').socket, ...args], {
-        env: { PATH: `${dir}:${process.env['PATH']}` },
+      const child = spawn(installed('skein'), [...socket, ...args], {
+        env: { PATH: `${dir}:${process.env['PATH']}`, ...(is_remote && remote) },
         stdio: ['ignore', 'ignore', 'pipe'],
         timeout: 120_000,
         killSignal: 'SIGKILL',
@@ -87,8 +93,8 @@ describe('an import with --shutdown', { skip }, () => {
       });
       return { child, said: () => said, ended: once(child, 'close').then(() => said) };
     }
-    async function refused(line: string, why: RegExp): Promise<void> {
-      assert.match(await start(line).ended, why);
+    async function refused(line: string, why: RegExp, is_remote = false): Promise<void> {
+      assert.match(await start(line, is_remote).ended, why);
       assert.equal(changes(), '');
     }
     return { at, changes, start, refused };
@@ -108,12 +114,13 @@ describe('an import with --shutdown', { skip }, () => {
     await refused(
       '-t file -n n2 --project shop --no-nics',
       /quota of project shop.*temporary images and 120 MiB for disks/,
+      true,
     );
   });
 
   test('it is refused while the guest runs, if the catalog would not take its disks', async () => {
     await run('filter add --action REJECT --predicates [["opcode",["=","OP_ID","OP_IMAGE_ADD"]]]');
-    await guest(4).refused('-t file -n n2', /cannot import web1/);
+    await guest(4).refused('-t file -n n2', /cannot import web1/, true);
   });
 
   test('a failed job starts the guest again', async () => {
@@ -170,7 +177,7 @@ describe('an import with --shutdown', { skip }, () => {
   test('an instance that takes the name meanwhile stays, and the guest starts again', async () => {
     await filter('IMAGE_ADD', 'PAUSE');
     const { start, changes } = guest(4);
-    const { ended } = start('-t file -n n2');
+    const { ended } = start('-t file -n n2', true);
     await queued('IMAGE_ADD');
     await run('instance add -t diskless --no-install --no-start --no-nics web1');
     await dropFilters();

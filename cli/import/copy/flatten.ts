@@ -74,7 +74,7 @@ async function nodeOf(dir: string, layer: Layer, depth: number): Promise<object>
 
 /**
  * Whether the only layer can be handed on as it is. The agent recognizes formats by their content, so a raw
- * disk must not look like anything else. It also reads all holes, so a raw disk must be mostly full.
+ * disk must not look like anything else. Release 0.3.0 reads all holes, so it must be mostly full.
  */
 async function isReady(path: string, layer: Layer): Promise<boolean> {
   if (layer.format === 'vmdk') return false;

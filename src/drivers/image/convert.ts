@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { chown, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Image } from '../../config/model.ts';
 import { confinesAsRoot } from '../process/confinement.ts';
@@ -15,9 +16,10 @@ import { containedArgv } from '../process/contained-argv.ts';
 import { movedGib } from '../process/progress.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
 import { steadyMs } from '../process/steady-clock.ts';
+import { type Reader, withExport } from '../storage/copy/reader.ts';
 import { withDiskFiles } from '../storage/uri/uri-files.ts';
 import { parserSaid, qemuFormat } from './inspect.ts';
-import type { ImageTarget } from './types.ts';
+import type { ImageTarget, ImageTask } from './types.ts';
 import { parser_env, parser_input, parser_uid, unprivileged } from './unprivileged.ts';
 
 const start_timeout_ms = 60_000;
@@ -36,12 +38,12 @@ const parser_lifetime_ms = 24 * 86_400_000;
 const max_cached_bytes = 8 * 2 ** 30;
 
 /** Serves the image's raw content on a Unix socket while `use` runs. */
-async function withParser(
+async function withParser<T>(
   path: string,
   format: Image['format'],
   signal: AbortSignal,
-  use: (socket: string) => Promise<void>,
-): Promise<void> {
+  use: (socket: string) => Promise<T>,
+): Promise<T> {
   // Only root can enter the outer directory. The parser reaches the inner one as its working directory.
   const outer = await mkdtemp(join(tmpdir(), 'skein-image-'));
   const cwd = join(outer, 'parser');
@@ -73,12 +75,32 @@ async function withParser(
       if (steadyMs() > deadline_ms)
         throw new Error(`qemu-nbd did not open it within ${start_timeout_ms / 1000} s`);
     }
-    await use(join(cwd, 'socket'));
+    return await use(join(cwd, 'socket'));
   } finally {
     stop.abort();
     await ended;
     await rm(outer, { recursive: true, force: true });
   }
+}
+
+export function readImage<T>(
+  path: string,
+  format: Image['format'],
+  signal: AbortSignal,
+  use: (from: Reader) => Promise<T>,
+): Promise<T> {
+  return withParser(path, format, signal, (socket) => withExport({ socket, name: '' }, signal, use));
+}
+
+/** Receives the output of `qemu-img convert -p`, which repeats `(12.34/100%)` without line breaks. */
+function progressOutput(onShare: (share: number) => void): Writable {
+  return new Writable({
+    write(chunk: Buffer, _encoding, done) {
+      const percent = [...chunk.toString().matchAll(/\(([\d.]+)\/100%\)/g)].at(-1)?.[1];
+      if (percent !== undefined) onShare(Number(percent) / 100);
+      done();
+    },
+  });
 }
 
 /** Data on the volume beyond the end of the image is kept. The caller syncs the volume. */
@@ -87,7 +109,7 @@ export function convertImage(
   format: Image['format'],
   size_bytes: number,
   target: ImageTarget,
-  signal: AbortSignal,
+  { signal, rate, progress }: ImageTask,
 ): Promise<void> {
   const { admit, opened } = target;
   return withParser(path, format, signal, (socket) =>
@@ -104,6 +126,8 @@ export function convertImage(
         'qemu-img',
         'convert',
         '-n',
+        '-p',
+        ...(rate ? ['-r', String(rate)] : []),
         ...zeros,
         '-W',
         '-t',
@@ -115,7 +139,17 @@ export function convertImage(
         from,
         paths[0]!,
       ];
-      const options = { timeout_ms: copy_timeout_ms, progress: movedGib, allow_failure: true, admit, signal };
+      const output = progressOutput((share) =>
+        progress('writing the image', Math.round(share * size_bytes), size_bytes),
+      );
+      const options = {
+        timeout_ms: copy_timeout_ms,
+        progress: movedGib,
+        allow_failure: true,
+        admit,
+        signal,
+        output,
+      };
       const { code, stderr } = await runCommand([...prefix, ...(await containedArgv(argv))], options);
       if (code !== 0) throw new Error(`it cannot be copied to the disk: ${outputTail(stderr, 2)}`);
     }),

@@ -24,6 +24,10 @@ async function withVolume(t: TestContext) {
         for await (const { offset, bytes } of image.pieces) bytes.copy(volume, offset);
         return volume;
       }
+      if (image.kind === 'raw') {
+        (await image.read((from) => from.read(image.disk_bytes, 0))).copy(volume);
+        return volume;
+      }
       writeFileSync(path, volume);
       await image.writeTo({ path, size_mib: size >> 20 });
       return readFileSync(path);

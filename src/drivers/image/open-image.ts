@@ -1,12 +1,13 @@
 /**
- * Opens an image for writing to a disk. A raw image is streamed. Other formats need a file, which may be a
- * temporary copy.
+ * Opens an image for writing to a disk. A raw image that is downloaded or unpacked is streamed. Other formats
+ * need a file, which may be a temporary copy.
  */
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
+import { withSource } from '../storage/copy/reader.ts';
 import { filesFor, filesIn } from '../storage/storage-files.ts';
-import { convertImage } from './convert.ts';
+import { convertImage, readImage } from './convert.ts';
 import { type ImageShape, inspectImage } from './inspect.ts';
 import { savePieces } from './save.ts';
 import { type Pieces, readSource } from './source.ts';
@@ -36,9 +37,10 @@ export function openFile(path: string, shape: ImageShape, most_bytes: number, ta
   return {
     kind: 'file',
     disk_bytes: shape.disk_bytes,
+    read: (use) => readImage(path, shape.format, task.signal, use),
     writeTo(target) {
-      task.progress('writing the image', 0, null);
-      return convertImage(path, shape.format, shape.disk_bytes, target, task.signal);
+      task.progress('writing the image', 0, shape.disk_bytes);
+      return convertImage(path, shape.format, shape.disk_bytes, target, task);
     },
   };
 }
@@ -88,7 +90,14 @@ export function openSource<T>(
         if (task.prefers_speed && (await isReadable()))
           return use(openFile(source, { format: 'raw', disk_bytes: first.size_bytes! }, most_bytes, task));
         if ((first.size_bytes ?? 0) > most_bytes) throw tooLarge(String(first.size_bytes), most_bytes);
-        return use({ kind: 'stream', pieces: atMost(pieces, most_bytes) });
+        if (!source.startsWith('/') || unpacked)
+          return use({ kind: 'stream', pieces: atMost(pieces, most_bytes) });
+        const file = { kind: 'file', path: await filesFor(source).realpath(source) } as const;
+        return use({
+          kind: 'raw',
+          disk_bytes: first.size_bytes!,
+          read: (act) => withSource(file, task.signal, act),
+        });
       }
       const useFile = async (path: string): Promise<T> =>
         use(openFile(path, await inspectImage(path, task.signal), most_bytes, task));

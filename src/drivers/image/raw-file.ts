@@ -4,6 +4,7 @@
  */
 
 import { constants } from 'node:fs';
+import { fillFile } from '../storage/copy/file-target.ts';
 import { filesFor } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 import { openSource } from './open-image.ts';
@@ -26,6 +27,10 @@ export async function writeRawFile(
     if (image.kind === 'stream') return savePieces(files, target, image.pieces, progress);
     await files.withFile(target, constants.O_WRONLY, async (file) => {
       await file.grow(image.disk_bytes);
+      if (image.kind === 'raw')
+        return image.read((from) =>
+          fillFile(file, from, image.disk_bytes, { signal, progress, zeroed: true }),
+        );
       await image.writeTo({ path: target, size_mib: Math.ceil(image.disk_bytes / 2 ** 20) });
       await file.sync();
     });

@@ -4,6 +4,7 @@
  */
 
 import type { Image } from '../../config/model.ts';
+import type { Reader } from '../storage/copy/reader.ts';
 import type { WriteFence } from '../storage/types.ts';
 import type { UploadStore } from './upload-store.ts';
 
@@ -21,8 +22,10 @@ export interface ImageTask {
    * is refused.
    */
   readonly max_bytes?: number;
-  /** If true, QEMU copies a raw file too. That is much faster than a stream, but reports no progress. */
+  /** If true, QEMU copies a raw file too. That is faster, but fills the holes of some volumes with zeros. */
   readonly prefers_speed?: boolean;
+  /** Limits the rate at which QEMU writes an image, in bytes per second. With 0, there is no limit. */
+  readonly rate?: number;
   readonly signal: AbortSignal;
   /** @param total_bytes null if it is not known */
   progress(text: string, done_bytes: number, total_bytes: number | null): void;
@@ -49,7 +52,15 @@ export interface ImageTarget {
 export type OpenImage =
   | { readonly kind: 'stream'; readonly pieces: AsyncIterable<ImagePiece> }
   /** An image file that `writeTo` converts onto a volume. The caller syncs the volume afterwards. */
-  | { readonly kind: 'file'; readonly disk_bytes: number; writeTo(target: ImageTarget): Promise<void> };
+  | ({ readonly kind: 'file'; writeTo(target: ImageTarget): Promise<void> } & ReadableImage)
+  /** A raw file, which needs no conversion. */
+  | ({ readonly kind: 'raw' } & ReadableImage);
+
+export interface ReadableImage {
+  readonly disk_bytes: number;
+  /** Runs `use` with a reader of the disk's raw content. */
+  read<T>(use: (from: Reader) => Promise<T>): Promise<T>;
+}
 
 /** The files of catalog images on this host. A file that is present is complete and was verified. */
 export interface ImageCache {

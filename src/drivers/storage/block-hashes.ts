@@ -1,17 +1,22 @@
 import { hash } from 'node:crypto';
+import { isZero } from './data-extents.ts';
 
-const zeros = Buffer.alloc(1 << 20);
-let zeros_hash: string | undefined;
+const mib = 1 << 20;
+let zero_mib_hash: string | undefined;
 
-/** Returns the SHA-256 of each block. The hash of a MiB of zeros is remembered, because it is so common. */
+/** The hash of a MiB of zeros is remembered, because it is so common. */
+export function hashOfZeros(length: number): string {
+  if (length !== mib) return hash('sha256', Buffer.alloc(length), 'base64');
+  zero_mib_hash ??= hash('sha256', Buffer.alloc(mib), 'base64');
+  return zero_mib_hash;
+}
+
+/** Returns the SHA-256 of each block. */
 export function blockHashes(bytes: Uint8Array, block_bytes: number): string[] {
   const hashes: string[] = [];
   for (let at = 0; at < bytes.length; at += block_bytes) {
     const block = bytes.subarray(at, at + block_bytes);
-    if (block.length === zeros.length && zeros.equals(block)) {
-      zeros_hash ??= hash('sha256', zeros, 'base64');
-      hashes.push(zeros_hash);
-    } else hashes.push(hash('sha256', block, 'base64'));
+    hashes.push(block.length === mib && isZero(block) ? hashOfZeros(mib) : hash('sha256', block, 'base64'));
   }
   return hashes;
 }

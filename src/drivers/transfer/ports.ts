@@ -7,7 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import type { AddressInfo } from 'node:net';
 import { createServer, type TLSSocket } from 'node:tls';
 import { DriverError } from '../types.ts';
-import { idle_timeout_ms } from './stream.ts';
+import { idle_timeout_ms, sparse_protocol } from './stream.ts';
 import type { TransferKey } from './transfer-keys.ts';
 
 const handshake_timeout_ms = 20_000;
@@ -42,6 +42,7 @@ export async function openPort(
   const server = createServer({
     ...own,
     ca: [peer_cert],
+    ALPNProtocols: [sparse_protocol],
     requestCert: true,
     rejectUnauthorized: true,
     handshakeTimeout: handshake_timeout_ms,

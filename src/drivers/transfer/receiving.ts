@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import type { TLSSocket } from 'node:tls';
 import { answers } from './answers.ts';
 import type { Port } from './ports.ts';
-import { diskSink, idle_timeout_ms, unpacking } from './stream.ts';
+import { diskSink, idle_timeout_ms, sparse_protocol, unpacking } from './stream.ts';
 import { together } from './together.ts';
 import { isSkeins, knowsCommitted } from './transfer-keys.ts';
 import { type ReceiveOptions, SourceNeverConnected, type TransferDisk } from './types.ts';
@@ -60,7 +60,8 @@ export function createReceiving(ports: readonly Port[], peer_cert: string, ended
       const giveUp = (): void => void (unfinished > 0 && closePorts());
       signal.addEventListener('abort', giveUp, { once: true });
       const socket = await port.peer;
-      const sink = diskSink(disks[at]!, magics[at]!, moved, from_ganeti, (size_mib) => {
+      const wire = { magic: magics[at]!, is_sparse: socket.alpnProtocol === sparse_protocol, moved };
+      const sink = diskSink(disks[at]!, wire, from_ganeti, (size_mib) => {
         sizes[at] = size_mib;
       });
       await pipeline([dataOf(socket), ...unpacking(options.compress), sink], { signal });

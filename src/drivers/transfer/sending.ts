@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream/promises';
 import { connect, type TLSSocket } from 'node:tls';
 import { DriverError } from '../types.ts';
 import { answers } from './answers.ts';
-import { diskSource, idle_timeout_ms, packing } from './stream.ts';
+import { diskSource, idle_timeout_ms, packing, sparse_protocol, type Wire } from './stream.ts';
 import { together } from './together.ts';
 import { isSkeins, type TransferKey } from './transfer-keys.ts';
 import type { Delivery, SentDisk, TransferOptions } from './types.ts';
@@ -50,11 +50,12 @@ export function beginSending(
     may_be_complete = true;
   }
 
-  async function sendDisk(at: number, signal: AbortSignal, moved: (bytes: number) => void): Promise<void> {
+  async function sendDisk(at: number, signal: AbortSignal, moved: Wire['moved']): Promise<void> {
     const { to, ...from } = disks[at]!;
     const socket = await connectTo(to, own, peer_cert, signal);
     try {
-      const source = diskSource(from, to.magic, moved, () => beforeEnd(signal));
+      const is_sparse = socket.alpnProtocol === sparse_protocol;
+      const source = diskSource(from, { magic: to.magic, is_sparse, moved }, () => beforeEnd(signal));
       const answered = answerOf(socket).then((answer) => {
         heard.add(answer);
         if (answer === answers.refused) throw new Error('the destination has given up the transfer');
@@ -107,6 +108,7 @@ function connectTo(
     const socket = connect({
       ...tcp_options,
       ...own,
+      ...(isSkeins(peer_cert) && { ALPNProtocols: [sparse_protocol] }),
       ca: [peer_cert],
       rejectUnauthorized: true,
       // Compare the certificate itself instead of the host name. Each certificate is made for one transfer,

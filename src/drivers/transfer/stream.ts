@@ -3,13 +3,21 @@
  * bytes, compressed with gzip if both sides agreed on that. The receiver expects exactly the disk's size, and
  * fails the transfer if there is one byte more or less.
  *
+ * Two Skein clusters leave out the zeros if their TLS handshake agrees on {@link sparse_protocol}. Each MiB
+ * then follows its offset. The last MiB is always sent, so that the length still proves completeness.
+ *
  * A sender that is Ganeti is an exception. Ganeti removes its own disks once it has sent them, without
  * checking that they arrived. So any failure that can be detected early must not be left for the end. And a
  * volume that is larger than its stated size, by the rest of an LVM extent, is accepted completely.
  */
+
 import { Readable, type Transform, Writable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
 import { bytes_per_mib } from '../../text/quantities.ts';
+import { all_data } from '../storage/copy/data-map.ts';
+import { chunksWithData } from '../storage/copy/visit-chunks.ts';
+import { mapVolume } from '../storage/copy/volume-sides.ts';
+import { isZero } from '../storage/data-extents.ts';
 import { DriverError } from '../types.ts';
 import type { TransferDisk } from './types.ts';
 
@@ -26,31 +34,55 @@ const sync_every_bytes = 256 * bytes_per_mib;
 const tail_bytes = 16 * bytes_per_mib;
 /** How much larger than its stated size a volume from Ganeti may be. */
 const max_surplus_mib = 128;
-const zeros = Buffer.alloc(chunk_bytes);
+/** The name for ALPN. Ganeti and releases up to 0.3.0 neither offer nor accept it. */
+export const sparse_protocol = 'skein-sparse/1';
+const offset_bytes = 8;
+/** While a device without holes is read, one of this many empty chunks is sent, to keep the connection open. */
+const most_skipped_chunks = 64;
+
+/** One connection of a transfer. */
+export interface Wire {
+  readonly magic: string;
+  readonly is_sparse: boolean;
+  /** Is awaited after each piece, with the progress on the disk and the part of that which was sent. */
+  moved(passed_bytes: number, sent_bytes: number): Promise<void>;
+}
 
 const beginning = (magic: string): Buffer => Buffer.from(`M=${magic}`);
 
-/**
- * @param moved Called with the length of each piece.
- * @param beforeEnd The last piece is sent when this has resolved.
- */
+/** @param beforeEnd The last piece is sent when this has resolved. */
 export function diskSource(
   { storage, disk }: TransferDisk,
-  magic: string,
-  moved: (bytes: number) => void,
+  { magic, is_sparse, moved }: Wire,
   beforeEnd: () => Promise<void>,
 ): Readable {
+  const size_bytes = disk.size * bytes_per_mib;
+  const last = size_bytes - chunk_bytes;
+  async function* offsets(): AsyncGenerator<number> {
+    const map = is_sparse ? mapVolume(storage, disk) : all_data;
+    for await (const { offset } of chunksWithData([map], { size_bytes: last, chunk_bytes })) yield offset;
+    if (last >= 0) yield last;
+  }
   async function* pieces(): AsyncGenerator<Uint8Array> {
     yield beginning(magic);
-    const size_bytes = disk.size * bytes_per_mib;
-    for (let offset = 0; offset < size_bytes; offset += chunk_bytes) {
+    let [position, skipped] = [0, 0];
+    for await (const offset of offsets()) {
       const bytes = await storage.read(disk, offset, chunk_bytes);
-      if (offset + chunk_bytes >= size_bytes) await beforeEnd();
+      if (is_sparse && offset < last && isZero(bytes) && ++skipped % most_skipped_chunks !== 0) continue;
+      if (offset === last) await beforeEnd();
+      if (is_sparse) yield offsetField(offset);
       yield bytes;
-      moved(bytes.byteLength);
+      await moved(offset + bytes.byteLength - position, bytes.byteLength);
+      position = offset + bytes.byteLength;
     }
   }
   return Readable.from(pieces(), { objectMode: false, highWaterMark: chunk_bytes });
+}
+
+function offsetField(offset: number): Buffer {
+  const field = Buffer.alloc(offset_bytes);
+  field.writeBigUInt64BE(BigInt(offset));
+  return field;
 }
 
 /**
@@ -60,8 +92,7 @@ export function diskSource(
  */
 export function diskSink(
   { storage, disk }: TransferDisk,
-  magic: string,
-  moved: (bytes: number) => void,
+  { magic, is_sparse, moved }: Wire,
   from_ganeti: boolean,
   ended: (size_mib: number) => void,
 ): Writable {
@@ -73,21 +104,33 @@ export function diskSink(
   let held: Buffer[] = [];
   let held_bytes = 0;
   let offset = 0;
-  let synced = 0;
+  let unsynced_bytes = 0;
+  const record_bytes = chunk_bytes + (is_sparse ? offset_bytes : 0);
+
+  /** Returns the data of a record, and its place on the disk. */
+  function placed(record: Buffer): readonly [bytes: Buffer, at: number] {
+    if (!is_sparse) return [record, offset];
+    const at = record.length === record_bytes ? Number(record.readBigUInt64BE()) : -1;
+    if (at < offset) throw new DriverError('invalid', `the data for ${what} is incomplete or out of order`);
+    return [record.subarray(offset_bytes), at];
+  }
 
   async function flush(): Promise<void> {
-    const bytes = held.length === 1 ? held[0]! : Buffer.concat(held);
+    const [bytes, at] = placed(held.length === 1 ? held[0]! : Buffer.concat(held));
     held = [];
     held_bytes = 0;
-    if (offset + bytes.length > max_bytes)
+    if (at + bytes.length > max_bytes)
       throw new DriverError('invalid', `received too much data for ${what}: expected ${disk.size} MiB`);
-    if (!bytes.equals(zeros.subarray(0, bytes.length))) await storage.write(disk, offset, bytes);
-    offset += bytes.length;
-    moved(bytes.length);
+    if (!isZero(bytes)) await storage.write(disk, at, bytes);
+    const before = offset;
+    offset = at + bytes.length;
+    unsynced_bytes += bytes.length;
+    await moved(offset - before, bytes.length);
     const tail_begins = size_bytes - tail_bytes;
-    if (offset - synced < sync_every_bytes && !(synced < tail_begins && offset >= tail_begins)) return;
+    const enters_tail = before < tail_begins && offset >= tail_begins;
+    if (unsynced_bytes < sync_every_bytes && !enters_tail) return;
     await storage.sync(disk);
-    synced = offset;
+    unsynced_bytes = 0;
   }
 
   async function take(chunk: Buffer): Promise<void> {
@@ -97,11 +140,11 @@ export function diskSink(
     head_left = head_left.subarray(here);
     let rest = chunk.subarray(here);
     while (rest.length > 0) {
-      const part = rest.subarray(0, chunk_bytes - held_bytes);
+      const part = rest.subarray(0, record_bytes - held_bytes);
       held.push(part);
       held_bytes += part.length;
       rest = rest.subarray(part.length);
-      if (held_bytes === chunk_bytes) await flush();
+      if (held_bytes === record_bytes) await flush();
     }
   }
 

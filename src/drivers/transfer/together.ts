@@ -1,5 +1,6 @@
 /** Runs the transfers of an instance's disks as one. */
 
+import type { Wire } from './stream.ts';
 import type { TransferOptions } from './types.ts';
 
 /**
@@ -9,14 +10,15 @@ import type { TransferOptions } from './types.ts';
 export async function together(
   count: number,
   options: TransferOptions,
-  work: (at: number, signal: AbortSignal, moved: (bytes: number) => void) => Promise<void>,
+  work: (at: number, signal: AbortSignal, moved: Wire['moved']) => Promise<void>,
 ): Promise<void> {
   const failing = new AbortController();
   const signal = AbortSignal.any([options.signal, failing.signal]);
   let done_bytes = 0;
-  const moved = (bytes: number): void => {
-    done_bytes += bytes;
+  const moved: Wire['moved'] = async (passed_bytes, sent_bytes) => {
+    done_bytes += passed_bytes;
     options.progress(done_bytes);
+    await options.pace?.(sent_bytes);
   };
   let first: unknown = null;
   await Promise.all(

@@ -3,10 +3,14 @@ import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { mapOfExtents } from '../storage/copy/data-map.ts';
 import { needsPrograms } from '../testing/needs.ts';
 import { beginSending } from './sending.ts';
+import { diskSink } from './stream.ts';
 import { createTransferDriver } from './transfer-driver.ts';
 import { makeKey } from './transfer-keys.ts';
 import type { TransferDisk, TransferOptions } from './types.ts';
@@ -85,6 +89,64 @@ for (const compress of [false, true])
     assert.equal(told.at(-1), 8 * mib);
     await assert.rejects(driver.receive('web', to, options()), /not waiting for a transfer/);
   });
+
+test('between two Skein clusters, the holes of a disk are neither read nor sent', {
+  skip: without_openssl,
+}, async (t) => {
+  const driver = await start(t);
+  const size = 1 << 20;
+  const data = [0, 5, 700_000].map((at) => ({ offset: at * mib, length: 2 * mib }));
+  const [read, written, paced] = [[], [], []];
+  const { disk } = memoryDisk(0, size, Buffer.alloc(0));
+  const storage = {
+    mapData: (_disk, offset, end) => mapOfExtents(() => data)(offset, end),
+    // The second MiB of each extent is allocated, but holds only zeros.
+    async read(_disk, offset, length) {
+      read.push(offset / mib);
+      return Buffer.alloc(length, data.findIndex((each) => each.offset === offset) + 1);
+    },
+    write: async (_disk, offset, bytes) => void written.push([offset / mib, bytes.length, bytes.at(-1)]),
+    sync: async () => undefined,
+  };
+  const key = await driver.addKey();
+  const { cert, ports } = await driver.listen('web', {
+    host,
+    disks: 1,
+    peer_cert: key.cert,
+    timeout_ms: 30_000,
+  });
+  const pace = async (bytes) => void paced.push(bytes / mib);
+  const [sizes] = await Promise.all([
+    driver.receive('web', [{ disk, storage }], options()),
+    driver.send(key.name, cert, [{ disk, storage, to: { host, ...ports[0] } }], { ...options(), pace }),
+  ]);
+  assert.deepEqual(read, [0, 1, 5, 6, 700_000, 700_001, size - 1]);
+  assert.deepEqual(written, [
+    [0, mib, 1],
+    [5, mib, 2],
+    [700_000, mib, 3],
+  ]);
+  assert.deepEqual([sizes, paced], [[size], [1, 1, 1, 1]]);
+});
+
+test('a sparse stream that goes backwards or ends inside a record is refused', async () => {
+  const record = (at, length = mib) => {
+    const bytes = Buffer.alloc(8 + length, 1);
+    bytes.writeBigUInt64BE(BigInt(at * mib));
+    return bytes;
+  };
+  for (const records of [
+    [record(1), record(0), record(2)],
+    [record(0), record(2, mib - 1)],
+  ]) {
+    const wire = { magic: 'm', is_sparse: true, moved: async () => undefined };
+    const sink = diskSink(memoryDisk(0, 3), wire, false, () => assert.fail('it was accepted'));
+    await assert.rejects(
+      pipeline(Readable.from([Buffer.from('M=m'), ...records]), sink),
+      /incomplete or out of order/,
+    );
+  }
+});
 
 const failures: readonly {
   readonly what: string;

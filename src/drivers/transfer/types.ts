@@ -5,7 +5,7 @@ import { DriverError } from '../types.ts';
 
 /** A disk that is sent to another cluster or received from one, as raw bytes. */
 export interface TransferDisk {
-  readonly storage: Pick<StorageDriver, 'read' | 'write' | 'sync'>;
+  readonly storage: Pick<StorageDriver, 'read' | 'write' | 'sync' | 'mapData'>;
   readonly disk: DiskSpec;
 }
 
@@ -14,6 +14,8 @@ export interface TransferOptions {
   readonly signal: AbortSignal;
   /** Called with the total number of bytes transferred for all disks. */
   readonly progress: (done_bytes: number) => void;
+  /** Is awaited after each piece that was transferred, to limit the rate. */
+  readonly pace?: ((bytes: number) => Promise<void>) | undefined;
 }
 
 export interface SentDisk extends TransferDisk {

@@ -196,6 +196,9 @@ export interface PeerMethods {
   'export.read': { params: { path: string; offset: number; compress: boolean }; result: PackedChunk | null };
   /** Reads a range of a cached image. `image` is its UUID. */
   'image.read': { params: { image: string; offset: number; length: number }; result: Uint8Array };
+  /** These read the image file of an import. `disk` is the UUID of the new disk that it is meant for. */
+  'image-file.map': { params: { disk: string; offset: number; end: number }; result: MappedRange };
+  'image-file.read': { params: ReadAsk; result: Uint8Array | null };
   'mirror.hash': { params: HashAsk; result: readonly string[] };
   /**
    * Claims or releases the node's slot for a background comparison of replicas. Returns false if another disk

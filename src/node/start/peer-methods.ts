@@ -16,6 +16,7 @@ import { serveConsoles } from '../local/guests/console-server.ts';
 import { serveDryStarts } from '../local/guests/dry-start.ts';
 import { serveMigrationEndpoints } from '../local/guests/migration-endpoint.ts';
 import { reportGuest, reportNewGuests } from '../local/guests/secure-boot.ts';
+import { serveImageFiles } from '../local/images/image-files.ts';
 import { serveImageReads } from '../local/images/images.ts';
 import { serveHashes } from '../local/mirror/compare.ts';
 import { type FollowDeps, serveFollow } from '../local/mirror/follow.ts';
@@ -86,6 +87,7 @@ export function serveNodeMethods({
   serveConsoles(node);
   serveDryStarts(world, node);
   serveHashes(node);
+  serveImageFiles(node);
   mesh.handle('mirror.advance', (_from, { instance }) =>
     world.generations.advance(instance).then(() => null),
   );

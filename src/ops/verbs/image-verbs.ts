@@ -28,8 +28,11 @@ export const image_verbs = {
   'image.copy': verb<{ image: string; name: string }>({ lease: false, abortable: true, attempt_minutes: 60 }),
   /** Removes the files of this image, and of all that are not in the catalog. */
   'image.prune': verb<{ image: string }>({ lease: false }),
-  /** Writes an image, by name, path or URL, to an instance's first disk, or to `disk` if that is given. */
-  'os.image': verb<{ instance: string; image: string; disk?: PlacedDisk }>({
+  /**
+   * Writes an image, by name, path or URL, to an instance's first disk, or to `disk` if that is given. With
+   * `from`, which needs `disk` and feature level 7, it is a path on that other node.
+   */
+  'os.image': verb<{ instance: string; image: string; disk?: PlacedDisk; from?: string }>({
     lease: true,
     writes: true,
     abortable: true,

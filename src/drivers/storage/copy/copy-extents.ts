@@ -24,7 +24,7 @@ export interface CopySource<P extends Piece> {
 export interface CopyTarget<P extends Piece> {
   readonly map: DataMap;
   /** Present if it is cheaper to compare than to transfer, as it is between hosts. */
-  hash?(range: Extent): Promise<string>;
+  hash?(range: Extent, is_hole: boolean): Promise<string>;
   /**
    * Writes a part of a piece, and resolves to the number of bytes that had to be written.
    * @param is_hole True if the target is known to read as zeros there.
@@ -61,7 +61,7 @@ async function copyChunk<P extends Piece>(
   const { offset, length } = chunk;
   const [in_source, in_target] = chunk.has_data;
   if (!in_source && target.zero) return await target.zero({ offset, length });
-  const piece = await source.read(chunk, await target.hash?.({ offset, length }));
+  const piece = await source.read(chunk, await target.hash?.({ offset, length }, !in_target));
   if (piece === null) return 0;
   const parts = in_target && piece.length > 0 ? [{ offset: 0, length: piece.length }] : piece.data;
   if (parts.length > 0) await claim(parts.reduce((sum, part) => sum + part.length, 0));

@@ -23,7 +23,7 @@ export function withSource<T>(
   use: (from: Reader) => Promise<T>,
 ): Promise<T> {
   if (source.kind === 'uri')
-    return source.capture ? withCapture(source.capture, signal, use) : withUri(source.uri, signal, use);
+    return source.capture ? withExport(source.capture, signal, use) : withUri(source.uri, signal, use);
   // Symbolic links are refused only for files, because the path of a block device is usually a link.
   const flags = constants.O_RDONLY | (source.kind === 'file' ? constants.O_NOFOLLOW : 0);
   return filesFor(source.path).withFile(source.path, flags, ({ read, readChunk }) =>
@@ -32,10 +32,10 @@ export function withSource<T>(
 }
 
 /**
- * Runs `use` with a reader of a capture. Each range is released once it has been read, and cannot be read
- * again.
+ * Runs `use` with a reader of an NBD export. If that is a capture, each range is released once it has been
+ * read, and cannot be read again.
  */
-async function withCapture<T>(
+export async function withExport<T>(
   source: DiskExport,
   signal: AbortSignal,
   use: (from: Reader) => Promise<T>,

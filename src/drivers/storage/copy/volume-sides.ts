@@ -2,10 +2,12 @@
 
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { Extent } from '../../nbd/nbd-connection.ts';
+import { hashOfZeros } from '../block-hashes.ts';
 import { isZero } from '../data-extents.ts';
 import type { DiskSpec, StorageDriver } from '../types.ts';
-import type { CopyTarget, Piece } from './copy-extents.ts';
+import type { CopySource, CopyTarget, Piece } from './copy-extents.ts';
 import { all_data, type DataMap, orAllData } from './data-map.ts';
+import type { Reader } from './reader.ts';
 
 /**
  * Each chunk is a message of its own, so that other messages can be sent in between. It is also the most that
@@ -26,7 +28,17 @@ export const pieceOf = (bytes: Uint8Array): Bytes => ({
   data: isZero(bytes) ? [] : [{ offset: 0, length: bytes.length }],
 });
 
-export const mapVolume = (storage: StorageDriver, disk: DiskSpec): DataMap =>
+/** A source that must have all of the bytes that the copy asks for. */
+export const wholeSource = (from: Reader, what: string): CopySource<Bytes> => ({
+  map: from.map,
+  async read({ offset, length }) {
+    const bytes = await from.read(length, offset);
+    if (bytes.length === length) return pieceOf(bytes);
+    throw new Error(`${what} ends at offset ${offset + bytes.length}, before its recorded size`);
+  },
+});
+
+export const mapVolume = (storage: Pick<StorageDriver, 'mapData'>, disk: DiskSpec): DataMap =>
   orAllData((offset, end) => storage.mapData?.(disk, offset, end) ?? all_data(offset, end));
 
 interface Writer {
@@ -68,5 +80,10 @@ export function hashedTarget(
   hash: (range: Extent) => Promise<string>,
 ): CopyTarget<Bytes> {
   const { map, write, sync } = writerTarget(side);
-  return { map, write, sync, hash };
+  return {
+    map,
+    write,
+    sync,
+    hash: async (range, is_hole) => (is_hole ? hashOfZeros(range.length) : hash(range)),
+  };
 }

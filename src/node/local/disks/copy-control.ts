@@ -1,7 +1,7 @@
 /** Connects a long copy to its job step: it reports the progress, limits the rate and cancels the copy. */
 
 import { clusterParameter } from '../../../config/cluster/cluster-parameters.ts';
-import type { LoopControl } from '../../../drivers/storage/copy/visit-chunks.ts';
+import type { LoopControl, Work } from '../../../drivers/storage/copy/visit-chunks.ts';
 import { clusterOf } from '../../../ops/opcodes/common/lookup.ts';
 import { sleep } from '../../../runtime/sleep.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
@@ -25,6 +25,27 @@ export function pacer(env: Env, bytesPerSecond: () => number): (bytes: number) =
   };
 }
 
+/** Returns the cluster's limit for each copy in bytes per second, or 0 if there is none. */
+export const copyRate = (state: ActionWorld['state']): number =>
+  clusterParameter(clusterOf(state), 'copy_rate') * bytes_per_mib;
+
+export type Report = (text: string, done: number, total: number | null, work?: Work) => void;
+
+/** Returns a function that reports progress with the time that is left. Another text begins another estimate. */
+export function reporter(env: Pick<Env, 'now_ms'>, ctx: Pick<ActionContext, 'progress'>): Report {
+  let phase: { readonly text: string; readonly begun_ms: number; readonly from_bytes: number } | undefined;
+  return (text, done, total, work) => {
+    const done_bytes = work?.done_bytes ?? done;
+    // A copy that resumes has not done its first bytes in this time.
+    if (phase?.text !== text) phase = { text, begun_ms: env.now_ms(), from_bytes: done_bytes };
+    const [elapsed_ms, new_bytes] = [env.now_ms() - phase.begun_ms, done_bytes - phase.from_bytes];
+    const left_bytes = work?.left_bytes ?? (total === null ? null : Math.max(0, total - done));
+    const is_known = elapsed_ms >= least_estimate_ms && new_bytes > 0 && left_bytes !== null;
+    const eta_s = is_known ? Math.ceil((elapsed_ms * left_bytes) / new_bytes / 1000) : null;
+    ctx.progress({ text, done, total, unit: 'bytes', eta_s });
+  };
+}
+
 /**
  * Returns the control of one copy, which begins now.
  * @param total The size of the disk in bytes.
@@ -37,16 +58,13 @@ export function copying(
   total: number,
   rate_mib_s?: number,
 ): LoopControl & { readonly signal: AbortSignal } {
-  const begun_ms = env.now_ms();
+  const report = reporter(env, ctx);
   return {
     signal: ctx.signal,
-    pace: pacer(env, () => (rate_mib_s ?? clusterParameter(clusterOf(state), 'copy_rate')) * bytes_per_mib),
-    progress(done, { done_bytes, left_bytes } = { done_bytes: done, left_bytes: total - done }) {
+    pace: pacer(env, () => (rate_mib_s === undefined ? copyRate(state) : rate_mib_s * bytes_per_mib)),
+    progress(done, work) {
       ctx.signal.throwIfAborted();
-      const elapsed_ms = env.now_ms() - begun_ms;
-      const is_known = elapsed_ms >= least_estimate_ms && done_bytes > 0;
-      const eta_s = is_known ? Math.ceil((elapsed_ms * left_bytes) / done_bytes / 1000) : null;
-      ctx.progress({ text, done, total, unit: 'bytes', eta_s });
+      report(text, done, total, work);
     },
   };
 }

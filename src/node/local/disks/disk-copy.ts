@@ -6,6 +6,7 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { Extent } from '../../../drivers/nbd/nbd-connection.ts';
+import { hashOfZeros } from '../../../drivers/storage/block-hashes.ts';
 import { type CopyOptions, copyExtents } from '../../../drivers/storage/copy/copy-extents.ts';
 import { type DataMap, orAllData } from '../../../drivers/storage/copy/data-map.ts';
 import type { LoopControl } from '../../../drivers/storage/copy/visit-chunks.ts';
@@ -16,6 +17,7 @@ import {
   pieceOf,
   volume_chunks,
 } from '../../../drivers/storage/copy/volume-sides.ts';
+import { isZero } from '../../../drivers/storage/data-extents.ts';
 import type { DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { RpcError } from '../../../mesh/mesh-types.ts';
 import { backoffDelay } from '../../../runtime/backoff.ts';
@@ -99,6 +101,11 @@ export async function askAgain<T>(env: Clock, signal: AbortSignal, ask: () => Pr
   }
 }
 
+export function needChunk(length: number): void {
+  if (!(length > 0 && length <= chunk_bytes))
+    throw new Error(`a range of ${length} bytes: expected at most ${chunk_bytes}`);
+}
+
 /**
  * Answers a read request of a disk copy. Returns the bytes of the range, or null if the hash shows that the
  * caller already has them.
@@ -109,11 +116,12 @@ export async function readRange(
   disk: DiskSpec,
   { offset, length, hash, compress }: Omit<ReadAsk, 'disk'>,
 ): Promise<Uint8Array | null> {
-  if (!(length > 0 && length <= chunk_bytes))
-    throw new Error(`a range of ${length} bytes: expected at most ${chunk_bytes}`);
-  const [own] = await storage.hash(disk, offset, length, length);
-  if (own === hash) return null;
+  needChunk(length);
+  // Most copies go to a new disk. Looking for zeros takes far less time than hashing.
+  const has_zeros = hash === hashOfZeros(length);
+  if (!has_zeros && (await storage.hash(disk, offset, length, length))[0] === hash) return null;
   const bytes = await storage.read(disk, offset, length);
+  if (has_zeros && isZero(bytes)) return null;
   const packed = compress && storage.packing ? await storage.packing.pack(bytes) : bytes;
   return packed.byteLength < bytes.byteLength ? packed : bytes;
 }

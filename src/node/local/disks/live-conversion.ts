@@ -13,6 +13,7 @@ import { type Actions, type ActionWorld, instanceOf } from '../../base/steps/typ
 import { activateDisk } from '../guests/disk-activation.ts';
 import { limitsOfDisk } from '../guests/guest-spec.ts';
 import { checkOwner } from '../guests/instance.ts';
+import { reporter } from './copy-control.ts';
 import { clientRecorder } from './disk-clients.ts';
 import { abandonReplica, openGate, watchingReplicas } from './moving-replicas.ts';
 
@@ -49,6 +50,7 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, args, ctx) => {
     ctx.signal.throwIfAborted();
     await moves.begin(instance.name, volumes, rates);
     await clientRecorder(world, disks)?.();
+    const report = reporter(world.env, ctx);
     for (let is_open = moves.open === undefined; ; ) {
       const { done_bytes: done, total_bytes: total, ready } = await moves.progress(instance.name);
       ctx.signal.throwIfAborted();
@@ -63,7 +65,7 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, args, ctx) => {
         is_open = true;
         continue;
       }
-      ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null });
+      report('copying', done, total);
       await sleep(world.env, poll_ms);
     }
     await moves.join(instance.name);

@@ -5,7 +5,6 @@
  */
 
 import type { Instance } from '../../../config/model.ts';
-import type { Extent } from '../../../drivers/nbd/nbd-connection.ts';
 import { type CopySource, copyExtents } from '../../../drivers/storage/copy/copy-extents.ts';
 import { no_data } from '../../../drivers/storage/copy/data-map.ts';
 import { withSource } from '../../../drivers/storage/copy/reader.ts';
@@ -14,6 +13,7 @@ import {
   pieceOf,
   volume_chunks,
   volumeTarget,
+  wholeSource,
 } from '../../../drivers/storage/copy/volume-sides.ts';
 import type { DiskAccess, DiskSpec, StorageDriver } from '../../../drivers/storage/types.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
@@ -97,14 +97,15 @@ export async function overwriteDisk(
 ): Promise<void> {
   if (size_mib > disk.size)
     throw new Error(`disk ${disk.index} has ${disk.size} MiB, but its new data has ${size_mib} MiB`);
-  await withSource(source, ctx.signal, (from) => {
-    async function read({ offset, length }: Extent): Promise<Bytes> {
-      const bytes = await from.read(length, offset);
-      if (bytes.length === length) return pieceOf(bytes);
-      const end = offset + bytes.length;
-      throw new Error(`the data for disk ${disk.index} ends at offset ${end}, before its recorded size`);
-    }
-    return overwriteRange(world, storage, disk, [0, size_mib], { map: from.map, read }, ctx);
-  });
+  await withSource(source, ctx.signal, (from) =>
+    overwriteRange(
+      world,
+      storage,
+      disk,
+      [0, size_mib],
+      wholeSource(from, `the data for disk ${disk.index}`),
+      ctx,
+    ),
+  );
   await zeroBeyond(world, storage, disk, size_mib, ctx);
 }

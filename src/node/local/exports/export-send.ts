@@ -11,7 +11,7 @@ import type { NodeVerbs } from '../../../ops/verbs/node-verbs.ts';
 import { hypervisorOf } from '../../base/host/drivers.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
 import { type Capture, type CapturedDisk, watchDoubt, withCapture } from '../disks/capture.ts';
-import { copying } from '../disks/copy-control.ts';
+import { copying, reporter } from '../disks/copy-control.ts';
 import { dump_timeout_ms, osRunOf, resumeInCapture } from '../guests/instance.ts';
 import { type Chunk, copyChunks, cutIntoChunks, packChunk, patientAsk } from './export-chunks.ts';
 
@@ -89,14 +89,9 @@ class Upload {
       },
       take: async (dump: AsyncIterable<Uint8Array>) => {
         const put = (chunk: Chunk) => this.#put(spec.uuid, chunk);
+        const report = reporter(this.#world.env, this.#ctx);
         for await (done of overlapped(cutIntoChunks(dump), volume_chunks.concurrency, put))
-          this.#ctx.progress({
-            text,
-            done,
-            total: total && Math.max(total, done),
-            unit: 'bytes',
-            eta_s: null,
-          });
+          report(text, done, total && Math.max(total, done));
       },
     };
     await this.#world.drivers.os.exportDisk(run, spec.index, sink, this.#ctx.signal);

@@ -25,6 +25,7 @@ import type { ExportTarget } from '../../../ops/verbs/export-verbs.ts';
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import { storageOf } from '../../base/host/drivers.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '../../base/steps/types.ts';
+import { copying } from '../disks/copy-control.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { withFencedStorage } from '../steps/fence-program.ts';
@@ -47,14 +48,14 @@ function disksOf(world: ActionWorld, uuid: string): readonly TransferDisk[] {
 }
 
 function optionsOf(
+  world: ActionWorld,
   ctx: ActionContext,
   text: string,
   disks: readonly TransferDisk[],
   compress: boolean,
 ): TransferOptions {
   const total = disks.reduce((sum, { disk }) => sum + disk.size * bytes_per_mib, 0);
-  const progress = (done: number) => ctx.progress({ text, done, total, unit: 'bytes', eta_s: null });
-  return { compress, signal: ctx.signal, progress };
+  return { compress, ...copying(world, ctx, text, total) };
 }
 
 export const prepareExport: Actions['transfer.prepare'] = async (world, { note }) => {
@@ -96,7 +97,7 @@ export const sendExport: Actions['transfer.send'] = async (world, args, ctx) => 
   const template = instanceOf(world, instance).disk_template;
   for (const { disk } of disks) await activateDisk(world, { template, spec: disk });
   const sent = disks.map((disk, at) => ({ ...disk, to: targets[at]! }));
-  const options = optionsOf(ctx, 'sending disks', disks, compress);
+  const options = optionsOf(world, ctx, 'sending disks', disks, compress);
   if (hold_end) {
     await transfer.sendUntilEnd(instance, key_name, peer_cert, sent, options);
     return 'held';
@@ -150,7 +151,7 @@ export const receiveImport: Actions['transfer.receive'] = async (world, args, ct
     return found === undefined || found.forthcoming === true;
   };
   const options = {
-    ...optionsOf(ctx, 'receiving disks', disks, compress),
+    ...optionsOf(world, ctx, 'receiving disks', disks, compress),
     ...(hold_receipt && { hold: { isGivenUp } }),
   };
   const { disk_template } = instanceOf(world, instance);

@@ -13,17 +13,15 @@ import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { Drivers } from '../../base/host/drivers.ts';
 import type { ActionContext, Actions, ActionWorld } from '../../base/steps/types.ts';
 import type { Mesh } from '../../base/typed-mesh.ts';
+import { reporter } from '../disks/copy-control.ts';
 
 export function imageDriver({ images }: Pick<Drivers, 'images'>): ImageDriver {
   if (images === undefined) throw new DriverError('unsupported', 'this node cannot use images');
   return images;
 }
 
-export function imageTask({ signal, progress }: ActionContext): ImageTask {
-  return {
-    signal,
-    progress: (text, done, total) => progress({ text, done, total, unit: 'bytes', eta_s: null }),
-  };
+export function imageTask({ env }: Pick<ActionWorld, 'env'>, ctx: ActionContext): ImageTask {
+  return { signal: ctx.signal, progress: reporter(env, ctx) };
 }
 
 /**
@@ -76,14 +74,14 @@ function quotaLeft(state: StateView, project_uuid: string | undefined): Pick<Ima
 }
 
 export const fetchImage: Actions['image.fetch'] = async (
-  { drivers, state },
+  { drivers, state, env },
   { image, source, checksum, upload_of },
   ctx,
 ) => {
   const driver = imageDriver(drivers);
   if (upload_of !== undefined) await needUpload(driver, source, upload_of);
   return driver.cache
-    .add(image, source, checksum, { ...imageTask(ctx), ...quotaLeft(state, upload_of) })
+    .add(image, source, checksum, { ...imageTask({ env }, ctx), ...quotaLeft(state, upload_of) })
     .catch((error: unknown) => Promise.reject(imageError(source, error)));
 };
 
@@ -99,7 +97,7 @@ export const fetchChecksum: Actions['image.checksum'] = ({ drivers }, { url, sou
     });
 
 export const copyImage: Actions['image.copy'] = async (world, { name }, ctx) => {
-  await cachedImage(world, name, imageTask(ctx));
+  await cachedImage(world, name, imageTask(world, ctx));
   return null;
 };
 

@@ -1,4 +1,5 @@
 import { templateOf } from '../../../../config/disk-templates.ts';
+import { checkLevel } from '../../../../config/levels.ts';
 import { fieldsOf, hasReason } from '../../../../errors/error-info.ts';
 import { isDryRun } from '../../../engine/dry-run.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -9,8 +10,9 @@ import { noCapacity } from '../../../planning/no-capacity.ts';
 import { toCreateDisks } from '../../../preview/intentions.ts';
 import { OpError } from '../../../types.ts';
 import type { FoundBackup } from '../../backup/instance-import.ts';
-import { needNode } from '../../common/lookup.ts';
+import { clusterOf, needNode } from '../../common/lookup.ts';
 import { checkName } from '../../common/name-check.ts';
+import { asOpError } from '../../common/refusals.ts';
 import { placed } from '../../disk/new-disks.ts';
 import { fitNewDisks } from '../../disk/whole-volumes.ts';
 import { withNetworkDefault, withoutNewerParams } from '../../image/cloud-init-params.ts';
@@ -40,6 +42,8 @@ import { unusedSettings } from './unused-settings.ts';
 export type CheckedPlan = Plan & {
   readonly image: string;
   readonly unused?: readonly string[];
+  /** The UUID of the node that has the image files, unless that is the primary node. */
+  readonly files_node?: string;
   /**
    * Whether the node checks that the files named in the hypervisor parameters exist. Plans of earlier
    * releases lack this field.
@@ -57,6 +61,17 @@ function withImageDefaults({ state }: RunContext, { data_source, machine }: Crea
   const osparams = is_continued ? own : withNetworkDefault(state, own);
   const hvparams = isNewSystem(data_source) ? withImageCpu(state, instance) : instance.hvparams;
   return { ...plan, instance: { ...instance, osparams, hvparams } };
+}
+
+function otherFilesNode(
+  { state }: RunContext,
+  ref: string | undefined,
+  { instance }: Plan,
+): string | undefined {
+  if (ref === undefined) return undefined;
+  asOpError(() => checkLevel('reading images on another node', clusterOf(state).feature_level));
+  const { uuid } = needNode(state, ref);
+  return uuid === instance.primary_node ? undefined : uuid;
 }
 
 /**
@@ -88,12 +103,15 @@ export async function planAndCheck(
         if (source.kind === 'images')
           for (const [at, name] of source.disk_images.entries())
             checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0, made.instance.project);
+        const files_node =
+          source.kind === 'images' ? otherFilesNode(ctx, source.files_node, made) : undefined;
         const too_large = exceedsHost(ctx, made.instance, made.instance.primary_node);
         const unused = [...unusedSettings(ctx.state, given, made), ...(too_large ? [too_large] : [])];
         return {
           ...made,
           instance: { ...made.instance, nics },
           image,
+          ...(files_node && { files_node }),
           checks_files: mayTrySettings(ctx.state),
           ...(unused.length > 0 && { unused }),
         };

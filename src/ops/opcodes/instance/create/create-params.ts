@@ -86,6 +86,8 @@ const parse = parser({
   skein_burnin: nullable(run_uuid),
   project: nullable(name),
   skein_disk_images: nullable(listOf(text, max_disks)),
+  // The node that has the files among `skein_disk_images`. By default it is the primary node.
+  skein_images_node: nullable(name),
   osparams_private: nullable(params),
   osparams_secret: nullable(params),
   source_handshake: nullable(signedText),
@@ -200,7 +202,8 @@ export function parseCreate(input: OpInput): CreateParams {
     lacks_os ? { ...input, os_type: null } : input,
   );
   const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } = others;
-  const { disks, nics, no_install, mode, src_node, src_node_uuid, src_path, compress, ...rest } = most;
+  const { skein_images_node: files_node, ...common } = most;
+  const { disks, nics, no_install, mode, src_node, src_node_uuid, src_path, compress, ...rest } = common;
   checkParameter('instance_name', checkInstanceName(instance_name));
   for (const tag of rest.tags) checkParameter('tags', checkTag(tag));
   const diskless = rest.disk_template !== null && !hasDisks(rest.disk_template);
@@ -233,7 +236,8 @@ export function parseCreate(input: OpInput): CreateParams {
   if (imports) data_source = { kind: 'import', from: sourceOf(instance_name, src, src_path), compress };
   else if (sender !== null) data_source = { kind: 'remote-import', sender };
   else if (adopts) data_source = { kind: 'adoption' };
-  else if (no_install) data_source = { kind: 'images', disk_images: skein_disk_images ?? [] };
+  else if (no_install)
+    data_source = { kind: 'images', disk_images: skein_disk_images ?? [], ...(files_node && { files_node }) };
   const install = data_source.kind === 'os' && !diskless;
   const image = osImageIn(rest.osparams, rest.osparams_private, rest.osparams_secret);
   const disk_images = (skein_disk_images ?? []).filter((each) => each !== '');
@@ -246,6 +250,8 @@ export function parseCreate(input: OpInput): CreateParams {
     throw wrongInput(
       'skein_disk_images needs no_install and new disks, and cannot be combined with os-image',
     );
+  if (files_node !== null && disk_images.length === 0)
+    throw wrongInput('skein_images_node needs skein_disk_images');
   if (install && rest.os_type === null && image === '' && !rest.forthcoming && !rest.commit)
     throw wrongInput('no OS was given; use -o OS (os_type), -O os-image=IMAGE or --no-install');
   const where = { pnode: pnode_uuid ?? pnode, snode: snode_uuid ?? snode };

@@ -23,7 +23,7 @@ export type NewSystem =
    * No script runs. The disks get `os-image` or their entry of `disk_images` ('' for none), and otherwise
    * stay empty.
    */
-  | { readonly kind: 'images'; readonly disk_images: readonly string[] };
+  | { readonly kind: 'images'; readonly disk_images: readonly string[]; readonly files_node?: string };
 
 export type DataSource =
   | NewSystem

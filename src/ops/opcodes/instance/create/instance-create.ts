@@ -213,8 +213,11 @@ async function install(
   const node = instance.primary_node;
   await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
   if (source.kind === 'images')
-    for (const [at, disk] of placed(instance.name, disks).entries())
-      await writeOsImage(ctx, node, { instance: instance.uuid, image: source.disk_images[at] ?? '', disk });
+    for (const [at, disk] of placed(instance.name, disks).entries()) {
+      const image = source.disk_images[at] ?? '';
+      const from = image.startsWith('/') ? plan.files_node : undefined;
+      await writeOsImage(ctx, node, { instance: instance.uuid, image, disk, ...(from && { from }) });
+    }
   if (plan.image !== '' && helper === null)
     await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
   if (helper !== null) await installByHelper(ctx, instance, helper, given);
