@@ -104,7 +104,9 @@ function catalogueOf(scene: Scene): () => Promise<unknown> {
 
 const passes = { planner: plannerOf, catalogue: catalogueOf } as const;
 
-/** Every pass follows a change of an instance and new reports of all nodes, so that no cache hides its cost. */
+/**
+ * Every pass follows a change of an instance and new reports of all nodes, so that no cache hides its cost.
+ */
 async function measure(
   context: BenchContext,
   pass: keyof typeof passes,

@@ -31,7 +31,9 @@ const below_node = 'consensus config placement drivers ops ganeti runtime mesh g
   .map((name) => all(`src/${name}/`));
 const runtime = all('src/runtime/');
 /** These use no clock of their own and do no I/O. */
-const pure_runtime = ['backoff', 'task', 'turns'].map((name) => all(`src/runtime/${name}.ts`));
+const pure_runtime = ['backoff', 'task', 'turns', 'unless-aborted'].map((name) =>
+  all(`src/runtime/${name}.ts`),
+);
 
 /** The import table of docs/architecture.md. A folder may always import its own files. */
 const import_table: readonly { readonly folder: string; readonly may: readonly Allowed[] }[] = [

@@ -79,6 +79,12 @@ export const network_ports: readonly Row[] = [
 
 const other_ports: readonly Row[] = [
   ['TCP, any free port', 'SPICE, with one port for each guest', 'Only with `spice_bind`', ''],
+  [
+    'TCP, any free port',
+    'A long copy of a disk to another node, which is slower if the port is blocked',
+    'On the secondary address, for up to 10 s',
+    '',
+  ],
   ['TCP, any free port', 'A move from another cluster, with one port for each disk', 'During the move', ''],
   ['TCP 80', 'The HTTP challenge of ACME', 'While an order is open', '`--http-port`'],
   ['TCP or UDP, as you choose', 'Port forwards to private networks', 'On the master IP', '`--add-forward`'],

@@ -44,8 +44,8 @@ function askForTime({ terminal }: Session, seconds: number): Promise<boolean> {
 }
 
 /**
- * Runs `stop` while a drop-in of the unit has the longer timeout. `systemctl daemon-reload`, which any package
- * may run, makes systemd forget an extension and count from the unit's timeout again.
+ * Runs `stop` while a drop-in of the unit has the longer timeout. `systemctl daemon-reload`, which any
+ * package may run, makes systemd forget an extension and count from the unit's timeout again.
  */
 async function survivingReloads<T>(
   session: Session,

@@ -404,7 +404,7 @@ export const cluster_parameters = {
     optional: true,
     level: 7,
     title: 'CopyRate',
-    help: 'Speed limit of each move, clone, snapshot, rollback and export of a disk, in MiB/s; 0 for none',
+    help: 'Speed limit of each move, clone, snapshot, rollback, export and import of a disk, in MiB/s; 0 for none',
     flag: '--copy-rate <mib>',
   },
   enabled_data_collectors: {

@@ -37,7 +37,9 @@ const max_surplus_mib = 128;
 /** The name for ALPN. Ganeti and releases up to 0.3.0 neither offer nor accept it. */
 export const sparse_protocol = 'skein-sparse/1';
 const offset_bytes = 8;
-/** While a device without holes is read, one of this many empty chunks is sent, to keep the connection open. */
+/**
+ * While a device without holes is read, one of this many empty chunks is sent, to keep the connection open.
+ */
 const most_skipped_chunks = 64;
 
 /** One connection of a transfer. */

@@ -3,8 +3,10 @@
  * Each disk has its own TLS connection. Both ends present a certificate, and each accepts only the exact
  * certificate that it was given beforehand.
  */
+
 import { DriverError } from '../types.ts';
 import { openPort, type Port } from './ports.ts';
+import { offerReads, openReads } from './read-channel.ts';
 import { createReceiving, type Receiving } from './receiving.ts';
 import { beginSending, type Sending, sendingFailure } from './sending.ts';
 import { createTransferKeys, isSkeins, makeKey } from './transfer-keys.ts';
@@ -25,6 +27,7 @@ export function createTransferDriver(keys_dir: string): TransferDriver {
   }
 
   return {
+    channels: { offer: offerReads, open: openReads },
     addKey: keys.add,
     needKey: async (name) => void (await keys.get(name)),
     removeKey: keys.remove,

@@ -50,11 +50,31 @@ export class SourceNeverConnected extends DriverError {
   }
 }
 
+export interface ChannelAddress {
+  readonly host: string;
+  readonly port: number;
+  readonly key: Uint8Array;
+}
+
+export type ServeRead = (request: unknown) => Promise<Uint8Array | null>;
+
+export interface ReadChannel {
+  readonly is_open: boolean;
+  /** Resolves to undefined if the request has failed for any reason. The channel closes when it is idle. */
+  read(request: unknown): Promise<Uint8Array | null | undefined>;
+  close(): void;
+}
+
 /**
  * Transfers disks between clusters over TLS. Each end authenticates itself with a certificate that the other
  * end was given beforehand.
  */
 export interface TransferDriver {
+  /** Direct connections between the nodes of one cluster. Simulated hosts have none. */
+  readonly channels?: {
+    offer(host: string, serve: ServeRead): Promise<ChannelAddress>;
+    open(address: ChannelAddress): Promise<ReadChannel>;
+  };
   /**
    * Creates a key on this host for one export, and keeps it for a day. Returns its name and its certificate
    * in PEM format.

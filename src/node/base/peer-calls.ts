@@ -24,6 +24,7 @@ import type { Bridges, EnforcedNic } from '../../drivers/network/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { MappedRange } from '../../drivers/storage/copy/data-map.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
+import type { ChannelAddress } from '../../drivers/transfer/types.ts';
 import type { MeshPeer } from '../../mesh/mesh-types.ts';
 import type { DryRunAnswer } from '../../ops/engine/dry-run-answer.ts';
 import type { BridgeResult } from '../../ops/host-problems.ts';
@@ -199,6 +200,10 @@ export interface PeerMethods {
   /** These read the image file of an import. `disk` is the UUID of the new disk that it is meant for. */
   'image-file.map': { params: { disk: string; offset: number; end: number }; result: MappedRange };
   'image-file.read': { params: ReadAsk; result: Uint8Array | null };
+  /**
+   * Opens a port on which the caller may repeat its reads (direct-reads.ts). Releases up to 0.3.0 lack it.
+   */
+  'reads.offer': { params: Record<never, never>; result: ChannelAddress };
   'mirror.hash': { params: HashAsk; result: readonly string[] };
   /**
    * Claims or releases the node's slot for a background comparison of replicas. Returns false if another disk

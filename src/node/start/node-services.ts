@@ -28,6 +28,7 @@ import type { ShutdownActivity } from '../cluster/shutdown/deps.ts';
 import type { ShutdownServerDeps } from '../cluster/shutdown/peer-methods.ts';
 import { createReturnRecord } from '../cluster/shutdown/return-record.ts';
 import { inspectSetup, inspectStorage } from '../local/admin/inspect-host.ts';
+import { withDirectReads } from '../local/disks/direct-reads.ts';
 import { createOpenCaptures } from '../local/disks/open-captures.ts';
 import { createDrbdLoop } from '../local/drbd/loop.ts';
 import { createCpuRecord } from '../local/guests/cpu-record.ts';
@@ -140,7 +141,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     const { index } = await leader.call('lead.propose', { command }, once);
     await replica.waitApplied(index, propose_timeout_ms);
   }
-  const ask = askThrough(mesh, state);
+  const ask = withDirectReads(node, askThrough(mesh, state));
   const leaseRefusal = (): string | null => lease.mayStart();
   const activity: ShutdownActivity = { running: 0, stopping: 0 };
   const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();

@@ -6,6 +6,7 @@ import type { Mesh } from '../base/typed-mesh.ts';
 import { serveCommands } from '../local/admin/command-server.ts';
 import { verifyNode } from '../local/admin/inspect-host.ts';
 import { serveBackupDirectories } from '../local/backups/stores.ts';
+import { serveDirectReads } from '../local/disks/direct-reads.ts';
 import { serveDiskReads } from '../local/disks/disk-copy.ts';
 import { serveMovingReplicas } from '../local/disks/moving-replicas.ts';
 import { hasMarker, marker_method } from '../local/disks/node-storage.ts';
@@ -83,7 +84,8 @@ export function serveNodeMethods({
   );
   mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
   serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });
-  const node = { env, state, drivers, mesh, node_uuid, boot, catchUp, propose: world.propose };
+  const served = { handle: serveDirectReads(world, mesh), handleStream: mesh.handleStream.bind(mesh) };
+  const node = { env, state, drivers, mesh: served, node_uuid, boot, catchUp, propose: world.propose };
   serveConsoles(node);
   serveDryStarts(world, node);
   serveHashes(node);

@@ -67,7 +67,10 @@ export async function runPaced<T>(steps: Steps<T>, pace: Pace): Promise<T> {
   }
 }
 
-/** Runs steps that read `input.state`. They all see it as it is now, although entries are applied between them. */
+/**
+ * Runs steps that read `input.state`. They all see it as it is now, although entries are applied between
+ * them.
+ */
 export async function runPinned<Input extends { readonly state: StateView }, T>(
   input: Input,
   steps: (input: Input) => Steps<T>,
@@ -83,7 +86,9 @@ export async function runPinned<Input extends { readonly state: StateView }, T>(
 
 const own_slice_ms = 8;
 
-/** Returns the pace of one piece of the agent's own work, which must not wait behind the requests of users. */
+/**
+ * Returns the pace of one piece of the agent's own work, which must not wait behind the requests of users.
+ */
 export function ownPace(env: Pick<Env, 'now_ms' | 'after'>): Pace {
   let until_ms = env.now_ms() + own_slice_ms;
   return async () => {

@@ -31,7 +31,9 @@ export const copyRate = (state: ActionWorld['state']): number =>
 
 export type Report = (text: string, done: number, total: number | null, work?: Work) => void;
 
-/** Returns a function that reports progress with the time that is left. Another text begins another estimate. */
+/**
+ * Returns a function that reports progress with the time that is left. Another text begins another estimate.
+ */
 export function reporter(env: Pick<Env, 'now_ms'>, ctx: Pick<ActionContext, 'progress'>): Report {
   let phase: { readonly text: string; readonly begun_ms: number; readonly from_bytes: number } | undefined;
   return (text, done, total, work) => {
