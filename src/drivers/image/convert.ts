@@ -109,7 +109,7 @@ export function convertImage(
   format: Image['format'],
   size_bytes: number,
   target: ImageTarget,
-  { signal, rate, progress }: ImageTask,
+  { signal, progress }: ImageTask,
 ): Promise<void> {
   const { admit, opened } = target;
   return withParser(path, format, signal, (socket) =>
@@ -127,7 +127,6 @@ export function convertImage(
         'convert',
         '-n',
         '-p',
-        ...(rate ? ['-r', String(rate)] : []),
         ...zeros,
         '-W',
         '-t',

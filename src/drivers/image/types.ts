@@ -24,8 +24,6 @@ export interface ImageTask {
   readonly max_bytes?: number;
   /** If true, QEMU copies a raw file too. That is faster, but fills the holes of some volumes with zeros. */
   readonly prefers_speed?: boolean;
-  /** Limits the rate at which QEMU writes an image, in bytes per second. With 0, there is no limit. */
-  readonly rate?: number;
   readonly signal: AbortSignal;
   /** @param total_bytes null if it is not known */
   progress(text: string, done_bytes: number, total_bytes: number | null): void;

@@ -46,8 +46,8 @@ const most_skipped_chunks = 64;
 export interface Wire {
   readonly magic: string;
   readonly is_sparse: boolean;
-  /** Is awaited after each piece, with the progress on the disk and the part of that which was sent. */
-  moved(passed_bytes: number, sent_bytes: number): Promise<void>;
+  /** Is awaited after each piece, with the progress on the disk and the data that it had. */
+  moved(passed_bytes: number, data_bytes: number): Promise<void>;
 }
 
 const beginning = (magic: string): Buffer => Buffer.from(`M=${magic}`);
@@ -70,11 +70,12 @@ export function diskSource(
     let [position, skipped] = [0, 0];
     for await (const offset of offsets()) {
       const bytes = await storage.read(disk, offset, chunk_bytes);
-      if (is_sparse && offset < last && isZero(bytes) && ++skipped % most_skipped_chunks !== 0) continue;
+      const is_zero = isZero(bytes);
+      if (is_sparse && offset < last && is_zero && ++skipped % most_skipped_chunks !== 0) continue;
       if (offset === last) await beforeEnd();
       if (is_sparse) yield offsetField(offset);
       yield bytes;
-      await moved(offset + bytes.byteLength - position, bytes.byteLength);
+      await moved(offset + bytes.byteLength - position, is_zero ? 0 : bytes.byteLength);
       position = offset + bytes.byteLength;
     }
   }
@@ -127,7 +128,8 @@ export function diskSink(
     const before = offset;
     offset = at + bytes.length;
     unsynced_bytes += bytes.length;
-    await moved(offset - before, bytes.length);
+    // The receiver never waits, because Ganeti deletes its disks as soon as the socket has taken them.
+    await moved(offset - before, 0);
     const tail_begins = size_bytes - tail_bytes;
     const enters_tail = before < tail_begins && offset >= tail_begins;
     if (unsynced_bytes < sync_every_bytes && !enters_tail) return;

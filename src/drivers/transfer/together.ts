@@ -15,10 +15,10 @@ export async function together(
   const failing = new AbortController();
   const signal = AbortSignal.any([options.signal, failing.signal]);
   let done_bytes = 0;
-  const moved: Wire['moved'] = async (passed_bytes, sent_bytes) => {
+  const moved: Wire['moved'] = async (passed_bytes, data_bytes) => {
     done_bytes += passed_bytes;
     options.progress(done_bytes);
-    await options.pace?.(sent_bytes);
+    if (data_bytes > 0) await options.pace?.(data_bytes);
   };
   let first: unknown = null;
   await Promise.all(

@@ -117,7 +117,7 @@ test('between two Skein clusters, the holes of a disk are neither read nor sent'
   });
   const pace = async (bytes) => void paced.push(bytes / mib);
   const [sizes] = await Promise.all([
-    driver.receive('web', [{ disk, storage }], options()),
+    driver.receive('web', [{ disk, storage }], { ...options(), pace: assert.fail }),
     driver.send(key.name, cert, [{ disk, storage, to: { host, ...ports[0] } }], { ...options(), pace }),
   ]);
   assert.deepEqual(read, [0, 1, 5, 6, 700_000, 700_001, size - 1]);
@@ -126,7 +126,7 @@ test('between two Skein clusters, the holes of a disk are neither read nor sent'
     [5, mib, 2],
     [700_000, mib, 3],
   ]);
-  assert.deepEqual([sizes, paced], [[size], [1, 1, 1, 1]]);
+  assert.deepEqual([sizes, paced], [[size], [1, 1, 1]]);
 });
 
 test('a sparse stream that goes backwards or ends inside a record is refused', async () => {

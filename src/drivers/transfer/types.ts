@@ -14,7 +14,7 @@ export interface TransferOptions {
   readonly signal: AbortSignal;
   /** Called with the total number of bytes transferred for all disks. */
   readonly progress: (done_bytes: number) => void;
-  /** Is awaited after each piece that was transferred, to limit the rate. */
+  /** The sender awaits it after each piece of data, to limit the rate. */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
 }
 

@@ -90,7 +90,7 @@ export const writeOsImage: Actions['os.image'] = async (
   await needNoGuest(world, instance);
   if (from !== undefined) return await fetchImageFile(world, placed, from, ctx);
   // The disks of an import can be far larger than an OS image.
-  const task = { ...imageTask(world, ctx), prefers_speed: disk !== undefined, rate: copyRate(world.state) };
+  const task = { ...imageTask(world, ctx), prefers_speed: disk !== undefined };
   const source = isImageLocation(image) ? image : await cachedImage(world, image, task);
   // Check again that the image is shared or belongs to the instance's project. The job does not lock the
   // image, so another project may have added an image under this name since the job began.
@@ -104,7 +104,9 @@ export const writeOsImage: Actions['os.image'] = async (
       // that a refused image leaves the replicas in sync.
       if (disk === undefined) await ownDisks(world, instance);
       if (opened.kind === 'stream') return writePieces(world, placed, opened.pieces, ctx);
-      if (opened.kind === 'raw') return void (await writeRaw(world, placed, opened, ctx));
+      // QEMU's own limit of the rate would count the holes too.
+      if (opened.kind === 'raw' || copyRate(world.state) > 0)
+        return void (await writeRaw(world, placed, opened, ctx));
       const record = clientRecorder(world, [placed]);
       await opened.writeTo({
         path: await activateDisk(world, placed),

@@ -82,8 +82,8 @@ interface Answer extends QueryAnswer {
 type Question = z.output<typeof cells_schema>;
 
 /**
- * Runs the query in slices that let other work proceed. If that run shows that details of guests, problems or
- * a new prediction of failovers are needed, it gets them and runs the query again. Most queries run once.
+ * Runs the query in slices that let other work proceed. If that run shows that details of guests or a new
+ * prediction of failovers are needed, it gets them and runs the query again. Most queries need only one run.
  */
 async function runInSlices(
   member: Member,
@@ -99,29 +99,17 @@ async function runInSlices(
     needs_prediction ||= takeover === undefined;
     return takeover;
   };
-  let needs_problems = false;
-  function askForProblems(): undefined {
-    needs_problems = true;
-  }
   const first_run = releasable(pace);
   let found: QueryAnswer | null = await runPaced(
-    query.steps({
-      ...world,
-      takeoverOf,
-      problemsOf: askForProblems,
-      guestDetails: (node) => void needed.add(node),
-    }),
+    query.steps({ ...world, takeoverOf, guestDetails: (node) => void needed.add(node) }),
     first_run.pace,
   );
-  if ((needed.size === 0 && !needs_prediction && !needs_problems) || world.stale) return found;
+  if ((needed.size === 0 && !needs_prediction) || world.stale) return found;
   found = null;
   await first_run.release();
   const predicted = needs_prediction ? await currentTakeovers(member) : recent;
   const guestDetails = await surveyGuests(member, needed);
-  // The catalogue needs the whole state, also for a reader who sees only a part of it.
-  const problems = needs_problems ? await runPinned(predictionView(member), problemsByInstance, pace) : null;
-  const problemsOf = (name: string) => problems?.get(name)?.map(({ kind }) => kind) ?? [];
-  return runPaced(query.steps({ ...world, takeoverOf: predicted, problemsOf, guestDetails }), pace);
+  return runPaced(query.steps({ ...world, takeoverOf: predicted, guestDetails }), pace);
 }
 
 /**
@@ -134,6 +122,9 @@ async function surveyed(member: Member, what: QueryKind, world: QueryWorld): Pro
     return { ...world, providers: await surveyProviders(member, world) };
   return world;
 }
+
+const mentions = (value: unknown, name: string): boolean =>
+  Array.isArray(value) ? value.some((item) => mentions(item, name)) : value === name;
 
 async function answer(member: Member, question: Question, { pace }: ApiContext): Promise<Answer> {
   const {
@@ -178,7 +169,13 @@ async function answer(member: Member, question: Question, { pace }: ApiContext):
         : null;
     const { configuration } = member.replica.status();
     const leader = knownLeader(member);
+    // The catalogue needs the whole state, also for a reader who sees only a part of it.
+    const problems =
+      what === 'instance' && !stale && mentions([fields, wanted], 'problems')
+        ? await runPinned({ ...predictionView(member), state }, problemsByInstance, pace)
+        : null;
     const world = await surveyed(member, what, {
+      ...(problems && { problemsOf: (name: string) => problems.get(name)?.map(({ kind }) => kind) ?? [] }),
       state: who && scope ? visibleState(who, scope.tables) : state,
       live: new Map(member.liveNodes()),
       lags: member.lags(),

@@ -93,8 +93,11 @@ export interface QueryWorld {
   readonly held?: string;
   /** Whether another node could take a guest. Undefined if that was not computed (recent-takeovers.ts). */
   readonly takeoverOf?: TakeoverOf;
-  /** Returns the kinds of an instance's problems, the worst first. Undefined if no leader was asked. */
-  readonly problemsOf?: (instance_name: string) => readonly string[] | undefined;
+  /**
+   * Returns the kinds of an instance's problems, the worst first. Undefined unless a leader was asked for
+   * them.
+   */
+  readonly problemsOf?: (instance_name: string) => readonly string[];
   /** True for a member of a project, who may not learn about the state of the cluster as a whole. */
   readonly is_member?: boolean;
   /** True for a Ganeti client. Mirrored disks are then called `drbd`, both in the answer and in filters. */
