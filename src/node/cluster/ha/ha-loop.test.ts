@@ -3,7 +3,15 @@ import { test } from 'node:test';
 import type { Command } from '../../../config/commands.ts';
 import { jobKey } from '../../../config/keys.ts';
 import { createState } from '../../../config/store/state.ts';
-import { init, instanceAdd, nodeJoin, tokenAdd } from '../../../config/testing/fixtures.ts';
+import {
+  accept,
+  init,
+  instanceAdd,
+  nodeJoin,
+  stateWith,
+  three_nodes,
+  tokenAdd,
+} from '../../../config/testing/fixtures.ts';
 import type { LiveNode } from '../../../ops/types.ts';
 import { createTestEnv, settled } from '../../../runtime/testing/env.ts';
 import { CommandRefused } from '../leader/command-refused.ts';
@@ -448,4 +456,49 @@ test('repairs begin in waves, and those that keep failing do not crowd out the o
   await env.advance(20_000);
   assert.equal(tried.size, 28);
   loop.stop();
+});
+
+test('a pass that pauses still bars a lost node in the turn in which it read the heartbeats', async () => {
+  const env = createTestEnv();
+  const state = stateWith(...three_nodes);
+  const lease = { boot: 1, lease_ms: 10_000, guard_slack_ms: 2_000, kill_ms: 1_000 };
+  let [readings, turn, pauses, heard_in_turn] = [0, 0, 0, 0];
+  const barred = [];
+  // Each reading of this clock takes 10 ms, so the planner pauses wherever it may.
+  const now_ms = () => env.now_ms() + 10 * readings++;
+  const loop = createHaLoop({
+    env: {
+      ...env,
+      now_ms,
+      after: (delay_ms, fn) =>
+        env.after(delay_ms, () => {
+          turn += 1;
+          pauses += Number(delay_ms === 0);
+          fn();
+        }),
+    },
+    machine: { state },
+    granter: {
+      bar(node) {
+        barred.push([node, turn - heard_in_turn]);
+        return () => undefined;
+      },
+      heard() {
+        heard_in_turn = turn;
+        return new Map(['node-1', 'node-2'].map((uuid) => [uuid, { uuid, heard_at_ms: now_ms(), ...lease }]));
+      },
+      live: () => new Map(),
+    },
+    clocksOff: () => new Map(),
+    self_member: 1,
+    self_boot: 1,
+    votesAlone: () => false,
+    term: 3,
+    since_ms: 0,
+    propose: async (command) => ({ value: accept(state, command), index: state.index }),
+  });
+  await env.advance(1_000);
+  loop.stop();
+  assert.deepEqual(barred, [['node-3', 0]]);
+  assert.ok(pauses > 0);
 });

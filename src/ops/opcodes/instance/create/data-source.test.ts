@@ -138,3 +138,17 @@ test('a recorded request has the fields that a leader of an earlier release read
   assert.partialDeepStrictEqual(await recorded(clone, 'source'), { create: copied });
   assert.partialDeepStrictEqual(await recorded(restore, 'settings'), copied);
 });
+
+test('files on another node are read from there, and images of the catalog are not', async () => {
+  const disks = [{ size: 128 }, { size: 128 }];
+  const from = async (skein_images_node) =>
+    (
+      await stepsOf(
+        add({ no_install: true, disks, skein_disk_images: ['/srv/a', 'debian'], skein_images_node }),
+      )
+    )
+      .filter(({ verb }) => verb === 'os.image')
+      .map(({ args }) => args.from);
+  assert.deepEqual(await from('n2'), [node_uuid(2), undefined]);
+  assert.deepEqual(await from('n1'), [undefined, undefined]);
+});
