@@ -85,3 +85,14 @@ test('a canceled loop does not wait for a map that never arrives', async () => {
   const frozen = () => new Promise(() => cancel.abort(new Error('canceled')));
   await assert.rejects(visitChunks([frozen], { ...options, signal: cancel.signal }, assert.fail), /canceled/);
 });
+
+test('the zeros around the data of a chunk do not fill a hole in the target', async () => {
+  const source = { map: all_data, read: async () => pieceOf(Buffer.alloc(mib).fill(1, 200_000, 300_000)) };
+  const written = [];
+  const write = async (bytes, offset) => written.push([offset >> 10, bytes.length >> 10]);
+  await copyExtents(source, writerTarget({ map: no_data, write, sync: async () => undefined }), {
+    ...options,
+    size_bytes: mib,
+  });
+  assert.deepEqual(written, [[192, 128]]);
+});

@@ -27,6 +27,8 @@ export interface LoopControl {
    * can resume there, if the writes were durable.
    */
   readonly progress: (done_bytes: number, work?: Work) => void;
+  /** Says what the loop is waiting for, while it cannot go on. */
+  readonly waiting?: ((what: string) => void) | undefined;
   /** Awaited after each chunk that has cost any bytes, to limit the rate. */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
 }

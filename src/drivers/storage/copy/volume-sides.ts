@@ -3,7 +3,7 @@
 import { bytes_per_mib } from '../../../text/quantities.ts';
 import type { Extent } from '../../nbd/nbd-connection.ts';
 import { hashOfZeros } from '../block-hashes.ts';
-import { isZero } from '../data-extents.ts';
+import { dataExtents } from '../data-extents.ts';
 import type { DiskSpec, StorageDriver } from '../types.ts';
 import type { CopySource, CopyTarget, Piece } from './copy-extents.ts';
 import { all_data, type DataMap, orAllData } from './data-map.ts';
@@ -21,12 +21,14 @@ export interface Bytes extends Piece {
   readonly bytes: Uint8Array;
 }
 
-/** The piece has at most one part, because every write to a volume is costly. */
-export const pieceOf = (bytes: Uint8Array): Bytes => ({
-  bytes,
-  length: bytes.length,
-  data: isZero(bytes) ? [] : [{ offset: 0, length: bytes.length }],
-});
+/** The piece has at most one part, because every write to a volume is costly. It omits the outer zeros. */
+export function pieceOf(bytes: Uint8Array): Bytes {
+  const extents = dataExtents(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+  const [first, last] = [extents[0], extents.at(-1)];
+  const data =
+    first && last ? [{ offset: first.offset, length: last.offset + last.length - first.offset }] : [];
+  return { bytes, length: bytes.length, data };
+}
 
 /** A source that must have all of the bytes that the copy asks for. */
 export const wholeSource = (from: Reader, what: string): CopySource<Bytes> => ({
@@ -58,8 +60,11 @@ export function writerTarget({ map, read, write, sync }: Writer): CopyTarget<Byt
   }
   return {
     map,
-    write: ({ bytes }, part, offset, is_hole) =>
-      put(bytes.subarray(part.offset, part.offset + part.length), offset, is_hole),
+    // The whole piece counts, because all of it was read and perhaps sent.
+    async write({ bytes }, part, offset, is_hole) {
+      const written = await put(bytes.subarray(part.offset, part.offset + part.length), offset, is_hole);
+      return written === 0 ? 0 : bytes.length;
+    },
     zero: ({ offset, length }) => put(zeros.subarray(0, length), offset, false),
     sync,
   };

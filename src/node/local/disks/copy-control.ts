@@ -33,13 +33,18 @@ export type Report = (text: string, done: number, total: number | null, work?: W
 
 /**
  * Returns a function that reports progress with the time that is left. Another text begins another estimate.
+ * @param first_text The text of a phase that begins now, with nothing done.
  */
-export function reporter(env: Pick<Env, 'now_ms'>, ctx: Pick<ActionContext, 'progress'>): Report {
-  let phase: { readonly text: string; readonly begun_ms: number; readonly from_bytes: number } | undefined;
+export function reporter(
+  env: Pick<Env, 'now_ms'>,
+  ctx: Pick<ActionContext, 'progress'>,
+  first_text?: string,
+): Report {
+  let phase = { text: first_text, begun_ms: env.now_ms(), from_bytes: 0 };
   return (text, done, total, work) => {
     const done_bytes = work?.done_bytes ?? done;
     // A copy that resumes has not done its first bytes in this time.
-    if (phase?.text !== text) phase = { text, begun_ms: env.now_ms(), from_bytes: done_bytes };
+    if (phase.text !== text) phase = { text, begun_ms: env.now_ms(), from_bytes: done_bytes };
     const [elapsed_ms, new_bytes] = [env.now_ms() - phase.begun_ms, done_bytes - phase.from_bytes];
     const left_bytes = work?.left_bytes ?? (total === null ? null : Math.max(0, total - done));
     const is_known = elapsed_ms >= least_estimate_ms && new_bytes > 0 && left_bytes !== null;
@@ -60,10 +65,12 @@ export function copying(
   total: number,
   rate_mib_s?: number,
 ): LoopControl & { readonly signal: AbortSignal } {
-  const report = reporter(env, ctx);
+  const report = reporter(env, ctx, text);
   return {
     signal: ctx.signal,
     pace: pacer(env, () => (rate_mib_s === undefined ? copyRate(state) : rate_mib_s * bytes_per_mib)),
+    waiting: (what) =>
+      ctx.progress({ text: `waiting for ${what}`, done: null, total: null, unit: '', eta_s: null }),
     progress(done, work) {
       ctx.signal.throwIfAborted();
       report(text, done, total, work);

@@ -42,7 +42,7 @@ async function writeAt(disk: DiskSpec, offset: number, text: string): Promise<vo
 }
 
 /** Copies with a clock on which waiting takes no real time. */
-function copy(storage: StorageDriver, disk: DiskSpec, from: PeerDisk): Promise<number> {
+function copy(storage: StorageDriver, disk: DiskSpec, from: PeerDisk, waiting?): Promise<number> {
   let now_ms = 0;
   function after(delay_ms: number, callback: () => void) {
     now_ms += delay_ms;
@@ -53,7 +53,7 @@ function copy(storage: StorageDriver, disk: DiskSpec, from: PeerDisk): Promise<n
     { now_ms: () => now_ms, after },
     from,
     { storage, disk },
-    { progress: () => undefined },
+    { progress: () => undefined, waiting },
   );
 }
 
@@ -100,7 +100,12 @@ test('a host that does not answer for a while is asked again; what it refuses en
   const refusing = peerOf(from, [], () => code('remote'));
   await assert.rejects(copy(to.storage, to.disk, refusing), /remote/);
   const silent = peerOf(from, [], () => code('unreachable'));
-  await assert.rejects(copy(to.storage, to.disk, silent), /unreachable/);
+  const waits = new Set();
+  await assert.rejects(
+    copy(to.storage, to.disk, silent, (what) => waits.add(what)),
+    /unreachable/,
+  );
+  assert.deepEqual([...waits], ['the node that has the data, which does not answer']);
 });
 
 test('compressed, a range is sent shorter, or as it is where that gains nothing', async (t) => {

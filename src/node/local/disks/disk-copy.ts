@@ -59,9 +59,10 @@ export function copyDiskHere(
   // After one request has failed for good, the others must not go on retrying.
   const failed = new AbortController();
   const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])]);
+  const onRetry = (): void => options.waiting?.('the node that has the data, which does not answer');
   async function read({ offset, length }: Extent, hash = ''): Promise<Bytes | null> {
     const ask: ReadAsk = { disk: disk.uuid, offset, length, hash, ...(packing && { compress: true }) };
-    let bytes = await askAgain(env, signal, () => from.ask(ask)).catch((error: unknown) => {
+    let bytes = await askAgain(env, signal, () => from.ask(ask), onRetry).catch((error: unknown) => {
       failed.abort(error);
       throw error;
     });
@@ -87,7 +88,12 @@ export function copyDiskHere(
  * Retries a request after transient errors, until it succeeds, fails with another error, the retry timeout
  * expires, or the signal is aborted.
  */
-export async function askAgain<T>(env: Clock, signal: AbortSignal, ask: () => Promise<T>): Promise<T> {
+export async function askAgain<T>(
+  env: Clock,
+  signal: AbortSignal,
+  ask: () => Promise<T>,
+  onRetry?: () => void,
+): Promise<T> {
   const begun_ms = env.now_ms();
   for (let step = 0; ; step += 1) {
     signal.throwIfAborted();
@@ -96,6 +102,7 @@ export async function askAgain<T>(env: Clock, signal: AbortSignal, ask: () => Pr
     } catch (error) {
       const is_transient = transient_errors.includes((error as { code?: string }).code ?? '');
       if (!is_transient || env.now_ms() - begun_ms > retry_timeout_ms) throw error;
+      onRetry?.();
       await sleep(env, backoffDelay(100, 5_000, step));
     }
   }

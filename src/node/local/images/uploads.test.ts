@@ -8,6 +8,7 @@ import { disk, setUp, task } from '../../../drivers/image/testing/fixtures.ts';
 import { type Upload, UploadStore } from '../../../drivers/image/upload-store.ts';
 import { filesIn } from '../../../drivers/storage/storage-files.ts';
 import { needsPrograms } from '../../../drivers/testing/needs.ts';
+import { createTestEnv } from '../../../runtime/testing/env.ts';
 import type { Member } from '../../base/member-types.ts';
 import type { ActionContext, ActionWorld } from '../../base/steps/types.ts';
 import { fetchImage } from './images.ts';
@@ -67,7 +68,7 @@ test("a member's job reads nothing but a complete upload of its project", {
   const state = { find: () => [], list: (table: string) => (table === 'projects' ? [shop] : []) };
   const add = (id: string) =>
     fetchImage(
-      { drivers: { images: driver }, state } as unknown as ActionWorld,
+      { drivers: { images: driver }, state, env: createTestEnv() } as unknown as ActionWorld,
       { image: id, source: uploads.pathOf(id), checksum: null, upload_of: 'shop' },
       task as unknown as ActionContext,
     );
