@@ -7,13 +7,17 @@
  * an upgrade starts the agent with the old command line. Import this file first, so that the flags apply
  * while the other modules load.
  */
+
+import { subscribe } from 'node:diagnostics_channel';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { onBulkData } from '../../../drivers/storage/bulk-data.ts';
+import { large_entries } from '../store/large-entries.ts';
 
 const usual_growth_percent = 25;
 const setGrowth = (percent: number): void => setFlagsFromString(`--heap-growing-percent=${percent}`);
+const setYoungGrowth = (factor: number): void => setFlagsFromString(`--semi-space-growth-factor=${factor}`);
 
-setFlagsFromString('--semi-space-growth-factor=1');
+setYoungGrowth(1);
 setGrowth(usual_growth_percent);
 // With a heap this small, waking helper threads costs more than they save.
 for (const phase of ['scavenge', 'compaction', 'pointer-update'])
@@ -24,7 +28,7 @@ setFlagsFromString('--memory-reducer-gc-count=1');
 // The buffers of a copy count towards the limit. With the usual one, V8 would mark the whole heap after every
 // few MiB, which takes more than half of the copy's CPU time.
 const copy_room_bytes = 64 << 20;
-const copy_over_ms = 5_000;
+const burst_over_ms = 5_000;
 let copy_timer: NodeJS.Timeout | undefined;
 
 onBulkData(() => {
@@ -34,5 +38,17 @@ onBulkData(() => {
   copy_timer = setTimeout(() => {
     copy_timer = undefined;
     setGrowth(usual_growth_percent);
-  }, copy_over_ms).unref();
+  }, burst_over_ms).unref();
+});
+
+// With a small young generation, collections would take half of the time of applying a large entry.
+let entries_timer: NodeJS.Timeout | undefined;
+
+subscribe(large_entries.name, () => {
+  if (entries_timer !== undefined) return void entries_timer.refresh();
+  setYoungGrowth(2);
+  entries_timer = setTimeout(() => {
+    entries_timer = undefined;
+    setYoungGrowth(1);
+  }, burst_over_ms).unref();
 });

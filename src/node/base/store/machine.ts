@@ -5,6 +5,7 @@
  * Entries are applied in index order, each exactly once. A flush makes everything that was applied before the
  * call durable in one batch. A snapshot that does not match its hash is rejected and changes nothing.
  */
+
 import type { Change, State } from '../../../config/api.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import { type KnownLevels, needKnownLevel } from '../../../config/levels.ts';
@@ -21,6 +22,7 @@ import type {
 import { sleep } from '../../../runtime/sleep.ts';
 import { createQueue } from '../../../runtime/turns.ts';
 import { damagedImage, type Image, type ImageError, type ImageMeta, image_version } from './image.ts';
+import { large_entries, large_entry_bytes } from './large-entries.ts';
 import { readSnapshot, writeSnapshot } from './snapshot-stream.ts';
 
 export type MachineEnv = Pick<ReplicaEnv, 'log' | 'fatal'> & {
@@ -113,6 +115,7 @@ class ImageMachine implements Machine {
       const expected = this.state.index + 1;
       if (entry.index !== expected)
         throw new Error(`entry ${entry.index} is out of order: expected ${expected}`);
+      if (entry.data.length > large_entry_bytes) large_entries.publish(entry.index);
       const result = this.#applyOne(entry);
       // Check the feature level before listeners act on the entry, because this release may misinterpret
       // entries of an unknown level.

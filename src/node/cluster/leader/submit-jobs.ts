@@ -17,6 +17,7 @@ import { isSmall, mapPaced, sizeOf } from '../../base/api/paced.ts';
 import { peerCaller, type RequestScheduler } from '../../base/api/request-scheduler.ts';
 import type { PeerParams } from '../../base/peer-calls.ts';
 import type { ClusterKey } from '../../base/secrets/cluster-key.ts';
+import { large_entry_bytes } from '../../base/store/large-entries.ts';
 import type { LeaderDuties } from '../../start/leader-duties.ts';
 import { CommandRefused } from './command-refused.ts';
 import { checkJobMemory, job_memory_limits } from './job-memory.ts';
@@ -32,11 +33,6 @@ type Submission = PeerParams<'lead.submit'>;
 type Jobs = Submission['jobs'];
 type Propose = LeaderDuties['propose'];
 
-/**
- * Every node applies an entry in one turn of its event loop, so larger submissions are proposed one at a
- * time.
- */
-const large_bytes = 128 * 1024;
 /** Measuring stops at this size, which is also the limit for the text of a request. */
 const largest_bytes = bytes_per_mib;
 /** The least pause between two large submissions. It grows to the time that the last one took. */
@@ -47,7 +43,8 @@ export function createSubmitter(
   deps: SubmitDeps,
   propose: Propose,
 ): (submission: Submission, from: number, signal: AbortSignal) => Promise<readonly number[]> {
-  // The queue is bounded in bytes, and holds as much as the job queue could then accept.
+  // Large submissions are proposed one at a time. The queue is bounded in bytes, and holds as much as the job
+  // queue could then accept.
   const large = new FairQueue({
     total: job_memory_limits.unfinished_bytes,
     of_caller: job_memory_limits.unfinished_bytes,
@@ -57,7 +54,7 @@ export function createSubmitter(
   let next_large_ms = 0;
   return async (given, from, signal) => {
     const read = () => readJobs(deps, given.jobs, from, signal);
-    if (sizeOf(given, large_bytes) <= large_bytes)
+    if (sizeOf(given, large_entry_bytes) <= large_entry_bytes)
       return submit(deps, propose, given.request_id, await read());
     async function submitLarge(): Promise<readonly number[]> {
       const jobs = await read();
