@@ -1,6 +1,6 @@
 /**
  * Remembers what `ip` has said about this host's interfaces until the kernel reports a change. Starting `ip`
- * for each periodic check would take half of an idle leader's CPU time.
+ * for each periodic check would take a quarter of an idle leader's CPU time.
  */
 import { runCommand } from '../process/run-command.ts';
 import { steadyMs } from '../process/steady-clock.ts';

@@ -1,5 +1,5 @@
 /**
- * Moves the reads of a long copy from the mesh to a connection of their own, which takes far less CPU time
+ * Moves the reads of a long copy from the mesh to a connection of their own, which takes less CPU time
  * (docs/internals/copying.md). The mesh remains the fallback for each request, so a firewall, an older
  * release or a broken connection only makes the copy slower. Both ways end in the same handlers and their
  * checks.
