@@ -83,7 +83,12 @@ export async function openMember(deps: MemberDeps) {
     openLogDisk: async () => disk,
     openImage: async () => data_directory.wrapImage(await host.openImage()),
   };
-  const opened = await openStores({ host: stores, env, setImageAside: deps.setImageAside, known_damage });
+  const opened = await openStores({
+    host: stores,
+    env: { ...env, beforeLargeEntry: host.beforeLargeEntry },
+    setImageAside: deps.setImageAside,
+    known_damage,
+  });
   const { machine } = opened;
   const { log, last } = watchLog(opened.log);
   const { state } = machine;

@@ -3,6 +3,7 @@
  * measurements from the kernel.
  */
 
+import { channel } from 'node:diagnostics_channel';
 import { constants } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,6 +30,7 @@ import type { Identity } from '../base/secrets/identity.ts';
 import { createSealer } from '../base/secrets/sealing.ts';
 import { openImage } from '../base/store/image.ts';
 import { openJobArchive } from '../base/store/job-archive.ts';
+import { large_entries_channel } from '../base/store/large-entries.ts';
 import { typedMesh } from '../base/typed-mesh.ts';
 import { createPlacementWorker } from '../cluster/leader/placement-worker.ts';
 
@@ -58,6 +60,7 @@ export function createRealHost(options: AgentOptions, identity: Identity, env: E
       return recordsIn(at('journal'));
     },
     openJobArchive: () => openJobArchive(at('archive'), env),
+    beforeLargeEntry: () => channel(large_entries_channel).publish(undefined),
     async wipe() {
       for (const name of stores) await removeDurable(at(name));
     },

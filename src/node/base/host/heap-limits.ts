@@ -11,7 +11,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { onBulkData } from '../../../drivers/storage/bulk-data.ts';
-import { large_entries } from '../store/large-entries.ts';
+import { large_entries_channel } from '../store/large-entries.ts';
 
 const usual_growth_percent = 25;
 const setGrowth = (percent: number): void => setFlagsFromString(`--heap-growing-percent=${percent}`);
@@ -44,7 +44,7 @@ onBulkData(() => {
 // With a small young generation, collections would take half of the time of applying a large entry.
 let entries_timer: NodeJS.Timeout | undefined;
 
-subscribe(large_entries.name, () => {
+subscribe(large_entries_channel, () => {
   if (entries_timer !== undefined) return void entries_timer.refresh();
   setYoungGrowth(2);
   entries_timer = setTimeout(() => {

@@ -112,6 +112,8 @@ export interface Host {
   openJournalRecords(): Promise<Records>;
   /** Undefined if the host keeps no job archive, as in simulations. */
   openJobArchive?(): JobArchive;
+  /** Lets the process prepare for applying a large entry. Undefined in simulations. */
+  readonly beforeLargeEntry?: () => void;
   /**
    * Durably deletes the Raft log, state, journal and job archive of an earlier membership, before a new
    * membership begins.

@@ -22,7 +22,7 @@ import type {
 import { sleep } from '../../../runtime/sleep.ts';
 import { createQueue } from '../../../runtime/turns.ts';
 import { damagedImage, type Image, type ImageError, type ImageMeta, image_version } from './image.ts';
-import { large_entries, large_entry_bytes } from './large-entries.ts';
+import { large_entry_bytes } from './large-entries.ts';
 import { readSnapshot, writeSnapshot } from './snapshot-stream.ts';
 
 export type MachineEnv = Pick<ReplicaEnv, 'log' | 'fatal'> & {
@@ -37,6 +37,8 @@ export type MachineEnv = Pick<ReplicaEnv, 'log' | 'fatal'> & {
   readonly decode?: typeof tryDecodeCommand;
   /** Replaces `readSnapshot`, for the same purpose as `decode`. */
   readonly readSnapshot?: typeof readSnapshot;
+  /** Called before an entry above {@link large_entry_bytes} is applied. */
+  readonly beforeLargeEntry?: (() => void) | undefined;
 };
 
 export type ChangesHandler = (index: number, changes: readonly Change[], is_snapshot?: boolean) => void;
@@ -115,7 +117,7 @@ class ImageMachine implements Machine {
       const expected = this.state.index + 1;
       if (entry.index !== expected)
         throw new Error(`entry ${entry.index} is out of order: expected ${expected}`);
-      if (entry.data.length > large_entry_bytes) large_entries.publish(entry.index);
+      if (entry.data.length > large_entry_bytes) this.#env.beforeLargeEntry?.();
       const result = this.#applyOne(entry);
       // Check the feature level before listeners act on the entry, because this release may misinterpret
       // entries of an unknown level.
