@@ -163,12 +163,12 @@ export async function createFromFiles(delivery: Delivery, op: OpInput, record: C
   const route = files.some((file) => file !== null) && direct;
   const create = (skein_disk_images: readonly string[]) =>
     runOp(session, { ...op, ...onNodes(place), ...route, skein_disk_images }, { signal, record });
+  session.terminal.err(`Sending the disks of ${record.name} to the cluster\n`);
   if (direct !== null) {
     await create(files.map((file) => file ?? ''));
     return place;
   }
   signal.throwIfAborted();
-  session.terminal.err(`Sending the disks of ${record.name} to the cluster\n`);
   const status = await withTemporaryImages(
     session,
     files,

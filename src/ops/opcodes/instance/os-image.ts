@@ -55,15 +55,19 @@ export function osImageIn(open: Params | null, ...sealed: readonly (Params | nul
   );
 }
 
-/** Writes an image to a disk. It does nothing if the image is ''. */
+/**
+ * Writes an image to a disk. It does nothing if the image is ''.
+ * @param shown The name of the image in the job's log.
+ */
 export async function writeOsImage(
   ctx: RunContext,
   node: string,
   args: NodeVerbs['os.image']['args'],
+  shown: string = args.image,
 ): Promise<void> {
   const index = args.disk?.spec.index ?? 0;
   if (args.image === '') return;
-  await ctx.log(`writing image ${args.image} to disk ${index}`);
+  await ctx.log(`writing image ${shown} to disk ${index}`);
   await ctx.step(index === 0 ? 'image' : `image-${index}`, node, 'os.image', args);
 }
 

@@ -216,7 +216,9 @@ async function install(
     for (const [at, disk] of placed(instance.name, disks).entries()) {
       const image = source.disk_images[at] ?? '';
       const from = image.startsWith('/') ? plan.files_node : undefined;
-      await writeOsImage(ctx, node, { instance: instance.uuid, image, disk, ...(from && { from }) });
+      const args = { instance: instance.uuid, image, disk, ...(from && { from }) };
+      // The name of an import's temporary image depends on its route, and means nothing to the user.
+      await writeOsImage(ctx, node, args, 'of the imported guest');
     }
   if (plan.image !== '' && helper === null)
     await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
