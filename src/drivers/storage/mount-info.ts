@@ -25,17 +25,31 @@ export function parseMountInfo(mountinfo: string): readonly Mount[] {
 
 /** Returns the mount that has a path without symbolic links. */
 export function mountOf(mountinfo: string, path: string): Mount | undefined {
+  return mountsAbove(mountinfo, path).at(-1);
+}
+
+/** Like {@link mountOf}, but looks through a bind mount of a directory onto itself. */
+export function underlyingMountOf(mountinfo: string, path: string): Mount | undefined {
+  const mounts = mountsAbove(mountinfo, path);
+  const origins = mounts.map((mount) => originIn(mount, path));
+  return mounts.findLast((_, at) => origins[at] !== origins[at - 1]);
+}
+
+/** The exports of an NFS server can have the same device and root, and differ only in their sources. */
+function originIn(mount: Pick<Mount, 'device' | 'source' | 'root' | 'point'>, path: string): string {
+  return join(mount.device, mount.source, mount.root, relative(mount.point, path), '.');
+}
+
+function mountsAbove(mountinfo: string, path: string): readonly Mount[] {
   return parseMountInfo(mountinfo)
     .filter((mount) => join(path, '/').startsWith(join(mount.point, '/')))
-    .sort((a, b) => a.point.length - b.point.length)
-    .at(-1);
+    .sort((a, b) => a.point.length - b.point.length);
 }
 
 /** @param path A path without symbolic links. */
 export function realPlace(mountinfo: string, path: string): RealPlace {
   const { device = '', root = '/', point = '/', type = '', source = '' } = mountOf(mountinfo, path) ?? {};
-  // The exports of an NFS server can have the same device and root, and differ only in their sources.
-  const origin = join(device, source, root, relative(point, path), '.');
+  const origin = originIn({ device, source, root, point }, path);
   return { path, origin, space_id: spaceIdOf({ device, type, source }) };
 }
 

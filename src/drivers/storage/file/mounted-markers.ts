@@ -9,7 +9,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createTurns } from '../../../runtime/turns.ts';
 import { readJson, writeDurableJson } from '../../process/durable-file.ts';
-import { mountOf } from '../mount-info.ts';
+import { mountOf, underlyingMountOf } from '../mount-info.ts';
 import { filesIn } from '../storage-files.ts';
 import type { PoolMarkers } from '../types.ts';
 
@@ -31,9 +31,14 @@ export function withMountMemory(markers: PoolMarkers, data_dir: string, mountInf
       `${createHash('sha256').update(directory).digest('hex').slice(0, 32)}.json`,
     );
 
-  async function look(directory: string): Promise<Seen> {
+  /** A mount of a directory onto itself is not remembered, because the pool is the same without it. */
+  async function look(directory: string): Promise<{ readonly seen: Seen; readonly top_mount: string }> {
     const path = await filesIn(directory).realpath(directory);
-    return { path, mount_point: mountOf(await mountInfo(), path)?.point ?? '/' };
+    const mounts = await mountInfo();
+    return {
+      seen: { path, mount_point: underlyingMountOf(mounts, path)?.point ?? '/' },
+      top_mount: mountOf(mounts, path)?.point ?? '/',
+    };
   }
 
   async function remember(directory: string, seen: Seen): Promise<void> {
@@ -46,16 +51,16 @@ export function withMountMemory(markers: PoolMarkers, data_dir: string, mountInf
     async read(directory) {
       const found = await markers.read(directory);
       if (found.length === 0) return found;
-      const now = await look(directory);
+      const { seen, top_mount } = await look(directory);
       // A data directory that is full or damaged must not take the pools away.
       const before = (await readJson(fileOf(directory)).catch(() => null)) as Seen | null;
-      const depth = before?.path === now.path ? now.mount_point.length - before.mount_point.length : 1;
-      if (depth > 0) await remember(directory, now).catch(() => undefined);
-      return depth < 0 ? [] : found;
+      const known_depth = before?.path === seen.path ? before.mount_point.length : 0;
+      if (seen.mount_point.length > known_depth) await remember(directory, seen).catch(() => undefined);
+      return top_mount.length < known_depth ? [] : found;
     },
     async add(directory, marker) {
       await markers.add(directory, marker);
-      await remember(directory, await look(directory));
+      await remember(directory, (await look(directory)).seen);
     },
   };
 }
