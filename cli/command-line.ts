@@ -107,6 +107,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/network/firewall.ts')).register,
   },
   {
+    name: 'device',
+    summary: 'pass PCI and USB devices through to instances',
+    load: async () => (await import('./commands/node/device.ts')).register,
+  },
+  {
     name: 'project',
     summary: 'manage projects, their quotas and their members',
     load: async () => (await import('./commands/project/project.ts')).register,

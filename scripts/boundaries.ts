@@ -50,6 +50,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       ...storage_tables,
       all('src/config/copies/doubt-marks.ts'),
       all('src/config/disks/disk-limits.ts'),
+      all('src/config/devices/addresses.ts'),
       all('src/config/networks/addresses.ts'),
       all('src/config/networks/bridge-checks.ts'),
       all('src/config/instances/os-parameters.ts'),

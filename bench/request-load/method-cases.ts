@@ -75,6 +75,7 @@ export const method_cases: Readonly<Record<keyof ApiMethods, readonly MethodCase
   'host.check': send({ qemu: false }),
   'host.survey': send({}),
   'storage.pools': read(),
+  'devices.list': read(),
   'raft.status': send(),
   'raft.transfer': send(({ leader }) => ({ to: leader })),
 

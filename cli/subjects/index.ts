@@ -2,8 +2,10 @@
  * All subjects. A subject defines the default list columns and the job success messages for one area, such as
  * backups. Every command loads them, so their files must import no other runtime code.
  */
+
 import { backup } from './backup.ts';
 import { cluster } from './cluster.ts';
+import { device } from './device.ts';
 import { disk } from './disk.ts';
 import { firewall } from './firewall.ts';
 import { image } from './image.ts';
@@ -18,6 +20,7 @@ import type { Subject } from './subject.ts';
 const subjects = [
   backup,
   cluster,
+  device,
   disk,
   firewall,
   image,

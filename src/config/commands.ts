@@ -11,6 +11,7 @@ import * as acme from './acme/commands.ts';
 import * as alerts from './alerts/commands.ts';
 import * as backups from './backups/commands.ts';
 import * as cluster from './cluster/commands.ts';
+import * as devices from './devices/commands.ts';
 import * as disks from './disks/commands.ts';
 import * as is from './field-schemas.ts';
 import * as firewall from './firewall/commands.ts';
@@ -40,6 +41,7 @@ export const subjects = [
   alerts,
   backups,
   cluster,
+  devices,
   disks,
   firewall,
   ha,

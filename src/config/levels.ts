@@ -114,6 +114,7 @@ const since = {
   'the record of a machine': 7,
   'the identity of a BMC': 7,
   'adding Secure Boot certificates': 7,
+  'passing a device through': 7,
 };
 
 type Feature = keyof typeof since;

@@ -10,6 +10,7 @@
 export type * from './access/tables.ts';
 export type { GroupIPolicy, InstanceSpec, IPolicy, SpecRange } from './cluster/ipolicy.ts';
 export type * from './cluster/tables.ts';
+export type * from './devices/tables.ts';
 export type * from './disks/tables.ts';
 export type * from './firewall/tables.ts';
 export type * from './images/tables.ts';

@@ -5,6 +5,7 @@ import { acme_tables } from './acme/tables.ts';
 import { alert_tables } from './alerts/tables.ts';
 import { backup_tables } from './backups/tables.ts';
 import { cluster_tables } from './cluster/tables.ts';
+import { device_tables } from './devices/tables.ts';
 import { disk_tables } from './disks/tables.ts';
 import { firewall_tables } from './firewall/tables.ts';
 import { ha_tables } from './ha/tables.ts';
@@ -27,6 +28,7 @@ const declared = mergeUnique([
   alert_tables,
   backup_tables,
   cluster_tables,
+  device_tables,
   disk_tables,
   firewall_tables,
   ha_tables,
@@ -83,6 +85,7 @@ export const table_names = [
   'former_disks',
   'aside_replicas',
   'repair_attempts',
+  'device_pools',
 ] as const satisfies readonly TableName[];
 
 export type TableName = keyof typeof declared;

@@ -5,9 +5,9 @@
  * A protected process, such as an HA-managed guest, may run only under the host's lease, a time-limited
  * permission that the node's agent renews with the cluster. Another host may take over afterwards. The fence
  * time is the lease's deadline plus half of the grace period. From then on, every protected process is frozen
- * if it is proven to be paused, and killed otherwise. While HA is disarmed (turned off), the keeper passes no
- * process to `fenceAction`. Thawing needs a valid lease. The decisions must rely only on what the agent has
- * proved, never on what it intended.
+ * if it is proven to be paused and has no device of the host, and killed otherwise. While HA is disarmed,
+ * the keeper passes no process to `fenceAction`. Thawing needs a valid lease. The decisions must rely only on
+ * what the agent has proved, never on what it intended.
  */
 
 export interface FenceLease {
@@ -36,6 +36,8 @@ export interface FenceProcess {
    * is thawed. A valid lease is therefore not enough to thaw it: the agent must ask for that.
    */
   readonly held: boolean;
+  /** The process has a device of the host, which goes on with its DMA and its traffic during a pause. */
+  readonly has_devices?: boolean;
 }
 
 export interface FenceActions {
@@ -110,7 +112,7 @@ export function fenceAction(
   for (const p of processes) {
     if (!p.protected) continue;
     if (expired) {
-      if (!p.paused_proven) kill.push(p.name);
+      if (!p.paused_proven || p.has_devices) kill.push(p.name);
       else if (!p.frozen) freeze.push(p.name);
     } else if (p.frozen && !p.paused_proven && !p.held) {
       // The agent withdrew its proof of the pause after the freeze. A resume command may be waiting in the

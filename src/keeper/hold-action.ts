@@ -36,7 +36,10 @@ export function holdAtMs(lease: FenceLease, leased_ms: number): number {
  * @param guests the processes of guests, without the programs that jobs run
  */
 export function holdAction(now_ms: number, hold_at_ms: number, guests: readonly FenceProcess[]): HoldActions {
-  const running = guests.filter((guest) => guest.protected && !guest.paused_proven && !guest.held);
+  // A pause would not save a guest with devices, so it runs for as long as the lease lasts.
+  const running = guests.filter(
+    (guest) => guest.protected && !guest.paused_proven && !guest.held && !guest.has_devices,
+  );
   if (running.length === 0) return { hold: [], next_ms: null };
   if (now_ms < hold_at_ms) return { hold: [], next_ms: hold_at_ms };
   return { hold: running.map(({ name }) => name), next_ms: null };

@@ -25,6 +25,8 @@ export interface KeeperClient extends ProcessKeeper {
   readonly boot_id: string;
   /** The keeper was started before an upgrade and lacks something that a current one does. */
   readonly is_outdated?: boolean;
+  /** The keeper can fence a guest that has devices of the host. */
+  readonly fences_devices?: boolean;
   readonly watchdog: Welcome['watchdog'];
   readonly fence_test: Welcome['fence_test'];
   /**
@@ -252,6 +254,7 @@ function createClient(
 
   return {
     is_outdated: revision < keeper_revision,
+    fences_devices: welcome.devices === true,
     boot: welcome.boot,
     boot_id: welcome.boot_id,
     watchdog: welcome.watchdog,
@@ -264,6 +267,8 @@ function createClient(
     async spawn(spec: ProcessSpec) {
       if (spec.domain !== undefined && welcome.domains !== true)
         throw new Error('the keeper is from a release without Xen support; restart skeind on this host');
+      if (spec.devices !== undefined && welcome.devices !== true)
+        throw new Error('the keeper is from a release without device pools; restart skeind on this host');
       const started = (await add((id) => ({ type: 'spawn', id, spec }))) as {
         readonly pid: number;
       };

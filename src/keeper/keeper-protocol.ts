@@ -71,6 +71,8 @@ export type FromKeeper =
       readonly revision?: number;
       /** The keeper can fence Xen domains. An older keeper would ignore `ProcessSpec.domain`. */
       readonly domains?: true;
+      /** The keeper kills guests with devices. An older keeper would ignore `ProcessSpec.devices`. */
+      readonly devices?: true;
       /**
        * The host's boot counter. It rises when the kernel's boot id changes or with `raise-boot`, and is on
        * disk before it is sent.

@@ -510,6 +510,7 @@ export class Keeper {
       v: keeper_protocol_version,
       revision: keeper_revision,
       domains: true,
+      devices: true,
       boot: this.#file.boot,
       boot_id: this.#file.boot_id,
       processes: this.#table.list(),

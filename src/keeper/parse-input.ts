@@ -77,12 +77,8 @@ function parse(line: Fields): KeeperInput {
       return { type: line.type, id: number(line, 'id'), name: string(line, 'name') };
     case 'arm':
       return { type: 'arm', id: number(line, 'id'), armed: boolean(line, 'armed') };
-    case 'peers': {
-      const { urls } = line;
-      if (!Array.isArray(urls) || !urls.every((url) => typeof url === 'string'))
-        throw new BadField(`urls is ${JSON.stringify(urls)}, expected a list of strings`);
-      return { type: 'peers', node: string(line, 'node'), urls: urls as string[] };
-    }
+    case 'peers':
+      return { type: 'peers', urls: strings(line, 'urls'), node: string(line, 'node') };
     case 'beat':
       return { type: 'beat' };
     default:
@@ -132,6 +128,7 @@ function processSpec(value: unknown): ProcessSpec {
     protected: boolean(fields, 'protected'),
     ...(fields.untied === undefined ? {} : { untied: boolean(fields, 'untied') }),
     ...(fields.needs_drain === true && { needs_drain: true }),
+    ...(fields.devices === undefined ? {} : { devices: strings(fields, 'devices') }),
     ...(fields.cpuset === undefined ? {} : { cpuset: cpuset(fields.cpuset) }),
     ...(fields.domain === undefined ? {} : { domain: keptDomain(fields.domain) }),
     holds_sockets: fields.holds_sockets !== undefined && boolean(fields, 'holds_sockets'),
@@ -172,6 +169,13 @@ function number(fields: Fields, key: string): number {
 function string(fields: Fields, key: string): string {
   const value = fields[key];
   if (typeof value !== 'string') throw new BadField(`${key} is ${JSON.stringify(value)}, expected a string`);
+  return value;
+}
+
+function strings(fields: Fields, key: string): readonly string[] {
+  const value = fields[key];
+  if (!Array.isArray(value) || !value.every((item) => typeof item === 'string'))
+    throw new BadField(`${key} is ${JSON.stringify(value)}, expected a list of strings`);
   return value;
 }
 

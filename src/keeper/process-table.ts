@@ -12,6 +12,7 @@
 
 import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { isFileBusy } from '../drivers/devices/is-busy.ts';
 import { whenSafeToHold } from '../drivers/hypervisor/kvm/before-hold.ts';
 import type { KeptProcess, ProcessSpec } from '../drivers/process/types.ts';
 import { because, withInfo } from '../errors/error-info.ts';
@@ -43,7 +44,7 @@ export interface ProcessExit {
 interface Entry {
   readonly spec: Pick<
     ProcessSpec,
-    'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain' | 'needs_drain'
+    'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain' | 'needs_drain' | 'devices'
   >;
   readonly child: Pick<ChildProcess, 'pid' | 'kill'>;
   readonly group: group.FreezerGroup;
@@ -337,6 +338,7 @@ export class ProcessTable {
         paused_proven: entry.paused_proven,
         frozen: entry.frozen,
         held: entry.held,
+        ...(entry.spec.devices && { has_devices: true }),
       }));
   }
 
@@ -400,6 +402,7 @@ export class ProcessTable {
   async hold(name: string, fenced_io = false): Promise<void> {
     const entry = this.#entries.get(name);
     if (entry === undefined) throw new Error(`${name} is not running`);
+    if (entry.spec.devices) throw new Error(`${name} cannot be held, because its devices would keep running`);
     entry.held = true;
     entry.fenced_io = fenced_io;
     if (!this.freezeNow(name)) throw new Error(`${name} could not be frozen`);
@@ -519,6 +522,9 @@ export class ProcessTable {
       await sleep(timers, step_ms);
       step_ms = Math.min(step_ms * 2, longest_poll_ms);
     }
+    // The kernel may close a device later than its process ends, and only that stops the device.
+    for (const path of entry.spec.devices ?? [])
+      while (await isFileBusy(path)) await sleep(timers, longest_poll_ms);
     if (entry.spec.domain) {
       await entry.destroyed;
       this.#options.domains.remove(entry.spec.domain.uuid);

@@ -9,6 +9,7 @@ import { type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';
 export const forward_method = 'mesh.forward';
 
 export const forwarded_methods: ReadonlySet<string> = new Set([
+  'devices.list',
   'os.list',
   'storage.providers',
   'usage.history',

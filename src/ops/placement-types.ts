@@ -16,6 +16,7 @@ export type ChosenInstance = Pick<
   | 'tags'
   | 'forthcoming'
   | 'burnin'
+  | 'devices'
   | 'admin_state'
   | 'admin_state_source'
 > &

@@ -285,6 +285,7 @@ export interface LiveNode extends DiskSpace {
    * measured yet is left out.
    */
   readonly shared_pools?: Readonly<Record<string, SharedPoolSpace>>;
+  readonly devices?: import('./verbs/device-verbs.ts').DeviceReport;
   readonly guests: readonly {
     readonly name: string;
     readonly uuid: string;
@@ -298,6 +299,8 @@ export interface LiveNode extends DiskSpace {
     /** Where VNC or SPICE listens. */
     readonly screen_port?: number;
     readonly assignment?: import('../drivers/hypervisor/types.ts').Assignment;
+    /** The members of device pools that it has, by their UUIDs. */
+    readonly devices?: readonly { readonly member: string; readonly pool: string }[];
     /** The indices of the disks whose storage is full. The guest is paused until there is free space. */
     readonly full_disks?: readonly number[];
     /** The local replica of its UEFI variables or its TPM has failed a write. The guest keeps running. */

@@ -3,6 +3,7 @@
  * repair planner all ask here, and differ only in the checks that they insist on. The host checks again when
  * it acts.
  */
+
 import type { Wanted } from './allocate/allocate.ts';
 import { whyNoClaim } from './model/claims.ts';
 import { obstacleOn, obstacleText } from './model/obstacles.ts';
@@ -11,6 +12,7 @@ import { whyNoPool } from './model/pool-shortage.ts';
 import type { Table } from './model/table.ts';
 import type { Refusal, RefusedFor } from './placement-ask.ts';
 import { memoryRefusal } from './placement-refusals.ts';
+import { whyNoDevice } from './rules/rule-devices.ts';
 import { ruleFailures } from './rules/rule-failures.ts';
 
 /** `second` is the node of the guest's other replica, or -1. */
@@ -30,6 +32,7 @@ const checks = {
   probes: probed(true),
   networks: probed(false),
   devices: (table, { index }, node) => refusal('obstacle', whyNoClaim(table, index, node)),
+  device_pools: ({ rules }, { index }, node) => refusal('obstacle', whyNoDevice(rules?.rules, index, node)),
   cores: (table, { instance }, node) => refusal('cpu', whyNoCores(table, instance, node)),
   storage: (table, { demand }, node) => refusal('disk', whyNoPool(table, node, demand)),
   rules: ({ rules }, { index }, node, second) =>
@@ -41,7 +44,7 @@ export type RunCheck = keyof typeof checks;
 
 export const all_run_checks = Object.keys(checks) as readonly RunCheck[];
 /** If one of these fails, the guest would not start, however much capacity the node has. */
-export const start_run_checks: readonly RunCheck[] = ['probes', 'devices', 'cores'];
+export const start_run_checks: readonly RunCheck[] = ['probes', 'devices', 'device_pools', 'cores'];
 
 export const guestAt = (table: Table, index: number): Wanted => ({
   index,

@@ -13,6 +13,7 @@ import { type KeyValues, parseHypervisorParams, parseIndexed } from '../../optio
 import { parseNodePair } from '../../options/node-pair.ts';
 import { addOsParameterOptions, type OsParameterOptions } from '../../options/os-parameters.ts';
 import { typeHypervisorParams } from '../../options/param-types.ts';
+import { parseNewDevices } from '../../options/passed-devices.ts';
 import { parseSize } from '../../options/sizes.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, usageError } from '../../runtime/exit-status.ts';
@@ -47,6 +48,7 @@ export interface InstanceAddOptions
   readonly ignoreIpolicy?: boolean;
   readonly tags?: string;
   readonly description?: string;
+  readonly device?: readonly string[];
   readonly project?: string;
   readonly forthcoming?: boolean;
   readonly commit?: boolean;
@@ -130,6 +132,7 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   set('group_name', options.nodeGroup);
   set('project', options.project);
   set('skein_description', options.description);
+  set('skein_devices', options.device && parseNewDevices(options.device));
   set('os_type', options.osType);
   const os = osParametersWithImage(options);
   if (!options.install || (options.iso !== undefined && options.osType === undefined)) op.no_install = true;
@@ -211,6 +214,11 @@ export function addCreateOptions(command: Command, size_help: string): Command {
     .option(
       '--net <index:params>',
       'a network interface, such as 0:network=net1,ip=pool or 0:mode=bridged,link=br0,mac=auto; ip=pool+pool6 gives it several addresses; firewall=web+admin, source_check=yes, extra_sources=A+B and max_connections=N filter its traffic; can be repeated',
+      collect,
+    )
+    .option(
+      '--device <params>',
+      'a PCI or USB device from a device pool, such as pool=l4, pool=l4,count=2 or pool=nvme,address=n1:0000:02:00.0; can be repeated',
       collect,
     )
     .option('--no-nics', 'create no network interface')

@@ -21,6 +21,7 @@ import {
 } from '../../options/migration-options.ts';
 import { addOsParameterOptions, type OsParameterOptions } from '../../options/os-parameters.ts';
 import { typeHypervisorParams } from '../../options/param-types.ts';
+import { parsePassedChanges } from '../../options/passed-devices.ts';
 import { parseDuration, parseSize } from '../../options/sizes.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -48,6 +49,7 @@ interface ModifyOptions extends ImageOptions, SubmitOptions, OsParameterOptions,
   readonly iallocator?: string;
   readonly disk?: readonly string[];
   readonly net?: readonly string[];
+  readonly device?: readonly string[];
   readonly conflictsCheck?: boolean;
   readonly hotplug?: boolean;
   readonly hotplugIfPossible?: boolean;
@@ -77,6 +79,7 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.description !== undefined) op.skein_description = options.description;
   if (options.disk !== undefined) op.disks = parseDeviceChanges(options.disk, '--disk');
   if (options.net !== undefined) op.nics = parseDeviceChanges(options.net, '--net');
+  if (options.device !== undefined) op.skein_devices = parsePassedChanges(options.device);
   if (options.online && options.offline)
     throw usageError('--online and --offline cannot be used together', 'only one of them');
   if (options.offline) op.offline = true;
@@ -287,6 +290,11 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option(
       '--net <change>',
       'change a NIC: add:network=net1,ip=pool, 0:remove, 0:link=br1, 0:rate_in=100mbit,rate_out=20mbit or 0:firewall=web+admin,source_check=yes; also extra_sources and max_connections; can be repeated',
+      collect,
+    )
+    .option(
+      '--device <change>',
+      'change the PCI and USB devices at the next start: add:pool=l4, add:pool=l4,count=2, add:pool=nvme,address=0000:02:00.0 or 0:remove; can be repeated',
       collect,
     )
     .option('--wait-for-sync', 'wait until mirrored disks are in sync (default)')

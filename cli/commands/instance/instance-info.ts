@@ -57,6 +57,9 @@ function ballooning({ balloon, balloon_target, oper_ram }: Row): string {
   return text === '' || balloon_target === oper_ram ? text : `${text} (target: ${size(balloon_target)})`;
 }
 
+const passedDevice = ({ pool, address }: Row, index: number): string =>
+  `${index}: pool ${pool}${address ? `, tied to ${address}` : ''}`;
+
 function summary(row: Row): readonly Fact[] {
   const { maxmem, minmem, vcpus } = record(row.beparams);
   const memory = minmem === maxmem ? size(maxmem) : `${size(minmem)} to ${size(maxmem)}`;
@@ -73,6 +76,7 @@ function summary(row: Row): readonly Fact[] {
     ['CPUs', withCurrent(String(vcpus ?? ''), String(row.oper_vcpus || ''))],
     ['Addresses', joined(list(row.addresses)) || 'none assigned'],
     ['Guest addresses', joined(list(row.guest_addresses ?? row.boot_addresses))],
+    ['Devices', list(row.devices).map((device, at) => passedDevice(record(device), at))],
     ['OS', row.os],
     ['Tags', joined(list(row.tags))],
   ];

@@ -13,6 +13,8 @@ export interface ProjectOptions extends SubmitOptions {
   readonly groups?: string;
   readonly pools?: string;
   readonly revokePools?: string;
+  readonly devicePools?: string;
+  readonly revokeDevicePools?: string;
   readonly backupTargets?: string;
   readonly backupLimits?: string;
 }
@@ -51,9 +53,13 @@ function parseBackupLimits(text: string): Record<string, number> {
 
 const names = (list: string): readonly string[] => (list === '' ? [] : list.split(','));
 
-function parsePool(text: string): readonly [string, number | null] {
-  const [name = '', limit = 'none'] = text.split(/=(.*)/);
-  return [name, limit === 'none' ? null : parseSize(limit, `--pools ${name}`)];
+/** Parses a list such as `fast=200g,bulk`. */
+function parseGrants(text: string, option: string, parse: (text: string, what: string) => number): object {
+  const grants = names(text).map((grant) => {
+    const [name = '', limit = 'none'] = grant.split(/=(.*)/);
+    return [name, limit === 'none' ? null : parse(limit, `${option} ${name}`)];
+  });
+  return Object.fromEntries(grants);
 }
 
 export function projectParams({
@@ -63,6 +69,8 @@ export function projectParams({
   groups,
   pools,
   revokePools,
+  devicePools,
+  revokeDevicePools,
   backupTargets,
   backupLimits,
 }: ProjectOptions): object {
@@ -71,7 +79,11 @@ export function projectParams({
     ...(quota !== undefined && { quota: parseQuota(quota) }),
     ...(networks !== undefined && { networks: names(networks) }),
     ...(groups !== undefined && { groups: names(groups) }),
-    ...(pools !== undefined && { pools: Object.fromEntries(names(pools).map(parsePool)) }),
+    ...(pools !== undefined && { pools: parseGrants(pools, '--pools', parseSize) }),
+    ...(devicePools !== undefined && {
+      device_pools: parseGrants(devicePools, '--device-pools', parseWhole),
+    }),
+    ...(revokeDevicePools !== undefined && { revoke_device_pools: names(revokeDevicePools) }),
     ...(revokePools !== undefined && { revoke_pools: names(revokePools) }),
     ...(backupTargets !== undefined && { backup_targets: names(backupTargets) }),
     ...(backupLimits !== undefined && { backup_limits: parseBackupLimits(backupLimits) }),
@@ -93,6 +105,10 @@ export function addProjectOptions(command: Command): Command {
     .option(
       '--pools <pools>',
       'grant storage pools, each with an optional quota, such as fast=200g,bulk; other grants stay',
+    )
+    .option(
+      '--device-pools <pools>',
+      'grant device pools, each with an optional number of devices, such as l4=2,vf; other grants stay',
     )
     .option('--backup-targets <names>', 'all backup targets that its members may use')
     .option(

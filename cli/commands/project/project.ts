@@ -40,6 +40,17 @@ function poolLines(row: Row): readonly string[] {
   return lines.length === 0 ? [] : ['  Storage pools:', ...lines];
 }
 
+function deviceLines(row: Row): readonly string[] {
+  const quotas = new Map(Object.entries((row.device_pools ?? {}) as Record<string, number | null>));
+  const usage = new Map(Object.entries((row.device_usage ?? {}) as Record<string, number>));
+  const lines = [...new Set([...quotas.keys(), ...usage.keys()])].map((name) =>
+    quotas.has(name)
+      ? usageLine('devices', usage.get(name) ?? 0, quotas.get(name) ?? undefined, name.padEnd(18))
+      : `    ${name.padEnd(18)} ${usage.get(name)} (not granted)`,
+  );
+  return lines.length === 0 ? [] : ['  Device pools:', ...lines];
+}
+
 function infoLines(row: Row): readonly string[] {
   const list = (field: string): string => (row[field] as readonly string[]).join(', ');
   const quota = row.quota as Record<string, number>;
@@ -52,6 +63,7 @@ function infoLines(row: Row): readonly string[] {
     '  Usage:',
     ...Object.entries(usage).map(([resource, used]) => usageLine(resource, used, quota[resource])),
     ...poolLines(row),
+    ...deviceLines(row),
     `  Networks: ${list('networks') || 'none'}`,
     `  Node groups: ${list('groups') || 'all'}`,
     `  Backup targets: ${list('backup_targets') || 'none'}`,
@@ -84,6 +96,10 @@ function registerChanges(project: Command, wrap: Wrap): void {
   )
     .description('change the quota of a project, or what it may use')
     .option('--revoke-pools <names>', 'revoke the grants of these storage pools; its disks stay there')
+    .option(
+      '--revoke-device-pools <names>',
+      'revoke the grants of these device pools; its instances keep their devices',
+    )
     .argument('<project>')
     .action(
       wrap((session, project_name: string, options: ProjectOptions) => {

@@ -3,6 +3,7 @@
  * paused, killed and fenced when their host is cut off. Every process on every node must reach the same
  * decision, so the functions are pure and take the time as a parameter.
  */
+import { tiedDevice } from '../devices/pools.ts';
 import { isReplicated, runsOnAnyNode, usesDrbd } from '../disk-templates.ts';
 import { currentNodes } from '../disks/generations.ts';
 import { hypervisorTraits } from '../hypervisors/index.ts';
@@ -195,7 +196,7 @@ export function tooSmallPool({ candidate_pool_size }: Pick<Cluster, 'candidate_p
  */
 export function isToBeGuarded(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
-  instance: Pick<Instance, 'tags' | 'disk_template' | 'hypervisor'>,
+  instance: Pick<Instance, 'tags' | 'disk_template' | 'hypervisor' | 'devices'>,
   disks: readonly Pick<Disk, 'dev_type' | 'params'>[],
   group: Pick<NodeGroup, 'tags'> | null,
   nodes: Iterable<Pick<Node, 'master_capable'>>,
@@ -213,7 +214,7 @@ export function isToBeGuarded(
  */
 export function isProtected(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
-  instance: Pick<Instance, 'tags' | 'disk_template'> & Partial<Pick<Instance, 'hypervisor'>>,
+  instance: Pick<Instance, 'tags' | 'disk_template'> & Partial<Pick<Instance, 'hypervisor' | 'devices'>>,
   disks: readonly Pick<Disk, 'dev_type' | 'params'>[],
   group: Pick<NodeGroup, 'tags'> | null,
   time: number,
@@ -221,6 +222,7 @@ export function isProtected(
 ): boolean {
   return (
     outlivesItsHost(instance, disks) &&
+    tiedDevice(instance) === undefined &&
     !disks.some(isAsynchronous) &&
     hypervisorTraits(instance.hypervisor ?? '')?.unfenced === undefined &&
     permitsFailover(autorepairPolicy(cluster, group, instance, time, node))

@@ -6,6 +6,7 @@
  */
 
 import { byUuid } from '../by-uuid.ts';
+import { whyTied } from '../devices/pools.ts';
 import type { Cluster, Disk, Instance, Node, NodeGroup } from '../model.ts';
 import type { TableReader } from '../store/table-reader.ts';
 import { autorepairPolicy, isDataLost, isReachableEverywhere, permitsReinstall } from './protected.ts';
@@ -23,7 +24,7 @@ export interface RemakeView {
  */
 export function remakeProblem(
   { cluster, groups, nodes, disks: all }: RemakeView,
-  instance: Pick<Instance, 'tags' | 'os' | 'osparams' | 'disk_template' | 'disks' | 'owner'>,
+  instance: Pick<Instance, 'tags' | 'os' | 'osparams' | 'disk_template' | 'disks' | 'owner' | 'devices'>,
   time: number,
 ): string | null {
   const disks = instance.disks.flatMap((uuid) => byUuid(all, uuid) ?? []);
@@ -34,6 +35,7 @@ export function remakeProblem(
   const group = groups.find(({ uuid }) => uuid === node?.group) ?? null;
   if (!permitsReinstall(autorepairPolicy(cluster, group, instance, time, node)))
     return 'is not re-created automatically: its autorepair policy (from a tag or the cluster) is not reinstall';
+  if (whyTied(instance) !== null) return `is not re-created elsewhere, because ${whyTied(instance)}`;
   if (instance.os === '' && !instance.osparams['os-image'])
     return 'has no OS definition to re-create it from';
   if (isDataLost(instance, disks, nodeOf)) return null;

@@ -11,7 +11,7 @@ export const fake: HypervisorTraits = {
     migration_caps: parameter('host', text, null, 'Migration capabilities, as for kvm; for tests'),
     user_shutdown,
   },
-  features: ['migration', 'disk-migration', 'capture', 'exclusive', 'auto-balloon'],
+  features: ['migration', 'disk-migration', 'capture', 'exclusive', 'auto-balloon', 'passthrough'],
   conflicts: () => [],
   toGaneti: ({ user_shutdown: _, ...params }) => params,
 };

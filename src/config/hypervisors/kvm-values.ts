@@ -84,3 +84,7 @@ export function usbDevices(list: string): readonly (string | null)[] {
     return place ? `usb-host,hostbus=${place[1]},hostaddr=${place[2]}` : (emulated_usb.get(item) ?? null);
   });
 }
+
+/** Whether the machine type has a PCI bus. */
+export const isPc = (params: Readonly<Record<string, unknown>>): boolean =>
+  /^(pc|q35)/.test(String(params['machine_version'] || 'pc'));

@@ -14,6 +14,7 @@ import {
   changesRoot,
   changesUser,
   isConfined,
+  isPc,
   isSandboxed,
   isUrl,
   usbDevices,
@@ -23,8 +24,6 @@ import type { Conflict, GuestDevices, HypervisorTraits } from './traits.ts';
 function conflict(params: Params, name: string, problem: string): Conflict {
   return { name, text: `hypervisor parameter ${name}=${JSON.stringify(params[name])} ${problem}` };
 }
-
-const isPc = (params: Params): boolean => /^(pc|q35)/.test(String(params['machine_version'] || 'pc'));
 
 /** The first parameter that cannot take effect because of the others; null if there is none. */
 export function kvmParameterConflict(params: Params): Conflict | null {
@@ -110,6 +109,7 @@ export const kvm: HypervisorTraits = {
     'console',
     'network',
     'filter',
+    'passthrough',
   ],
   conflicts(params, disk_template) {
     const among = kvmParameterConflict(params);

@@ -20,6 +20,8 @@ export type HypervisorFeature =
   | 'auto-balloon'
   /** Guests can have exclusive CPUs and memory. */
   | 'exclusive'
+  /** Guests can get PCI and USB devices from device pools. */
+  | 'passthrough'
   /** It has the two CD-ROM drives that ISOs from the catalog and cloud-init volumes go into. */
   | 'media'
   /** Guests have a serial or graphical console. */

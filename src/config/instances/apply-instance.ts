@@ -91,6 +91,7 @@ export const instance_commands = {
         checkLevel('the record of a machine', cluster.feature_level);
         refuseTakenIdentity(draft, instance, instance.machine);
       }
+      if (instance.devices) checkLevel('passing a device through', cluster.feature_level);
       if (instance.burnin) checkLevel('a burn-in', cluster.feature_level);
       if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
       // A reservation (`forthcoming`) uses the node's current boot number instead of the given one. This is
@@ -450,7 +451,7 @@ function migrationTo({ name, migration }: Instance, node: Node): Migration {
 /** Whether the instance will be HA-managed if its guest starts on this node now. */
 function isGuarded(
   draft: Draft,
-  instance: Pick<Instance, 'tags' | 'disk_template' | 'disks' | 'hypervisor'>,
+  instance: Pick<Instance, 'tags' | 'disk_template' | 'disks' | 'hypervisor' | 'devices'>,
   node: Node,
   time: number,
 ): boolean {

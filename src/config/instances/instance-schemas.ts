@@ -1,6 +1,7 @@
 /** The schemas of instances and their NICs, as they appear in commands. */
 
 import * as z from 'zod';
+import { instanceDevices } from '../devices/device-schemas.ts';
 import * as is from '../field-schemas.ts';
 import { limits } from '../limits.ts';
 import { address_wishes } from '../networks/addresses.ts';
@@ -98,6 +99,8 @@ export const newInstance = z.strictObject({
   /** The UUIDs of the instance's disks, in order. */
   disks: z.array(is.id).max(limits.disks_per_instance),
   nics,
+  /** The PCI and USB devices of its host that it gets (feature level 7). The list is never empty. */
+  devices: z.exactOptional(instanceDevices.min(1)),
   /** What its guest sees. From feature level 7, every stored instance has it. */
   machine: z.exactOptional(machine),
 });

@@ -20,6 +20,7 @@
 import * as z from 'zod';
 import { because } from '../../errors/error-info.ts';
 import { forgetUnseen, unseenNodes } from '../cluster/apply-recover.ts';
+import { leaveDevicePools } from '../devices/commands.ts';
 import { forgetRemovals } from '../disks/pending-removals.ts';
 import * as is from '../field-schemas.ts';
 import { horizonMs } from '../ha/failover-timeout.ts';
@@ -115,6 +116,7 @@ function applyNodeJoin(draft: Draft, request: NodeJoin): NodeJoined {
     forgetUnseen(draft, former.uuid);
     forgetRemovals(draft, former.uuid);
     leavePools(draft, former.uuid, command.uuid, command.time);
+    leaveDevicePools(draft, former.uuid, command.uuid, command.time);
     draft.delete('nodes', former.uuid);
     // The host keeps its detached disks, which must now refer to its new UUID.
     for (const disk of draft.find('disks', `detached ${former.uuid}`))

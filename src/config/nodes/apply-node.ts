@@ -8,6 +8,7 @@ import { forgetBackupsOn } from '../backups/lost-targets.ts';
 import { applyNodeWord, forgetUnseen } from '../cluster/apply-recover.ts';
 import { holding_kinds, holdingsOf } from '../copies/node-holdings.ts';
 import { refuseLoss } from '../copies/rule.ts';
+import { leaveDevicePools } from '../devices/commands.ts';
 import { detachedInTheWay } from '../disks/apply-detached.ts';
 import { forgetKeptReplicas } from '../disks/apply-kept.ts';
 import { copiesOn } from '../disks/apply-mirror.ts';
@@ -156,6 +157,7 @@ export const node_commands = {
       forgetUnseen(draft, node.uuid);
       forgetRemovals(draft, node.uuid);
       leavePools(draft, node.uuid, null, command.time);
+      leaveDevicePools(draft, node.uuid, null, command.time);
       draft.delete('nodes', node.uuid);
     },
   }),

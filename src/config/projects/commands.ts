@@ -3,6 +3,8 @@
 import * as z from 'zod';
 import { because, invalidParameter } from '../../errors/error-info.ts';
 import { enforceRoles } from '../access/ownership.ts';
+import { needDevicePool } from '../devices/commands.ts';
+import { deviceGrants } from '../devices/device-schemas.ts';
 import * as is from '../field-schemas.ts';
 import { opAt } from '../jobs/job-schemas.ts';
 import { checkLevel } from '../levels.ts';
@@ -57,6 +59,7 @@ export const commands = {
           backup_targets,
           backup_limits: schemas.backupLimits,
           pools: schemas.poolGrants,
+          device_pools: deviceGrants,
         }),
       ),
     },
@@ -148,7 +151,9 @@ function storedLimits(draft: Draft, backup_limits: BackupLimits): Pick<Project, 
     : {};
 }
 
-function put(draft: Draft, { backup_limits, pools, ...project }: Project): void {
+function put(draft: Draft, { backup_limits, pools, device_pools, ...project }: Project): void {
+  if (device_pools) checkLevel('passing a device through', draft.cluster().feature_level);
+  for (const name of Object.keys(device_pools ?? {})) needDevicePool(draft, name);
   if (pools) checkLevel('granting a storage pool to a project', draft.cluster().feature_level);
   for (const name of Object.keys(pools ?? {}))
     if (!configuredPools(draft.cluster()).some((pool) => pool.name === name))
@@ -162,6 +167,7 @@ function put(draft: Draft, { backup_limits, pools, ...project }: Project): void 
   draft.put('projects', project.name, {
     ...project,
     ...(pools && Object.keys(pools).length > 0 && { pools }),
+    ...(device_pools && Object.keys(device_pools).length > 0 && { device_pools }),
     ...(backup_limits && storedLimits(draft, backup_limits)),
   });
 }

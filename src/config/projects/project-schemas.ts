@@ -1,6 +1,7 @@
 /** The schemas of projects, as they appear in commands (docs/guide/projects.md). */
 
 import * as z from 'zod';
+import { deviceGrants } from '../devices/device-schemas.ts';
 import * as is from '../field-schemas.ts';
 import type { Infer } from '../table-schema.ts';
 
@@ -63,5 +64,7 @@ export const project = z.strictObject({
   backup_limits: z.exactOptional(backupLimits),
   /** Undefined if there are none. The default pools need no grant, but may have a quota. */
   pools: z.exactOptional(poolGrants),
+  /** Undefined if no device pool is granted. */
+  device_pools: z.exactOptional(deviceGrants),
   grants: z.array(grant).max(max_grants),
 });

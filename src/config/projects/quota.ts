@@ -4,6 +4,7 @@
  */
 
 import { because } from '../../errors/error-info.ts';
+import { projectDevices } from '../devices/pools.ts';
 import { isActive } from '../jobs/job-status.ts';
 import { jobKey } from '../keys.ts';
 import { levelHas } from '../levels.ts';
@@ -207,12 +208,36 @@ function* rises(change: Transition): Iterable<readonly [Project, Usage, PoolAmou
   }
 }
 
+/** Devices need no reservation, because the command that adds them comes before any costly work. */
+function checkDeviceQuotas(change: Transition): void {
+  const { before, after } = change;
+  for (const [, instance] of changed(change, 'instances')) {
+    const project = instance?.devices && after.get('projects', instance.project ?? '');
+    if (!project || followsOriginal(change, instance.uuid)) continue;
+    for (const { pool } of instance.devices) {
+      const [used, wanted] = [before, after].map((draft) => projectDevices(draft, project.name, pool));
+      if (wanted! <= used!) continue;
+      const limit = new Map(Object.entries(project.device_pools ?? {})).get(pool);
+      if (limit === undefined)
+        refuse(
+          'denied',
+          `project ${project.name} may not use device pool ${pool}; an administrator can grant it with skein project modify ${project.name} --device-pools ${pool}`,
+          because('project-refuses'),
+        );
+      const noun = `devices of pool ${pool}`;
+      if (limit !== null && wanted! > limit)
+        refuseOverQuota(project, [noun], [excessText(noun, '', used!, 0, wanted! - used!, limit)]);
+    }
+  }
+}
+
 /**
  * Refuses the change if it raises a project's usage above its quota.
  * @param by The opcode that makes the change. It may use the quota that it has reserved, even if the limit
  * was lowered since.
  */
 export function checkQuotas(change: Transition, by: OpAt | null): void {
+  checkDeviceQuotas(change);
   for (const [project, rise, pools] of rises(change)) {
     const holds = activeHolds(change.before, project);
     const own = holds.find(({ job, op }) => job === by?.job && op === by.op);
@@ -228,6 +253,7 @@ export function checkQuotas(change: Transition, by: OpAt | null): void {
  * the change has been applied.
  */
 export function holdQuota(draft: Draft, trial: Draft, by: OpAt): void {
+  checkDeviceQuotas({ before: draft, after: trial });
   for (const [project, amount, pools] of rises({ before: draft, after: trial }))
     addHold(draft, project, by, amount, pools);
 }

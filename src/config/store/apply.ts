@@ -11,6 +11,7 @@
  */
 
 import { type Command, checkCommand, declarations } from '../commands.ts';
+import { enforceDevices } from '../devices/enforce.ts';
 import { attachMissingGroups } from '../firewall/missing-groups.ts';
 import { keepMachines } from '../instances/machine/apply-machine.ts';
 import { requireLevel } from '../levels.ts';
@@ -34,6 +35,7 @@ export function applyCommand(draft: Draft, command: Command, depth = 0): unknown
   const value = applyWith(applyPart, draft, command, depth);
   attachMissingGroups({ before, after: draft }, command.time);
   enforcePools({ before, after: draft });
+  enforceDevices({ before, after: draft });
   enforceProjects({ before, after: draft }, command);
   enforceSites({ before, after: draft }, command.time);
   keepMachines({ before, after: draft });

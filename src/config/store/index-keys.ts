@@ -22,6 +22,7 @@ export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
  * - `unmanaged`: an instance with an address on a NIC that is in no network.
  * - `forthcoming`: an instance that is only reserved.
  * - `firewall`: a security group that one of an instance's NICs names.
+ * - `device`: a device pool of which an instance has devices.
  * - `owner`: the UUID of the node that owns an instance.
  * - `home`: the UUID of the node to which an instance should return.
  * - `incoming`: the UUID of the target node of an instance's migration.
@@ -37,7 +38,7 @@ export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
  * - `open`: a job that has not ended.
  */
 export type Term =
-  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance' | 'firewall' | 'incoming' | 'project'} ${string}`
+  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance' | 'firewall' | 'incoming' | 'project' | 'device'} ${string}`
   | 'unmanaged'
   | 'forthcoming'
   | 'behind'
@@ -47,6 +48,7 @@ function instanceTerms(instance: Instance): readonly Term[] {
   const { name, owner, home, migration, project } = instance;
   const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
   if (project !== undefined) terms.push(`project ${project}`);
+  for (const pool of new Set(instance.devices?.map((device) => device.pool))) terms.push(`device ${pool}`);
   if (instance.forthcoming) terms.push('forthcoming');
   if (home !== undefined) terms.push(`home ${home}`);
   if (migration !== undefined) terms.push(`incoming ${migration.node}`);

@@ -12,7 +12,7 @@ import { findProgram } from '../process/program-path.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
 import { filesIn } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
-import { mountOf, wentReadOnly } from './mounts.ts';
+import { mountState, wentReadOnly } from './mounts.ts';
 import { tryWrite } from './storage-probe.ts';
 import type { HealthDriver, HealthProblem } from './types.ts';
 
@@ -74,12 +74,12 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
     let path = directory;
     try {
       path = await filesIn(directory).realpath(directory);
-      if (mountOf(table, path)?.writable) await tryWrite(directory);
+      if (mountState(table, path)?.writable) await tryWrite(directory);
       return [];
     } catch (error) {
       // A directory that is missing, full or hanging is no reason to move guests away.
       const { code } = error as NodeJS.ErrnoException;
-      return code === 'EROFS' || code === 'EIO' ? [mountOf(table, path)?.at ?? path] : [];
+      return code === 'EROFS' || code === 'EIO' ? [mountState(table, path)?.at ?? path] : [];
     }
   }
 

@@ -6,6 +6,8 @@
  * `ro`. When the kernel stops writing after an error, only the file system has it.
  */
 
+import { mountOf } from '../storage/mount-info.ts';
+
 interface Mount {
   readonly at: string;
   /** It was mounted for writing. */
@@ -23,31 +25,12 @@ const never_writable: ReadonlySet<string> = new Set([
   'romfs',
 ]);
 
-function parseLine(line: string): Mount | null {
-  // ID parent major:minor root MOUNTPOINT OPTIONS [optional fields] - type source SUPER_OPTIONS
-  const [before = '', after] = line.split(' - ');
-  if (after === undefined) return null;
-  const [, , , , at = '', options = ''] = before.split(' ');
-  const [type = '', , super_options = ''] = after.split(' ');
-  const has = (list: string, option: string) => list.split(',').includes(option);
-  const writable = has(options, 'rw') && !never_writable.has(type);
-  return {
-    writable,
-    at: at.replace(/\\(\d{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8))),
-    gave_up: writable && has(super_options, 'ro'),
-  };
-}
-
-/** The mount that `directory` is on. */
-export function mountOf(mountinfo: string, directory: string): Mount | null {
-  return (
-    mountinfo
-      .split('\n')
-      .flatMap((line) => parseLine(line) ?? [])
-      .filter(({ at }) => at === '/' || directory === at || directory.startsWith(`${at}/`))
-      // Choose the longest mount point. Of several mounts at the same place, the last is the visible one.
-      .reduce<Mount | null>((best, mount) => (best && best.at.length > mount.at.length ? best : mount), null)
-  );
+/** Returns the state of the mount that `directory` is on. */
+export function mountState(mountinfo: string, directory: string): Mount | null {
+  const mount = mountOf(mountinfo, directory);
+  if (mount === undefined) return null;
+  const writable = mount.flags.split(',').includes('rw') && !never_writable.has(mount.type);
+  return { at: mount.point, writable, gave_up: writable && mount.options.split(',').includes('ro') };
 }
 
 /**
@@ -56,7 +39,7 @@ export function mountOf(mountinfo: string, directory: string): Mount | null {
  */
 export function wentReadOnly(mountinfo: string, directories: readonly string[]): readonly string[] {
   const found = directories.flatMap((directory) => {
-    const mount = mountOf(mountinfo, directory);
+    const mount = mountState(mountinfo, directory);
     return mount?.gave_up ? [mount.at] : [];
   });
   return [...new Set(found)];

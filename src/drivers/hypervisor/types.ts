@@ -4,6 +4,7 @@ import type { DiskLimits } from '../../config/disks/disk-limits.ts';
 import type { DiskRole } from '../../config/hypervisors/kvm-firmware.ts';
 import type { Address, Observation, Place } from '../../config/instances/machine/schemas.ts';
 import type { CpuSupport } from '../../config/model.ts';
+import type { PassedDevice } from '../devices/types.ts';
 import type { SeedContents } from '../image/types.ts';
 import type { MirrorJob } from '../mirror/types.ts';
 import type { AttachedNic } from '../network/filter/types.ts';
@@ -123,6 +124,8 @@ export interface GuestSpec {
   readonly hvparams: Readonly<Record<string, string | number | boolean | null>>;
   readonly disks: readonly GuestDisk[];
   readonly nics: readonly NicSpec[];
+  /** The devices of this host that it has. The list is never empty. */
+  readonly devices?: readonly PassedDevice[];
   readonly tags: readonly string[];
   readonly protected: boolean;
   /** The guest gets whole cores or NUMA nodes to itself. Undefined if it shares them. */
@@ -318,6 +321,8 @@ export interface GuestInfo {
   readonly vcpus: number;
   readonly pid: number;
   readonly accel?: Accelerator['accel'];
+  /** The devices of this host that it has. The list is never empty. */
+  readonly devices?: readonly PassedDevice[];
   /** The TCP port on which VNC or SPICE listens. */
   readonly screen_port?: number;
   /** The CPUs and NUMA nodes that the guest has to itself. Undefined if it shares its CPUs. */
@@ -846,6 +851,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * one.
    */
   describe(name: string): Promise<GuestSpec>;
+  /** Gives a running guest a USB device that was unplugged from the host and has come back. */
+  reattachUsb?(name: string, device: PassedDevice): Promise<void>;
   console(name: string): ConsoleInfo;
   /** Removes the sockets, logs and taps of a guest that is gone. */
   cleanup(name: string): Promise<void>;

@@ -90,6 +90,11 @@ export interface ProcessSpec {
    * its QEMU monitor before the keeper freezes it.
    */
   readonly needs_drain?: boolean;
+  /**
+   * The files of the host's devices that the process gets. They keep working while it is frozen, so the
+   * keeper kills it instead, and counts it as gone only when they are free.
+   */
+  readonly devices?: readonly string[];
   readonly domain?: KeptDomain;
 }
 

@@ -1,8 +1,11 @@
 /** Reads the mount table, and finds where a path really is. This module does no I/O. */
 import { join, relative } from 'node:path';
 
-/** `root` is the directory of the file system that is mounted at `point`. */
-type Mount = Readonly<Record<'device' | 'root' | 'point' | 'type' | 'source' | 'options', string>>;
+/**
+ * `root` is the directory of the file system that is mounted at `point`. `options` are those of the file
+ * system, and `flags` those of this mount.
+ */
+type Mount = Readonly<Record<'device' | 'root' | 'point' | 'type' | 'source' | 'options' | 'flags', string>>;
 
 export interface RealPlace {
   /** The path without symbolic links. */
@@ -15,12 +18,18 @@ export interface RealPlace {
 
 /** @param mountinfo the text of `/proc/self/mountinfo` */
 export function parseMountInfo(mountinfo: string): readonly Mount[] {
-  return Array.from(mountinfo.matchAll(/^\S+ \S+ (\S+) (\S+) (\S+) .*? - (\S+) ?(\S*) ?(\S*)/gm), (match) => {
-    const [, device = '', root = '', point = '', type = '', source = '', options = ''] = match.map((field) =>
-      field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8))),
-    );
-    return { device, root, point, type, source, options };
-  });
+  return Array.from(
+    mountinfo.matchAll(/^\S+ \S+ (\S+) (\S+) (\S+) (\S+).*? - (\S+) ?(\S*) ?(\S*)/gm),
+    (match) => {
+      const [, device = '', root = '', point = '', flags = '', type = '', source = '', options = ''] =
+        match.map((field) =>
+          field.replace(/\\([0-7]{3})/g, (_, octal: string) =>
+            String.fromCharCode(Number.parseInt(octal, 8)),
+          ),
+        );
+      return { device, root, point, type, source, options, flags };
+    },
+  );
 }
 
 /** Returns the mount that has a path without symbolic links. */

@@ -29,6 +29,7 @@ import type { MeshPeer } from '../../mesh/mesh-types.ts';
 import type { DryRunAnswer } from '../../ops/engine/dry-run-answer.ts';
 import type { BridgeResult } from '../../ops/host-problems.ts';
 import type { JobWait, LiveNode, Progress, StepKey } from '../../ops/types.ts';
+import type { ListedDevice } from '../../ops/verbs/device-verbs.ts';
 import type { CertificateReport, NodeVerifyReport } from '../../ops/verbs/host-verbs.ts';
 import type { VerbName } from '../../ops/verbs/node-verbs.ts';
 import type { LeaseGrant, SentRenewal } from '../cluster/ha/ha-types.ts';
@@ -170,6 +171,7 @@ export interface PeerMethods {
    * Looks at copies of a guest's data, before another one is given up. Releases up to 0.3.0 lack this method.
    */
   'copies.observe': { params: CopyQuestion; result: readonly Answer[] };
+  'devices.list': { params: None; result: readonly ListedDevice[] };
   'storage.providers': { params: None; result: readonly ProviderReport[] };
   /** `pool` is a named pool. Without it, the cluster's shared directory is meant. */
   'storage.has-marker': { params: { name: string; pool?: string }; result: boolean };

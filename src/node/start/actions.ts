@@ -191,6 +191,8 @@ export const real_actions: Actions = {
   'switch.check': checkSwitch,
   'switch.create': createSwitch,
   'node.storage': storageOfNode,
+  'device.list': async ({ devices }, { addresses }) =>
+    (await devices.list()).filter(({ address }) => addresses.includes(address)),
   'pool.check': checkPool,
   'pool.overlap': checkOverlap,
   'space.measure': measureSpace,

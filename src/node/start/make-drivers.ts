@@ -6,6 +6,7 @@ import { createBackupFilesDriver } from '../../drivers/backup-files/files-driver
 import { backup_store_driver } from '../../drivers/backup-store/store-driver.ts';
 import { createTemporaryDirectories } from '../../drivers/backup-store/temporary-directories.ts';
 import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
+import { createDeviceDriver } from '../../drivers/devices/device-driver.ts';
 import { createExportDriver } from '../../drivers/export/export-driver.ts';
 import { createHealthDriver } from '../../drivers/health/health-driver.ts';
 import { createHookDriver } from '../../drivers/hooks/hook-driver.ts';
@@ -131,6 +132,7 @@ export function createDrivers(
     network,
     guest_networks,
     switches: createSwitchDriver(),
+    devices: createDeviceDriver(),
     bridge_frames: createBridgeFrames(join(options.data_dir, 'bridges.json')),
     paths: { ports: createPortDriver(), tunnels: tunnel_driver, targets: target_signs },
     backup: createExportDriver(join(options.data_dir, 'export')),

@@ -28,6 +28,7 @@ import type { ShutdownActivity } from '../cluster/shutdown/deps.ts';
 import type { ShutdownServerDeps } from '../cluster/shutdown/peer-methods.ts';
 import { createReturnRecord } from '../cluster/shutdown/return-record.ts';
 import { inspectSetup, inspectStorage } from '../local/admin/inspect-host.ts';
+import { HostDevices } from '../local/devices/host-devices.ts';
 import { withDirectReads } from '../local/disks/direct-reads.ts';
 import { createOpenCaptures } from '../local/disks/open-captures.ts';
 import { createDrbdLoop } from '../local/drbd/loop.ts';
@@ -159,6 +160,15 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const ended_guests = createEndedGuests();
   const power_offs = new PowerOffs(ended_guests.poweredOff);
   const memory = new HostMemory({ ...node, propose });
+  const devices = new HostDevices({
+    ...node,
+    driver: drivers.devices,
+    hypervisors: drivers.hypervisors,
+    keeper_fences_devices: keeper.fences_devices === true,
+    isCurrent: () => leaseRefusal() === null,
+    propose,
+    changed: () => lease.renewSoon(),
+  });
   const pacer = startPacer(node);
   const report = startNodeReport({
     ...node,
@@ -167,6 +177,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     version: deps.version,
     ended_guests,
     memory,
+    devices,
     measures: host.measures,
     mayStart: leaseRefusal,
     isFenced: (name) => guard.isPausing(name),
@@ -234,6 +245,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     certificate: deps.certificate ?? (async () => null),
     measures: host.measures,
     memory,
+    devices,
     ask,
     sites,
     propose,
@@ -305,6 +317,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     recordHooks();
     recordCpus();
     machines.wake();
+    devices.wake();
     markPools();
     recordReturn();
     networks?.leaseChanged();
@@ -346,6 +359,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       for (const part of [lease, guard, watchdog, releases, disarm, ...mirrors, drbd, steps, stale_snapshots])
         part.wake();
       generations.wake();
+      devices.wake();
       sites.wake();
       probes.wake();
     },
@@ -359,6 +373,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
       comparisons?.stop();
       pacer?.stop();
       generations.stop();
+      devices.stop();
       for (const part of [watchdog, secrets, releases, disarm, ...mirrors, drbd, stale_snapshots])
         part.stop();
     },

@@ -70,6 +70,7 @@ export function serveNodeMethods({
   mesh.handle('power.relay', (_from, request) => catchUp().then(() => serveRelayed(world, request)));
   mesh.handle(marker_method, async (_from, { name, pool }) => hasMarker(world, String(name), pool));
   mesh.handle('copies.observe', (_from, question) => observeCopies(world, question));
+  mesh.handle('devices.list', () => world.devices.list());
   mesh.handle('os.list', () => drivers.os.list());
   mesh.handle('storage.providers', async () =>
     (await Promise.all([...drivers.storage.values()].map((driver) => driver.providers?.() ?? []))).flat(),

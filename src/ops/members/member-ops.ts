@@ -125,6 +125,7 @@ const table: Readonly<Record<string, MemberOp>> = {
         image === '' ? image : objects.usableImage(image, ...rest),
       ),
       nics: each(settings.newNic),
+      skein_devices: each(settings.newDevice),
       tags: each(settings.tag),
       group_name: objects.usableNodeGroup,
     }),
@@ -141,6 +142,7 @@ const table: Readonly<Record<string, MemberOp>> = {
     ...all(['runtime_mem', 'hotplug', 'hotplug_if_possible', 'skein_enroll_certificates']),
     disks: settings.diskChanges,
     nics: settings.nicChanges,
+    skein_devices: settings.deviceChanges,
   }),
   OP_INSTANCE_CLONE: onInstance({
     new_name: objects.newInstanceName,

@@ -17,6 +17,7 @@ import { namesRates } from '../../config/networks/nic-rates.ts';
 import { fillHvParams } from '../../config/params.ts';
 import { usablePools } from '../../config/projects/pool-usage.ts';
 import { clusterOf } from '../opcodes/common/lookup.ts';
+import { device_changes } from '../opcodes/device/device-params.ts';
 import { disk_changes, nic_changes } from '../opcodes/instance/instance-devices.ts';
 import { isObject, shorten, wrongInput } from '../params.ts';
 import { needOwn, ownDisk, usableImage, usableNetwork, usableSecurityGroup } from './object-rules.ts';
@@ -106,6 +107,22 @@ const withoutNulls = (device: unknown): unknown =>
 export const usablePool: Rule = (name, { state, project }) => {
   if (usablePools(clusterOf(state), project).some((pool) => pool.name === name)) return name;
   throw unavailable('storage pool', name);
+};
+
+const grantedDevicePool: Rule = (name, { project }) => {
+  if (typeof name === 'string' && Object.hasOwn(project.device_pools ?? {}, name)) return name;
+  throw unavailable('device pool', name);
+};
+
+/** An address is not allowed, because it would choose a node, and a device that another tenant has used. */
+export const newDevice: Rule = fields('the device parameter', { pool: grantedDevicePool, count: harmless });
+
+export const deviceChanges: Rule = (changes, scope, what) => {
+  const read = device_changes.read(changes);
+  if (read === undefined) throw malformed(what, device_changes.expected);
+  return read.map((change) =>
+    change[0] === 'add' ? ['add', -1, newDevice(change[2], scope, what)] : change,
+  );
 };
 
 export const pool_choice_rules: Rules = {

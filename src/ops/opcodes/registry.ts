@@ -43,6 +43,7 @@ import { testDelay } from './debug/delay.ts';
 import { testDummy } from './debug/dummy.ts';
 import { testJqueue } from './debug/jqueue.ts';
 import { testOsParams } from './debug/os-params.ts';
+import { devicePoolAdd, devicePoolRemove, devicePoolSetParams } from './device/device-pools.ts';
 import { diskMove } from './disk/disk-move.ts';
 import { diskRemove } from './disk/disk-remove.ts';
 import { instanceAwaitSync } from './disk/instance-await-sync.ts';
@@ -205,6 +206,9 @@ const all: readonly Opcode<unknown>[] = [
   poolDrain,
   poolMark,
   poolRemove,
+  devicePoolAdd,
+  devicePoolSetParams,
+  devicePoolRemove,
   instanceConsole,
   instanceEject,
   instanceClone,

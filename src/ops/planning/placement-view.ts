@@ -21,6 +21,7 @@ import { type Kept, keep } from '../../config/memoize.ts';
 import type { Cluster, Instance, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNdParams } from '../../config/params.ts';
 import type {
+  DeviceNeed,
   DiskTemplate,
   NodePool,
   PlacementGroup,
@@ -36,6 +37,8 @@ import type { LiveNode } from '../types.ts';
 import { countedMemory } from './ballooning.ts';
 import { canMigrate } from './can-migrate.ts';
 import { claimsField } from './claims-view.ts';
+import { deviceNeeds, nodeDevices } from './device-view.ts';
+import { impliedTags } from './exclusive.ts';
 import { knownPools, workingPools } from './node-pools.ts';
 import { cpuFields, heldCpus, memoryPath, numaRows } from './numa-view.ts';
 import { currentProblems, type ObstacleFinder, obstacleFinder, unmetRequirements } from './obstacles.ts';
@@ -188,6 +191,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
             0,
           ),
           pools: sameRows(nodes.get(node.uuid)?.pools, pools),
+          devices: sameRows(nodes.get(node.uuid)?.devices, nodeDevices(state, node.uuid, reports[at])),
         });
         return [node.uuid, same(nodes.get(node.uuid), row)];
       }),
@@ -325,6 +329,7 @@ function placed(
     ...wanted,
     ...claimsField(cluster, instance),
     ...heldCpus(guest),
+    ...(guest?.devices && { migratable: false }),
     ...(guest && wanted.mem_path !== undefined && { has_memory: true as const }),
     ...(stored?.guarded && status === 'running' && { is_ha_managed: true as const }),
     ...(obstacles && { obstacles }),
@@ -406,6 +411,7 @@ interface NodePlace {
   /** The size of the disks that are still to be created there. */
   readonly promised_disk_mib: number;
   readonly pools: readonly NodePool[];
+  readonly devices: readonly DeviceNeed[];
 }
 
 const no_domains: readonly string[] = [];
@@ -437,6 +443,7 @@ function nodeRow(
     total_disk_mib: disk?.total_disk_mib ?? 0,
     free_disk_mib: (disk?.free_disk_mib ?? 0) - place.promised_disk_mib,
     pools: place.pools,
+    ...(place.devices.length > 0 && { devices: place.devices }),
     total_cpus: report?.cpus ?? 0,
     node_cpus: 0,
     ...(report?.threads_per_core === undefined ? {} : { threads_per_core: report.threads_per_core }),
@@ -482,7 +489,7 @@ export function wantedInstance(
   const cluster = clusterOf(state);
   const pools = poolNeeds(cluster, instance.disk_template, disks, groups);
   const { maxmem, vcpus, auto_balance, spindle_use } = fillBeParams(cluster, instance);
-  const { name, uuid, disk_template, tags, nics = [] } = instance;
+  const { name, uuid, disk_template, nics = [] } = instance;
   return {
     name,
     uuid,
@@ -494,7 +501,8 @@ export function wantedInstance(
     status,
     auto_balance,
     template: disk_template as DiskTemplate,
-    tags,
+    tags: impliedTags(instance),
+    ...deviceNeeds(state, instance),
     spindle_use,
     forthcoming: instance.forthcoming === true,
     nic_count: nics.length,

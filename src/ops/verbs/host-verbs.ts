@@ -4,6 +4,7 @@
  */
 
 import type { KnownLevels } from '../../config/levels.ts';
+import type { InstanceDevice } from '../../config/model.ts';
 import type { NodeSwitch } from '../../config/nodes/node-switch.ts';
 import type { StorageProblem } from '../../drivers/health/types.ts';
 import type { HookReport } from '../../drivers/hooks/types.ts';
@@ -139,6 +140,8 @@ export const host_verbs = {
       platform?: GuestPlatform;
       /** Programs that the start will run. Older agents ignore them. */
       programs?: readonly string[];
+      /** The devices that must be free, and the UUID of the instance that needs them. */
+      devices?: { instance: string; wanted: readonly InstanceDevice[] };
       /** The names of the parameters that `os` must support. */
       os_parameters?: readonly string[];
       /** Hypervisor parameters whose files must exist on this node now. */

@@ -4,6 +4,7 @@
  */
 
 import { backup_verbs } from './backup-verbs.ts';
+import { device_verbs } from './device-verbs.ts';
 import { disk_verbs } from './disk-verbs.ts';
 import { export_verbs } from './export-verbs.ts';
 import { guest_verbs } from './guest-verbs.ts';
@@ -25,6 +26,7 @@ export const node_verbs = {
   ...image_verbs,
   ...migration_verbs,
   ...pool_verbs,
+  ...device_verbs,
   ...replica_verbs,
   ...snapshot_verbs,
   ...takeover_verbs,

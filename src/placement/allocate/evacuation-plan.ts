@@ -193,7 +193,7 @@ function takeOver(
   const refusal = refusals[secondary] ?? null;
   if (refusal !== null) return `its secondary replica is on node ${name}, which ${refusal.text}`;
   if (to !== null && uuid !== to) return `its secondary replica is on node ${name}`;
-  const short = whyCannotRun(table, guestAt(table, index), secondary, ['storage', 'memory']);
+  const short = whyCannotRun(table, guestAt(table, index), secondary, ['storage', 'device_pools', 'memory']);
   if (short !== null)
     return short.code === 'disk' ? `its secondary node ${name} ${short.text}` : `${name}: ${short.text}`;
   const from = table.primary[index]!;

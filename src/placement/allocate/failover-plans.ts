@@ -98,7 +98,7 @@ export function failoverPlans(view: PlacementView, asks: readonly FailoverAsk[])
   );
   const rows = new Map(view.cluster.instances.map((row) => [row.uuid, row]));
   const isSpecial = (row: PlacementInstance | undefined): boolean =>
-    row !== undefined && (hasSpecialNeeds(row) || !row.auto_balance);
+    row !== undefined && (hasSpecialNeeds(row) || !row.auto_balance || row.devices !== undefined);
   const isDoubtful = ({ node, only, is_doubtful }: FailoverAsk): boolean =>
     is_doubtful === true ||
     Boolean(reserves.get(node)?.length) ||

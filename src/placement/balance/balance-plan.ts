@@ -119,7 +119,8 @@ function balanceGroup(
   const fixed = new Set(
     cluster.instances.flatMap((instance, index) => {
       if (isLeftOut(table.primary[index]!) || isLeftOut(table.secondary[index]!)) return [index];
-      const allowed = request.allow_restart || howItMoves(instance) !== 'restarts';
+      const allowed =
+        instance.devices === undefined && (request.allow_restart || howItMoves(instance) !== 'restarts');
       const kind = mirrorKind[instance.template];
       const may = kind === 'external' || (kind === 'internal' && howItMoves(instance) === 'migrates');
       return may && allowed && !instance.forthcoming ? [] : [index];

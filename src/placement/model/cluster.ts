@@ -74,6 +74,8 @@ export interface PlacementGroup {
 }
 
 export interface PlacementNode {
+  /** The devices that work, including those that its instances take. Skein only. */
+  readonly devices?: readonly DeviceNeed[];
   readonly name: string;
   /** The UUID, or the node's name if the source has no UUIDs. */
   readonly uuid: string;
@@ -154,6 +156,14 @@ export interface PoolNeed {
   readonly size_mib: number;
   /** The name of the pool by the UUID of the group, for new disks whose pool depends on the node's group. */
   readonly by_group?: Readonly<Record<string, string>>;
+}
+
+/** A number of devices of one device pool. */
+export interface DeviceNeed {
+  readonly pool: string;
+  readonly count: number;
+  /** The UUID of the only node that has the devices to which an instance is tied. */
+  readonly tied_to?: string;
 }
 
 /** The huge pages of one size, and where they are mounted. */
@@ -258,6 +268,8 @@ export interface PlacementInstance {
   readonly has_memory?: true;
   /** The resources that only one guest on a node can have, such as `TCP port 5901`. Skein only. */
   readonly claims?: readonly string[];
+  /** The devices that it takes on its primary node, even while it is stopped. Never empty. Skein only. */
+  readonly devices?: readonly DeviceNeed[];
 }
 
 /**

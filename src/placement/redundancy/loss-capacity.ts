@@ -49,6 +49,7 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
   for (const node of gone) {
     for (const resident of residents.on[node]!) {
       const { demand, rescue, index, instance } = resident;
+      if (instance.devices !== undefined) return false;
       if (rescue === TAKES_OVER) continue;
       if (instance.obstacles !== undefined) return false;
       any = true;

@@ -2,9 +2,11 @@
  * Reports the effect of the failure of one or more nodes: which of their instances would fit nowhere else,
  * and how much capacity is missing.
  */
+
 import type { PlacementInstance } from '../model/cluster.ts';
 import { tightestPool, whyNoPool } from '../model/pool-shortage.ts';
 import { diskLeft, mayMigrate, type Table, unallocatedMemory } from '../model/table.ts';
+import { whyNoDevice } from '../rules/rule-devices.ts';
 import { lossesOf } from './loss.ts';
 import { bears, playLoss } from './redundancy.ts';
 import type { Redundancy } from './redundancy-model.ts';
@@ -61,7 +63,7 @@ export function firstUnsurvivableLoss(redundancy: Redundancy): string | null {
 
 function homelessInstance(
   table: Table,
-  { demand, instance, rescue, secondary }: Resident,
+  { demand, instance, rescue, secondary, index }: Resident,
   targets: readonly number[],
   gone: readonly number[],
 ): HomelessInstance {
@@ -71,9 +73,16 @@ function homelessInstance(
   }
   const nameOf = (node: number): string => table.cluster.nodes[node]!.name;
   const online = targets.filter((node) => table.offline[node] === 0);
-  const able = online.filter((node) => whyNoPool(table, node, demand) === null);
+  const noDevice = (node: number): string | null => whyNoDevice(table.rules?.rules, index, node);
+  const equipped = online.filter((node) => noDevice(node) === null);
+  if (equipped.length === 0 && online.length > 0) {
+    const nearest = online.find((node) => table.cluster.nodes[node]!.devices) ?? online[0]!;
+    const text = `${instance.name} has no spare device; ${nameOf(nearest)} ${noDevice(nearest)}`;
+    return { instance, short_memory_mib: 0, short_disk_mib: 0, text };
+  }
+  const able = equipped.filter((node) => whyNoPool(table, node, demand) === null);
   if (able.length === 0 && online.length > 0) {
-    const why = `${nameOf(online[0]!)} ${whyNoPool(table, online[0]!, demand)}`;
+    const why = `${nameOf(equipped[0]!)} ${whyNoPool(table, equipped[0]!, demand)}`;
     const text = `${instance.name} has no other node with its storage; ${why}`;
     return { instance, short_memory_mib: 0, short_disk_mib: demand.disk, text };
   }

@@ -34,6 +34,7 @@ import {
   unallocatedMemory,
   undoTo,
 } from '../model/table.ts';
+import { lackedDevices } from '../rules/rule-devices.ts';
 import { lacks, mayRestart } from '../rules/table-rules.ts';
 import { lossesOf, one_node } from './loss.ts';
 import { certainlyFits, replicasHaveSpace, takersOf, takes } from './loss-capacity.ts';
@@ -178,7 +179,8 @@ function takeOvers(
       if ('level' in loss && !homeless(resident, [])) return false;
       continue;
     }
-    if (!mayMigrate(table, node, secondary)) {
+    const lacks_devices = table.rules !== null && lackedDevices(table.rules.rules, index, secondary) > 0;
+    if (lacks_devices || !mayMigrate(table, node, secondary)) {
       if (refused()) return false;
       continue;
     }
@@ -522,7 +524,7 @@ export function staysRedundant(outlook: Outlook, added: Resident, primary: numbe
   const { redundancy, hopeless } = outlook;
   if (hopeless) return false;
   if (added.demand.forthcoming) return true;
-  if (redundancy.any_exclusive || !isOneNode(redundancy.loss))
+  if (redundancy.any_exclusive || !isOneNode(redundancy.loss) || added.instance.devices !== undefined)
     return playedThrough(outlook, added, primary, redundancy.judged);
   if (!copiesStaySafe(outlook, added, primary)) return false;
   const doubtful = doubtfulNodes(outlook, added, primary);

@@ -76,16 +76,25 @@ export function residentOf(
   return resident;
 }
 
-/** Adds a primary instance to a node. Forthcoming instances are ignored. */
+/**
+ * Spare devices are expensive, so none are kept for an instance that is stopped or has no `auto_balance`. One
+ * that is tied to its devices runs nowhere else.
+ */
+function needsReserve({ demand, instance: { devices, auto_balance } }: Resident): boolean {
+  if (demand.forthcoming || devices === undefined) return !demand.forthcoming;
+  return demand.uses_memory && auto_balance && devices.every(({ tied_to }) => tied_to === undefined);
+}
+
+/** Adds a primary instance to a node, unless it needs no reserve. */
 export function moveIn(residents: Residents, primary: number, resident: Resident): void {
-  if (resident.demand.forthcoming) return;
+  if (!needsReserve(resident)) return;
   residents.on[primary]!.push(resident);
   countTakeOver(residents, primary, resident, 1);
 }
 
 /** Removes the most recently added resident of a node, which must be `resident`. */
 export function moveOutNewest(residents: Residents, primary: number, resident: Resident): void {
-  if (resident.demand.forthcoming) return;
+  if (!needsReserve(resident)) return;
   residents.on[primary]!.pop();
   countTakeOver(residents, primary, resident, -1);
 }

@@ -2,7 +2,9 @@
  * Lists the individual violations of hard placement rules, so that a move can be checked for violations that
  * did not exist before. Usually nothing is violated, and then only the cheap counts are consulted.
  */
+
 import { capacityFailures } from './rule-capacity.ts';
+import { deviceFailures } from './rule-devices.ts';
 import { othersInTheWay } from './rule-failures.ts';
 import { nearEachOther, type PlacementRules, violations } from './rules.ts';
 
@@ -82,7 +84,10 @@ function breachesAt(
   const group = model.cluster.nodes[primary]!.group;
   for (const rule of [...(model.spread.get(instance) ?? []), ...model.group_spread[group]!])
     if (nearEachOther(rules, rule, primary, secondary, 1)) found.add(rule.tag);
-  for (const { rule } of capacityFailures(rules, instance, primary))
+  for (const { rule } of [
+    ...deviceFailures(rules, instance, primary),
+    ...capacityFailures(rules, instance, primary),
+  ])
     found.add(`${rule} ${model.cluster.nodes[primary]!.name}`);
   return found;
 }

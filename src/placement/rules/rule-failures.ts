@@ -3,7 +3,9 @@
  * node, the rule and the cause. These messages are for users. The placement loops only count violations
  * (`rules`).
  */
+
 import { capacityFailures } from './rule-capacity.ts';
+import { deviceFailures } from './rule-devices.ts';
 import type { PairRule } from './rule-model.ts';
 import type { Strength } from './rule-tags.ts';
 import type { PlacementRules } from './rules.ts';
@@ -91,7 +93,8 @@ export function ruleFailures(
         );
     }
   }
-  for (const { rule, why } of capacityFailures(rules, instance, primary)) add('must', primary, rule, why);
+  for (const failures of [deviceFailures, capacityFailures])
+    for (const { rule, why } of failures(rules, instance, primary)) add('must', primary, rule, why);
   return [
     ...found.filter(({ strength }) => strength === 'must'),
     ...found.filter(({ strength }) => strength === 'should'),

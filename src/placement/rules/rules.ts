@@ -7,10 +7,20 @@
  * {@link removed}. A query about a placed instance ignores its current position, so an instance never
  * conflicts with itself. docs/reference/placement.md explains each rule.
  */
+
 import type { PlacementCluster } from '../model/cluster.ts';
 import type { RuleError } from './failure-domains.ts';
 import { type CapacityTable, capacityTable, copyCapacity, overCapacity, take } from './rule-capacity.ts';
 import { ruleConflicts } from './rule-conflicts.ts';
+import {
+  allLackedDevices,
+  copyDevices,
+  type DeviceRules,
+  deviceTable,
+  lackedDevices,
+  lacksPool,
+  takeDevices,
+} from './rule-devices.ts';
 import { type RuleModel, ruleModel, type SpreadRule } from './rule-model.ts';
 import { type NodeTable, nodeTable, type PairTable, pairTable } from './rule-tables.ts';
 
@@ -34,12 +44,13 @@ export interface PlacementRules {
   /** The nodes of each instance, or -1 if it is not placed. They are not tracked if `empty` is true. */
   readonly primary: Int32Array;
   readonly secondary: Int32Array;
-  /** For each instance, 1 if its own tags subject it to an affinity, anti-affinity or node rule. */
+  /** For each instance, 1 if its own tags subject it to an affinity or node rule, or if it has devices. */
   readonly asks: Uint8Array;
   readonly pairs: PairTable;
   readonly nodes: NodeTable;
   readonly spread: SpreadTable;
   readonly capacity: CapacityTable;
+  readonly devices: DeviceRules['devices'];
 }
 
 interface SpreadTable {
@@ -74,7 +85,7 @@ export function compileRules(cluster: PlacementCluster): CompiledRules {
   for (let i = 0; i < count; i++) {
     const tagged =
       pairs.start[i + 1]! > pairs.start[i]! || nodes.must[i]! >= 0 || nodes.start[i + 1]! > nodes.start[i]!;
-    if (tagged) asks[i] = 1;
+    if (tagged || cluster.instances[i]!.devices !== undefined) asks[i] = 1;
   }
   const rules: PlacementRules = {
     model,
@@ -86,6 +97,7 @@ export function compileRules(cluster: PlacementCluster): CompiledRules {
     nodes,
     spread,
     capacity,
+    devices: deviceTable(cluster),
   };
   if (rules.empty) return { rules, warnings: model.warnings };
   cluster.instances.forEach(({ primary, secondary }, instance) => {
@@ -109,6 +121,7 @@ export function copyRules(rules: PlacementRules): PlacementRules {
       placed_members: pairs.placed_members.slice(),
     },
     capacity: copyCapacity(rules.capacity),
+    devices: copyDevices(rules.devices),
   };
 }
 
@@ -171,7 +184,7 @@ export function violations(
   return rules.empty ? 0 : broken(rules, instance, primary, secondary, 1, Number.POSITIVE_INFINITY);
 }
 
-/** Like {@link violations}, but without the capacity limits for CPUs and memory. */
+/** Like {@link violations}, but without the limits for CPUs, memory and devices. */
 export function placeViolations(
   rules: PlacementRules,
   instance: number,
@@ -200,7 +213,7 @@ export function penalty(rules: PlacementRules, instance: number, primary: number
 /** Returns the penalty of all instances together. A conflict between two instances counts once. */
 export function totalPenalty(rules: PlacementRules): number {
   if (rules.empty) return 0;
-  let total = 0;
+  let total = rule_weights.must * allLackedDevices(rules);
   for (let i = 0; i < rules.primary.length; i++) {
     const [primary, secondary] = [rules.primary[i]!, rules.secondary[i]!];
     if (primary < 0 || (rules.asks[i] === 0 && !rules.spread.any)) continue;
@@ -259,7 +272,8 @@ function broken(
   let found = 0;
   if (rules.asks[instance] === 1) {
     found += brokenNodes(rules, instance, primary, secondary, must);
-    if (must === 1) found += brokenUnknown(rules, instance, primary);
+    if (must === 1)
+      found += brokenUnknown(rules, instance, primary) + lackedDevices(rules, instance, primary);
     if (found > most) return found;
     found += brokenPairs(rules, instance, primary, must, most);
     if (found > most) return found;
@@ -337,6 +351,8 @@ function brokenNodes(
   } else {
     for (let at = nodes.start[instance]!; at < nodes.start[instance + 1]!; at++)
       found += outside(nodes.should[at]!, primary);
+    // The secondary should have the instance's device pools, so that a failover is possible at all.
+    if (secondary >= 0 && lacksPool(rules, instance, secondary)) found += 1;
   }
   return found;
 }
@@ -392,5 +408,6 @@ function count(rules: PlacementRules, instance: number, node: number, by: 1 | -1
     pairs.carriers[domain]! += by;
     pairs.placed_carriers[rule]! += by;
   }
+  takeDevices(rules, instance, node, by);
   if (rules.capacity.any) take(rules, instance, node, by);
 }

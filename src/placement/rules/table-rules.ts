@@ -6,10 +6,12 @@
  * running sum of integers, so it always equals {@link totalPenalty} exactly. It covers the whole cluster even
  * when it is added to the score of one group, because a rule may relate instances of two groups.
  */
+
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import type { RuleError } from './failure-domains.ts';
 import { breaksNewRule } from './rule-breaches.ts';
 import { overCapacity, overCapacityOf, takeSize } from './rule-capacity.ts';
+import { lackedDevices } from './rule-devices.ts';
 import { ruleFailures } from './rule-failures.ts';
 import {
   compileRules,
@@ -120,7 +122,7 @@ function mentionsRules({ tags, groups, nodes, instances }: PlacementCluster): bo
     groups.some((group) => group.policy.memory_ratio !== 1 || named(group)) ||
     named({ tags }) ||
     nodes.some(named) ||
-    instances.some(named)
+    instances.some((instance) => instance.devices !== undefined || named(instance))
   );
 }
 
@@ -234,7 +236,8 @@ function spreadBroken(rules: PlacementRules, primary: number, secondary: number,
 }
 
 /**
- * Returns the resource that the node would not have enough of under the capacity rules, or null.
+ * Returns the resource that the node would not have enough of under the capacity rules, or null. A lack of
+ * devices counts as `rules`, because the htools have no name for it.
  * @param instance The instance's index, or -1 for a hypothetical instance of `size`.
  */
 export function lacks(
@@ -242,7 +245,8 @@ export function lacks(
   instance: number,
   size: PlacementInstance,
   node: number,
-): 'memory' | 'cpu' | null {
+): 'memory' | 'cpu' | 'rules' | null {
+  if (lackedDevices(rules, instance, node) > 0) return 'rules';
   if (!rules.capacity.any) return null;
   const over = overCapacityOf(rules, instance, size, node);
   return over.memory ? 'memory' : over.cpus || over.numa ? 'cpu' : null;

@@ -17,7 +17,16 @@ import { type Machine, ordinal_count, type Place, type PlacedDevice } from './sc
 type Reader = Pick<TableReader, 'get'>;
 export type MachineOwner = Pick<
   Instance,
-  'uuid' | 'original_uuid' | 'rehearsal' | 'machine' | 'hypervisor' | 'os' | 'hvparams' | 'disks' | 'nics'
+  | 'uuid'
+  | 'original_uuid'
+  | 'rehearsal'
+  | 'machine'
+  | 'hypervisor'
+  | 'os'
+  | 'hvparams'
+  | 'disks'
+  | 'nics'
+  | 'devices'
 >;
 
 export const serialOf = ({ serials = {} }: Pick<Machine, 'serials'>, disk_uuid: string): string =>

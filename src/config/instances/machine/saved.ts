@@ -23,6 +23,7 @@ export function saveMachine(state: Pick<TableReader, 'get'>, instance: MachineOw
     ...(controllers && { controllers }),
     disks: machine.disks.map(({ uuid, ...place }) => ({ ...place, serial: serialOf(machine, uuid) })),
     nics: machine.nics.map(({ uuid: _uuid, ...place }) => place),
+    ...(instance.devices && { devices: instance.devices.map(({ member: _tie, ...device }) => device) }),
   };
 }
 
@@ -40,7 +41,7 @@ export function withoutIdentity({
  * Returns the record for an instance with these devices. The Raft log adds the devices that the wish lacks.
  */
 export function restoreMachine(
-  { disks: saved_disks, nics: saved_nics, models: _parameters, ...rest }: MachineWish,
+  { disks: saved_disks, nics: saved_nics, models: _parameters, devices: _pools, ...rest }: MachineWish,
   { uuid, rehearsal }: Pick<Instance, 'uuid' | 'rehearsal'>,
   disks: readonly Pick<Disk, 'uuid' | 'role'>[],
   nics: readonly Pick<Nic, 'uuid'>[],

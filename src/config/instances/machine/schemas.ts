@@ -1,6 +1,7 @@
 /** The record of the machine that a guest sees (docs/internals/machine.md), in its stored and saved forms. */
 
 import * as z from 'zod';
+import { max_devices, savedDevice } from '../../devices/device-schemas.ts';
 import * as is from '../../field-schemas.ts';
 import { buses, chipsets } from '../../hypervisors/bus-names.ts';
 import { limits } from '../../limits.ts';
@@ -56,6 +57,8 @@ export const savedMachine = z.strictObject({
   models: z.exactOptional(is.params),
   disks: z.array(place.extend({ serial: z.exactOptional(serial) })).max(64),
   nics: z.array(place).max(64),
+  /** The pools of its passed devices. The devices themselves stay behind. */
+  devices: z.exactOptional(z.array(savedDevice).max(max_devices)),
 });
 
 /** For files and messages, to which a later release may add fields. */

@@ -154,6 +154,7 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
           memory_mib,
           vcpus,
           pid: 0,
+          ...(guest.devices && { devices: guest.devices }),
         };
       }),
     usage: async () =>

@@ -34,6 +34,7 @@ import { attachedNics, type Networks, nicsDown } from './hardware/guest-nics.ts'
 import { withHardware } from './hardware/hardware-revision.ts';
 import { KvmHotplug } from './hardware/hotplug.ts';
 import { changeNicLimits } from './hardware/nic-limits.ts';
+import { reattachUsb } from './hardware/passed-devices.ts';
 import { KvmResize } from './hardware/resize.ts';
 import { screenAddress, screenPort, spiceEndpoint } from './hardware/screen.ts';
 import { type CpuModels, createCpuModels } from './host/cpu-support.ts';
@@ -362,6 +363,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     migration: createMigration(migrating),
     postcopy: createPostcopy(migrating),
     hotplug,
+    reattachUsb: (name, device) => reattachUsb(guests, name, device),
     resize,
     balloon: createBalloon(guests),
     diskMoves: createDiskMoves(guests, status, destinations),

@@ -41,6 +41,7 @@ import { type Networks, networkOf, nicsDown, nicsUp } from './hardware/guest-nic
 import { withHardware } from './hardware/hardware-revision.ts';
 import { asBooted } from './hardware/helper-guest.ts';
 import { kvmArguments } from './hardware/kvm-arguments.ts';
+import { lockLimit } from './hardware/passed-devices.ts';
 import { prepareScreen } from './hardware/screen.ts';
 import type { CpuModels } from './host/cpu-support.ts';
 import type { QemuChoice } from './host/qemu-choice.ts';
@@ -217,6 +218,7 @@ export class GuestStarter {
       tag: `${guest.uuid}:${guest.epoch}`,
       argv: [
         ...prefix,
+        ...(await lockLimit(guest)),
         ...sandbox,
         ...tpm,
         ...kvmArguments({ qemu, accel, guest, files, taps, incoming, emulates_fua }),
@@ -238,6 +240,7 @@ export class GuestStarter {
       protected: guest.protected,
       untied: changesUser(guest.hvparams),
       needs_drain: needsDrain(guest),
+      ...(guest.devices && { devices: guest.devices.map(({ file }) => file) }),
     });
   }
 

@@ -265,6 +265,7 @@ export class GuestStatus {
       vcpus,
       pid: process.pid,
       ...(record && { accel: record.accel }),
+      ...(record?.guest.devices && { devices: record.guest.devices }),
       ...details,
       ...(assignment && { assignment }),
       ...(full_disks && { full_disks }),

@@ -36,6 +36,6 @@ test('a pool keeps its marker after a bind mount of its own directory is removed
   // A bind mount of another directory is other storage.
   assert.deepEqual(await markersWith(bound('/elsewhere')).read(pool), ['fast']);
   assert.deepEqual(await markersWith(root).read(pool), []);
-  // Release 0.3.0 has remembered a mount onto itself in the same way, and that record must still hold.
+  // A mount onto itself shows the pool's own directory again.
   assert.deepEqual(await markersWith(bound(pool)).read(pool), ['fast']);
 });

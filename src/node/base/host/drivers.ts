@@ -6,6 +6,7 @@
 import type { BackupFilesDriver } from '../../../drivers/backup-files/types.ts';
 import type { BackupStoreDriver, TemporaryDirectories } from '../../../drivers/backup-store/types.ts';
 import type { CommandDriver } from '../../../drivers/commands/types.ts';
+import type { DeviceDriver } from '../../../drivers/devices/types.ts';
 import type { BackupDriver } from '../../../drivers/export/types.ts';
 import type { HealthDriver } from '../../../drivers/health/types.ts';
 import type { HookDriver } from '../../../drivers/hooks/types.ts';
@@ -42,6 +43,7 @@ export interface Drivers {
   readonly paths?: PathDrivers;
   /** Absent in most simulations. */
   readonly bridge_frames?: BridgeFrames;
+  readonly devices: DeviceDriver;
   readonly mirror: MirrorDriver;
   readonly backup: BackupDriver;
   /** Absent in simulations. */

@@ -9,6 +9,7 @@ import type { NodeCopy, Progress } from '../../../ops/types.ts';
 import type { AddressProblem, CertificateReport } from '../../../ops/verbs/host-verbs.ts';
 import type { NodeVerbs, VerbName } from '../../../ops/verbs/node-verbs.ts';
 import type { Env } from '../../../runtime/env.ts';
+import type { HostDevices } from '../../local/devices/host-devices.ts';
 import type { OpenCaptures } from '../../local/disks/open-captures.ts';
 import type { HostMemory } from '../../local/memory/host-memory.ts';
 import type { GenerationLoop } from '../../local/mirror/generations/loop.ts';
@@ -29,6 +30,7 @@ export interface ActionWorld {
   readonly machines?: { noteChange(instance: string): void; reportRunning(): Promise<readonly string[]> };
   readonly measures: Measures;
   readonly memory: HostMemory;
+  readonly devices: Pick<HostDevices, 'list' | 'check' | 'lend'>;
   readonly node_uuid: string;
   readonly boot: number;
   readonly log_dir: string;

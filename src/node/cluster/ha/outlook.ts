@@ -3,6 +3,7 @@
  * whether the quorum survives, and which guests repair would try to move. They are
  * the first step of every failure prediction.
  */
+import { tiedDevice } from '../../../config/devices/pools.ts';
 import { lastResort } from '../../../config/ha/last-resort.ts';
 import { outlivesItsHost } from '../../../config/ha/protected.ts';
 import type { Instance, Node } from '../../../config/model.ts';
@@ -33,7 +34,7 @@ export function whyLeftDown(
   const askPlanner = whyNoFailover(view, failed);
   return (instance) => {
     // Without a leader, the planner would not run.
-    if (outlivesItsHost(instance, disksOf(state, instance))) {
+    if (outlivesItsHost(instance, disksOf(state, instance)) && !tiedDevice(instance)) {
       if (state.count('nodes') === 1)
         return { cause: 'too-few-hosts', text: 'the cluster has no other node' };
       if (!has_quorum) return { cause: 'quorum', text: 'the cluster would have no quorum' };

@@ -33,6 +33,11 @@ const rows: Readonly<Record<ProtectionCause, Row>> = {
     () => 'skein node add',
   ],
   'local-disks': ['no: local disks', 'Its disks exist on only one host', protect],
+  'tied-device': [
+    'no: tied device',
+    'It is tied to a device of its host',
+    (name) => `skein instance info ${name}`,
+  ],
   'not-managed': [
     'no: started without HA',
     'It was started before automatic failover applied to it',

@@ -181,6 +181,11 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       const instance = state.get('instances', one.guest.uuid);
       // A guest whose instance is unknown is fenced too, to be safe.
       if (instance && !deps.isProtected(instance)) return;
+      // A pause would not stop its devices, so it runs until the lease expires.
+      if (one.guest.devices !== undefined) {
+        unproven ||= kill;
+        return kill ? end(one, 'the lease expired, and a pause would not stop its devices') : undefined;
+      }
       // Only the state that the hypervisor reports now counts as proof. An earlier request to pause does not.
       if (paused.has(one.guest.name) && one.guest.state === 'paused') return;
       unproven = true;

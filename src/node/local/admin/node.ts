@@ -39,6 +39,8 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   await attempt(() => checkStorage(world, args.disk_template));
   for (const program of args.programs ?? [])
     await attempt(async () => void (await world.measures.requireProgram?.(program)));
+  const { devices } = args;
+  if (devices) await attempt(() => world.devices.check(devices.instance, devices.wanted));
   const untrusted = args.os !== '' && (await isUntrusted(world, args.os));
   const os_problem = args.os === '' ? null : await osProblem(world, args.os, args.os_parameters);
   for (const nic of args.nics) await attempt(() => checkLink(world, args.hypervisor, nic));

@@ -146,6 +146,7 @@ function reportedGuest(guest: GuestInfo): LiveNode['guests'][number] {
     memory_mib: guest.memory_mib,
     vcpus: guest.vcpus,
     ...(guest.assignment && { assignment: guest.assignment }),
+    ...(guest.devices && { devices: guest.devices.map(({ member, pool }) => ({ member, pool })) }),
     ...(guest.storage_hang && { storage_hang: guest.storage_hang }),
     ...(guest.halt && { halt: guest.halt }),
     ...(guest.accel && { accel: guest.accel }),

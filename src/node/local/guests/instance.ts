@@ -7,6 +7,7 @@
  */
 
 import { join } from 'node:path';
+import { hasDevices } from '../../../config/devices/pools.ts';
 import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
 import { halfWritten } from '../../../config/disks/overwrite.ts';
 import { waitForSite } from '../../../config/ha/cold-start.ts';
@@ -19,6 +20,7 @@ import type {
   DisksOpened,
   GuestDisk,
   GuestInfo,
+  GuestSpec,
   Helper,
   HypervisorDriver,
 } from '../../../drivers/hypervisor/types.ts';
@@ -214,9 +216,9 @@ async function launch(
   const opened = mirrors?.size ? noteOpened : recordClient;
   const wanted = helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec;
   const least_mib = leastMemory(world.state, { ...now, beparams }, world.node_uuid);
-  await world.memory.launch(driver, wanted, least_mib, signal, (guest) => {
+  function startGuest(guest: GuestSpec): Promise<void> {
     // Check again, because the lease may have expired or the epoch may have changed during the wait for
-    // memory.
+    // memory or devices.
     check();
     // `here` tells the driver to use only the guest that is already running. If that guest has ended in the
     // meantime, a new one would run without writing to its secondary replicas, although the Raft log records
@@ -229,7 +231,12 @@ async function launch(
         ...(opened && { opened }),
       });
     return world.starting?.(instance.uuid, start) ?? start();
-  });
+  }
+  await world.memory.launch(driver, wanted, least_mib, signal, (guest) =>
+    helper === undefined && hasDevices(now)
+      ? world.devices.lend(now, (devices) => startGuest({ ...guest, devices }))
+      : startGuest(guest),
+  );
   world.machines?.noteChange(instance.uuid);
   if (mirrors?.size) await world.generations.advance(instance.uuid, true);
 }

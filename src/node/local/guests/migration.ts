@@ -78,6 +78,8 @@ export const describeInstance: Actions['instance.describe'] = async (world, args
   const driver = hypervisorOf(world.drivers, args.hypervisor);
   await awaitSwitch(world, driver, args.instance);
   const guest = withoutOwnMedia(await withSeedContents(world, await driver.describe(args.name)));
+  if (guest.devices)
+    throw new Error(`${args.name} cannot be migrated until it has stopped using its devices`);
   return driver.platformOf ? { guest, platform: await driver.platformOf(args.name) } : { guest };
 };
 

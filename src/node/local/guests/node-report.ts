@@ -17,6 +17,7 @@ import type { Drivers } from '../../base/host/drivers.ts';
 import type { Measures, Space } from '../../base/host/host.ts';
 import type { LeaseRenewal } from '../../cluster/ha/ha-types.ts';
 import type { EventLog } from '../../services/api/events.ts';
+import type { HostDevices } from '../devices/host-devices.ts';
 import type { HostMemory } from '../memory/host-memory.ts';
 import type { MirrorLoop } from '../mirror/loop.ts';
 import type { ResyncPacer } from '../mirror/pace/pacer.ts';
@@ -46,6 +47,7 @@ export interface NodeReportDeps extends Pick<HaltedGuestsDeps, 'isFenced' | 'res
   readonly events: Pick<EventLog, 'note'>;
   readonly ended_guests: Pick<EndedGuests, 'look' | 'endings'>;
   readonly memory: Pick<HostMemory, 'report'>;
+  readonly devices: Pick<HostDevices, 'report'>;
   readonly node_uuid: string;
   readonly boot: number;
   mayStart(): string | null;
@@ -208,6 +210,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(inspection && { inspection }),
         ...(copies.length > 0 && { copies }),
         ...deps.memory.report(found.guests),
+        ...deps.devices.report(),
         ...(deps.dataFault?.() && { data_directory_failed: true }),
         ...(deps.isShuttingDown() && { shutting_down: true }),
         ...(progress.length > 0 && { mirrors: progress }),

@@ -28,6 +28,7 @@ import { bmc_methods } from './methods/bmc-methods.ts';
 import { bridge_methods } from './methods/bridge-methods.ts';
 import { console_methods } from './methods/console-methods.ts';
 import { test_methods } from './methods/debug-methods.ts';
+import { device_methods } from './methods/device-methods.ts';
 import { firewall_methods } from './methods/firewall-methods.ts';
 import { ha_methods } from './methods/ha-methods.ts';
 import { host_methods } from './methods/host-methods.ts';
@@ -70,6 +71,7 @@ const member_methods = {
   ...user_methods,
   ...realm_methods,
   ...bmc_methods,
+  ...device_methods,
   ...console_methods,
   ...secure_boot_methods,
   ...firewall_methods,

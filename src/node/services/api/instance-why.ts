@@ -11,6 +11,7 @@ import type { StateView } from '../../../config/api.ts';
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import { waysBack } from '../../../config/copies/return-to-former.ts';
 import { secondaryRefusal } from '../../../config/copies/secondary.ts';
+import { whyTied } from '../../../config/devices/pools.ts';
 import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { recordedDifference } from '../../../config/disks/comparisons.ts';
@@ -157,6 +158,7 @@ function staying(
     lines.push(
       `its disks (${instance.disk_template}) exist only on its primary node, so it cannot start on another node`,
     );
+  else if (whyTied(instance) !== null) lines.push(`${whyTied(instance)}, so it cannot start on another node`);
   else if (disks.some(isAsynchronous))
     lines.push(
       'its DRBD protocol is not C, so it does not fail over automatically: the secondary may lack its latest writes',

@@ -98,7 +98,7 @@ export const unrecorded_methods: ReadonlySet<string> = new Set(
   firewall.counters firewall.log firewall.totals
   firewall.status ha.history ha.status ha.what-if health host.check host.survey instance.choices instance.consoles
   instance.dry-start instance.why job.dry-run job.watch job.why maintenance.plan metrics.node node.log node.report
-  instance.secure-boot node.check-bridges node.secure-boot
+  instance.secure-boot node.check-bridges node.secure-boot devices.list
   node.vouch-look placement.cluster query query.fields query2 queue.info raft.status recover.look status
   storage.pools test.flush token.list upload.append upload.get upload.list usage usage.history user.list
   user.totp-offer realm.list config-backup.list site.list site.status site.compare`.split(/\s+/),

@@ -22,6 +22,7 @@ import { entry as nodes_absence } from './kinds/nodes/absence.ts';
 import { entry as nodes_certificates } from './kinds/nodes/certificates.ts';
 import { entry as nodes_clocks } from './kinds/nodes/clocks.ts';
 import { entry as nodes_copies } from './kinds/nodes/copies.ts';
+import { entry as nodes_devices } from './kinds/nodes/devices.ts';
 import { entry as nodes_emulation } from './kinds/nodes/emulation.ts';
 import { entry as nodes_guest_networks } from './kinds/nodes/guest-networks.ts';
 import { entry as nodes_migration_time } from './kinds/nodes/migration-time.ts';
@@ -65,6 +66,7 @@ export const entries = [
   nodes_certificates,
   nodes_clocks,
   nodes_copies,
+  nodes_devices,
   nodes_emulation,
   nodes_guest_networks,
   nodes_migration_time,

@@ -9,6 +9,7 @@ import { backup_resources } from './routes/backups.ts';
 import { cluster_resources } from './routes/cluster.ts';
 import { console_resources } from './routes/console-routes.ts';
 import { upload_resources } from './routes/data/uploads.ts';
+import { device_resources } from './routes/devices.ts';
 import { dry_runs } from './routes/dry-runs.ts';
 import { explanation_resources } from './routes/explanations.ts';
 import { failure_resources } from './routes/failures.ts';
@@ -56,6 +57,7 @@ export const resources: readonly Resource[] = [
   ...plan_resources,
   ...failure_resources,
   ...storage_resources,
+  ...device_resources,
   get(
     '/skein/v1/openapi.json',
     'Returns this OpenAPI description',

@@ -75,7 +75,9 @@ function refuseNew(name: string, now: Map<string, string>, before = new Map<stri
  * @throws OpError `wrong_input`
  */
 export function checkExclusive(ctx: Context, node: string, instance: Configured, before?: Configured): void {
-  const problems = (one: Configured) => problemsOf(ctx, one, node, exclusiveOn(ctx.state, one, node));
+  // Only tags count. A PCI device is no reason to refuse a `minmem`, which then has no effect.
+  const problems = (one: Configured) =>
+    problemsOf(ctx, one, node, exclusiveOn(ctx.state, { tags: one.tags }, node));
   refuseNew(instance.name, problems(instance), before && problems(before));
 }
 

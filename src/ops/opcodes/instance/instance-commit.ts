@@ -176,6 +176,7 @@ export function asEntered(instance: Instance): Plan['instance'] {
     disks,
     nics,
     ...(osparams_private && { osparams_private }),
+    ...(instance.devices && { devices: instance.devices }),
     ...(instance.project && { project: instance.project }),
     ...(instance.description && { description: instance.description }),
   };

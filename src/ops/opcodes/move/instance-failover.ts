@@ -15,6 +15,7 @@
 
 import { unseenNodes } from '../../../config/cluster/apply-recover.ts';
 import type { JobCommand } from '../../../config/copies/permitted.ts';
+import { whyTied } from '../../../config/devices/pools.ts';
 import { isReplicated, templateOf, usesDiskGate } from '../../../config/disk-templates.ts';
 import { doubtedCopy } from '../../../config/disks/apply-mirror.ts';
 import { comparisonProblem } from '../../../config/disks/comparisons.ts';
@@ -230,6 +231,12 @@ export async function makePlan(ctx: RunContext, asked: FailoverParams, passed: P
       'wrong_state',
     );
   }
+  if (named !== facts.owner.node && !stays && whyTied(instance) !== null)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} cannot fail over, because ${whyTied(instance)}; first remove that device with skein instance modify --device INDEX:remove`,
+      'wrong_state',
+    );
   const kept =
     given.skein_from_kept && named !== null ? keptSource(state, instance, needNode(state, named)) : null;
   const doubted = kept ? null : doubtedCopy(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []));

@@ -17,6 +17,7 @@
  */
 
 import { waysBack } from '../../../config/copies/return-to-former.ts';
+import { hasDevices } from '../../../config/devices/pools.ts';
 import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
 import { recordedDifference } from '../../../config/disks/comparisons.ts';
 import { outdatedReplicas } from '../../../config/disks/generations.ts';
@@ -42,6 +43,7 @@ import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../..
 import type { PoolClaim } from '../../placement-types.ts';
 import { canMigrate } from '../../planning/can-migrate.ts';
 import { nodesThatCutOff } from '../../planning/cut-off.ts';
+import { runsWithDevice } from '../../planning/device-view.ts';
 import { lockedByOthers, nodesNotHeld } from '../../planning/opportunistic.ts';
 import {
   admitOnReplica,
@@ -421,6 +423,8 @@ function cannotMigrate(ctx: RunContext, facts: InstanceFacts): string | null {
   const { name, owner, admin_state, hypervisor } = facts;
   if (admin_state !== 'up') return `instance ${name} is ${admin_state}`;
   if (alwaysFailsOver(ctx, facts)) return `instance ${name} has always_failover set`;
+  if (hasDevices(needInstance(ctx.state, facts.uuid)) || runsWithDevice(facts, ctx.ports.live(owner.node)))
+    return `instance ${name} cannot be migrated, because it has a device of its host`;
   if (!canMigrate(clusterOf(ctx.state), needInstance(ctx.state, facts.uuid)))
     return `instance ${name} cannot be migrated: hypervisor ${hypervisor} does not support migration${hypervisorHas(hypervisor, 'migration') ? ' with local disks' : ''}`;
   if (owner.boot !== facts.node_boot || ctx.ports.evidence(owner.node) !== null)

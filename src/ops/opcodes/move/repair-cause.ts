@@ -6,6 +6,7 @@
 import type { RunContext } from '../../engine/op-context.ts';
 import { nullable, oneOf } from '../../params.ts';
 import { cutOffOn, noRefugeFinder } from '../../planning/cut-off.ts';
+import { lostDevices } from '../../planning/device-view.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
 import { sharedKeys, whyNoBetter } from '../disk/shared-storage.ts';
@@ -14,11 +15,12 @@ import type { PassedOver } from './target-check.ts';
 /**
  * The parameter `skein_cause`, which says why the guest is moved: it does not start on its node, or it has
  * lost its network there. It may be used only from cluster feature level 6, because earlier releases refuse
- * it. From level 7, `storage-lost` means that its node has lost Ceph or a share.
+ * it. From level 7, `storage-lost` means that its node has lost Ceph or a share, and `device-lost` that
+ * a device of the guest has failed.
  */
-export const repair_cause = nullable(oneOf('does-not-start', 'cut-off', 'storage-lost'));
+export const repair_cause = nullable(oneOf('does-not-start', 'cut-off', 'storage-lost', 'device-lost'));
 
-export type RepairCause = 'does-not-start' | 'cut-off' | 'storage-lost';
+export type RepairCause = 'does-not-start' | 'cut-off' | 'storage-lost' | 'device-lost';
 
 const notNeeded = (text: string): OpError =>
   new OpError('OpPrereqError', `${text}, so it stays there`, 'wrong_state');
@@ -27,7 +29,7 @@ const notNeeded = (text: string): OpError =>
  * Returns the nodes that the repair must not choose, because the guest would be no better off there.
  * Call it inside `ctx.learn`.
  * @param restarts Whether the guest would be restarted instead of migrated.
- * @throws OpError if the guest has its network again.
+ * @throws OpError if the guest has its network or its devices again.
  */
 export function unfitNodes(
   { state, ports }: RunContext,
@@ -43,6 +45,11 @@ export function unfitNodes(
       );
       return reason === null ? [] : [[node.uuid, reason] as const];
     });
+  if (cause === 'device-lost') {
+    const { name, owner } = needInstance(state, uuid);
+    if (!lostDevices(ports.live(owner.node)).some(({ instance }) => instance === uuid))
+      throw notNeeded(`instance ${name} has its devices again`);
+  }
   if (cause !== 'cut-off') return [];
   const instance = needInstance(state, uuid);
   const node = needNode(state, instance.owner.node);

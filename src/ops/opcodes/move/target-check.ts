@@ -71,6 +71,7 @@ export function needsOn(state: StateView, instance_uuid: string, node: string, h
       paths_of: hvparams,
       nics,
       ...(programs.length > 0 && { programs }),
+      ...(instance.devices && { devices: { instance: instance_uuid, wanted: instance.devices } }),
     },
     disks,
   };

@@ -71,6 +71,11 @@ const pools: Param<Readonly<Record<string, number | null>>> = {
       : undefined,
 };
 
+const device_pools: typeof pools = {
+  ...pools,
+  expected: 'an object with the quota of each device pool to grant, a number of devices or null for no limit',
+};
+
 export const project_params = {
   project_name: name,
   description,
@@ -81,25 +86,53 @@ export const project_params = {
   backup_limits: nullable(backup_limits),
   pools: nullable(pools),
   revoke_pools: nullable(listOf(name, 256)),
+  device_pools: nullable(device_pools),
+  revoke_device_pools: nullable(listOf(name, 256)),
 };
 export type ProjectParams = Parsed<typeof project_params>;
 
 type Settings = Pick<
   Project,
-  'description' | 'quota' | 'networks' | 'groups' | 'backup_targets' | 'backup_limits' | 'pools'
+  | 'description'
+  | 'quota'
+  | 'networks'
+  | 'groups'
+  | 'backup_targets'
+  | 'backup_limits'
+  | 'pools'
+  | 'device_pools'
 >;
 
 const unique = (items: readonly string[]): readonly string[] => [...new Set(items)];
 
-function changedPools(given: ProjectParams, present: Partial<Settings>): NonNullable<Project['pools']> {
-  const granted = new Map(Object.entries({ ...present.pools, ...given.pools }));
-  for (const pool of unique(given.revoke_pools ?? []))
-    if (!granted.delete(pool))
-      throw wrongInput(
-        `project ${given.project_name} has no grant of storage pool ${shorten(pool)}; to keep it out of a default pool, give it a quota of 0 there`,
-      );
+type Grants = NonNullable<Project['pools']>;
+
+/** @param whyNot Returns the error's text for a pool that is to be revoked, but is not granted. */
+function changedGrants(
+  grants: Grants,
+  revoked: readonly string[] | null,
+  whyNot: (pool: string) => string,
+): Grants {
+  const granted = new Map(Object.entries(grants));
+  for (const pool of unique(revoked ?? []))
+    if (!granted.delete(pool)) throw wrongInput(whyNot(shorten(pool)));
   return Object.fromEntries(granted);
 }
+
+const changedPools = (given: ProjectParams, present: Partial<Settings>): Grants =>
+  changedGrants(
+    { ...present.pools, ...given.pools },
+    given.revoke_pools,
+    (pool) =>
+      `project ${given.project_name} has no grant of storage pool ${pool}; to keep it out of a default pool, give it a quota of 0 there`,
+  );
+
+const changedDevicePools = (given: ProjectParams, present: Partial<Settings>): Grants =>
+  changedGrants(
+    { ...present.device_pools, ...given.device_pools },
+    given.revoke_device_pools,
+    (pool) => `project ${given.project_name} has no grant of device pool ${pool}`,
+  );
 
 /**
  * Returns the settings that the request changes, in their stored form. Limits that the request does not
@@ -119,6 +152,9 @@ export function givenSettings(
     ...(groups && { groups: groups.length === 0 ? null : unique(groups) }),
     ...(given.backup_limits && { backup_limits: { ...backupLimitsOf(present), ...given.backup_limits } }),
     ...((given.pools || given.revoke_pools) && { pools: changedPools(given, present) }),
+    ...((given.device_pools || given.revoke_device_pools) && {
+      device_pools: changedDevicePools(given, present),
+    }),
     ...(given.backup_targets && { backup_targets: unique(given.backup_targets) }),
   };
 }

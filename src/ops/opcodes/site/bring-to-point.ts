@@ -31,6 +31,7 @@ import {
   needInstance,
 } from '../common/lookup.ts';
 import { permitByReport } from '../common/report-permit.ts';
+import { devicesOfStandby, leftOutDevices } from '../device/copied-devices.ts';
 import { createInstance } from '../instance/create/instance-create.ts';
 import { claimNameAndAddresses, hasOpenClaims } from './standby/claims.ts';
 import { creationOf, standbyTemplate } from './standby/create.ts';
@@ -159,13 +160,17 @@ function planUpdate(
   const from = loading?.to === point.id ? loading.from : applied;
   const ids = points.map(({ id }) => id);
   const is_forward = ids.slice(0, ids.indexOf(point.id)).includes(from ?? '');
+  const saved_devices = wanted.machine?.devices;
+  const devices = devicesOfStandby(state, instance, saved_devices);
+  const lacking = leftOutDevices(state, saved_devices, { name: wanted.name, devices });
   return {
     facts: instanceFacts(state, uuid),
     name: wanted.name,
-    warnings: [...wanted.warnings, ...poolWarnings(state, replica.site, point.settings, instance)].slice(
-      0,
-      max_warnings,
-    ),
+    warnings: [
+      ...wanted.warnings,
+      ...lacking,
+      ...poolWarnings(state, replica.site, point.settings, instance),
+    ].slice(0, max_warnings),
     changes: settingChanges(ctx, instance, wanted),
     machine: machineChange(ctx, instance, wanted),
     disks,

@@ -52,6 +52,17 @@ export const host_verbs = {
     free_memory_mib: 4096,
     ...(args.os === 'untrusted' && { os_untrusted: true }),
   }),
+  'device.list': ({ args }) =>
+    args.addresses.map((address) => ({
+      address,
+      functions: [{ address, id: '1af4:1041' }],
+      model: 'PCI device',
+      driver: '',
+      is_bound: false,
+      is_unique: false,
+      member: null,
+      problem: null,
+    })),
   'node.verify': ({ state, clock, node }) => ({
     guests: [...node.guests].map(([name, epoch]) => ({
       name,

@@ -112,6 +112,8 @@ const of_nodes = {
   ),
   'bmc-unusable': testedIn('test/cluster/bmc.test.ts'),
   'hardware-failing': testedIn('test/cluster/bmc.test.ts'),
+  'device-unusable': testedIn('test/hosts/passthrough/passthrough.test.ts'),
+  'device-lost': testedIn('test/hosts/passthrough/passthrough.test.ts'),
   'node-unchecked': untested('Only cluster verify reports it.'),
   'node-degraded': ends_by_itself,
   'node-copied': [

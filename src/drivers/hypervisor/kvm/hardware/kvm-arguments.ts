@@ -42,6 +42,7 @@ import {
 } from './guest-devices.ts';
 import { sizeArguments } from './guest-size.ts';
 import { helperDisk } from './helper-guest.ts';
+import { passedDevices } from './passed-devices.ts';
 import { hotplugBridge, pciAddress, pinnedSlot } from './pci-slots.ts';
 import { chipsetUsb, floppy, hostUsb, peripherals, separateAgents, sound } from './peripherals.ts';
 
@@ -374,6 +375,7 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...generationDevice(guest),
     ...channels(input),
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
+    ...passedDevices(attached.guest),
     ...(hotplugBridge(guest.hvparams).length === 0 ? pinnedDevices(attached) : []),
     ...(likeGaneti(guest.hvparams) ? ganetiDevices(attached) : namedDevices(attached)),
     ...firmwareArguments(guest, dirname(input.files.qmp), input.emulates_fua),

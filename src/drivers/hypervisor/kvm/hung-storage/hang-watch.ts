@@ -56,10 +56,12 @@ interface Watched {
 
 /**
  * Whether a killed process that cannot exit may be left behind, because the guest's next host shuts its
- * writes out. On any other shared storage, they could still overwrite newer data.
+ * writes out. On any other shared storage, they could still overwrite newer data. Nothing shuts out
+ * a passed device, which works until the process has exited.
  */
-export const mayStayBehind = ({ disks }: GuestSpec): boolean =>
-  disks.some(({ mirror }) => mirror) || (disks.length > 0 && disks.every(({ path }) => isOwnMapping(path)));
+export const mayStayBehind = ({ disks, devices }: GuestSpec): boolean =>
+  devices === undefined &&
+  (disks.some(({ mirror }) => mirror) || (disks.length > 0 && disks.every(({ path }) => isOwnMapping(path))));
 
 /** Whether the kernel may not show the guest's requests. A network file system has no block device. */
 const hidesRequests = ({ disks, hvparams }: GuestSpec): boolean =>

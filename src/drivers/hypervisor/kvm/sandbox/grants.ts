@@ -67,10 +67,12 @@ export function grantsOf({ guest, moves = {}, capture, accel, incoming }: Grante
     ...common_devices,
     ...(accel === 'kvm' ? ['kvm'] : []),
     ...(incoming ? ['userfaultfd'] : []),
+    ...(guest.devices?.some(({ kind }) => kind === 'pci') ? ['vfio/vfio'] : []),
   ];
   return [
     ...all('scratch', [hvparams['mem_path'], helper && helper_scratch]),
     ...devices.map((name): Grant => ({ path: `/dev/${name}`, access: 'write' })),
+    ...all('write', guest.devices?.map(({ file }) => file) ?? []),
     ...all('read', [...boot_files.map((name) => hvparams[name]), helper?.image]),
     ...[...guest.disks, ...Object.values(moves)].flatMap(diskGrants),
     ...all('write', capture?.scratch ?? []),

@@ -13,6 +13,7 @@ import { degradedHost } from './symptoms/degraded-host.ts';
 import { guestDown, shutDownByUser } from './symptoms/down.ts';
 import { failedPrimary } from './symptoms/failed-primary.ts';
 import { failedStateDisk } from './symptoms/failed-state-disk.ts';
+import { lostDevice } from './symptoms/lost-device.ts';
 import { lostSecondary } from './symptoms/lost-secondary.ts';
 import { besideHungShare, failsToWrite, hangsOnCeph } from './symptoms/lost-storage.ts';
 import { stalledPrimary } from './symptoms/stalled-primary.ts';
@@ -29,6 +30,7 @@ const finders: readonly ((subject: Subject) => Symptom | null)[] = [
   failsToWrite,
   guestDown,
   cutOff,
+  lostDevice,
   failedStateDisk,
   degradedHost,
   besideHungShare,

@@ -2,7 +2,9 @@
  * The conditions of each step of a repair, whatever its symptom is: the repair policy, suspensions, the
  * protection against mass failures, and a node that can take the guest. Pure.
  */
+
 import { byUuid } from '../../../../config/by-uuid.ts';
+import { whyTied } from '../../../../config/devices/pools.ts';
 import { waitsForHost } from '../../../../config/ha/planned-shutdown.ts';
 import {
   type AutorepairPolicy,
@@ -44,6 +46,8 @@ const mayFailOver: Condition = (subject) => {
       cause: 'local-disks',
       text: `its disks (${instance.disk_template}) exist only on ${owner.name}`,
     };
+  const tie = whyTied(instance);
+  if (tie !== null) return { cause: 'tied-device', text: tie };
   if (isProtected(world.cluster, instance, disks, groupOf(subject), world.wall_s, owner)) return null;
   return {
     cause: 'policy',

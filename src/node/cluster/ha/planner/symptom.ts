@@ -21,6 +21,7 @@ export interface Subject {
 export interface Hindrance {
   readonly cause:
     | 'local-disks'
+    | 'tied-device'
     | 'policy'
     | 'too-few-hosts'
     | 'not-managed'

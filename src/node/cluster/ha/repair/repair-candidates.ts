@@ -15,6 +15,7 @@ import type { Disk, Instance, Node } from '../../../../config/model.ts';
 import { hungShares } from '../../../../ops/opcodes/disk/shared-storage.ts';
 import { diskHang, primaryStall } from '../../../../ops/opcodes/disk/stalled-storage.ts';
 import { hasLostNetwork } from '../../../../ops/planning/cut-off.ts';
+import { lostDevices } from '../../../../ops/planning/device-view.ts';
 import type { LiveNode } from '../../../../ops/types.ts';
 import { type EvidenceView, evidenceFor, isHealthy } from '../evidence.ts';
 import type { HaView } from '../ha-types.ts';
@@ -62,8 +63,8 @@ export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): 
 }
 
 /**
- * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks and shares,
- * and has sent a report since its last recorded reboot.
+ * Whether the node is healthy, is neither proven down nor degraded, has all its guest networks and shares and
+ * its guests' devices, and has sent a report since its last recorded reboot.
  */
 function isInGoodStanding(view: NodeView, node: Node): boolean {
   return (
@@ -72,6 +73,7 @@ function isInGoodStanding(view: NodeView, node: Node): boolean {
     node.ailing === undefined &&
     hungShares(view.live.get(node.uuid)).length === 0 &&
     !hasLostNetwork(view.live.get(node.uuid)) &&
+    lostDevices(view.live.get(node.uuid)).length === 0 &&
     view.live.get(node.uuid)?.boot === node.boot
   );
 }

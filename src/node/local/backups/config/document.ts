@@ -48,6 +48,7 @@ export const other_tables: Readonly<Record<Exclude<TableName, SavedTable>, strin
   pending_removals: 'They describe the lost disks.',
   aside_replicas: 'They describe the lost disks.',
   former_disks: 'They describe the lost disks.',
+  device_pools: 'Their devices are lost with the hosts.',
   pool_markers: 'They describe the storage of the lost hosts.',
   replica_generations: 'They describe the lost disks.',
   jobs: 'They are history.',

@@ -124,10 +124,15 @@ export const instance_methods = {
     async run(member, { instance: name, brief, no_console }, { pace }) {
       const { state } = member;
       await readState(member, false, true);
-      const findings = await runPinned(predictionView(member), problemsByInstance, pace);
-      const instance = findNamedInstance(state, name);
-      if (!instance)
+      function find(): Instance {
+        const found = findNamedInstance(state, name);
+        if (found) return found;
         throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
+      }
+      // A wrong name must not pay for the catalogue, and the instance may change while that runs.
+      find();
+      const findings = await runPinned(predictionView(member), problemsByInstance, pace);
+      const instance = find();
       const report = member.liveNodes().get(instance.owner.node);
       const troubles: Remark[] = [
         ...diskRemarks(state, instance, report),

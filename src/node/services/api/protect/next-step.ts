@@ -25,7 +25,7 @@ interface Verdict {
   readonly restart_helps?: true;
 }
 
-const deliberate: readonly ProtectionCause[] = ['stopped', 'standby', 'policy', 'unsupported'];
+const deliberate: readonly ProtectionCause[] = ['stopped', 'standby', 'policy', 'unsupported', 'tied-device'];
 
 function withRestart({ name }: Guest, { allow_restart }: Wishes, step: Step): Step | Verdict {
   if (allow_restart) return step;

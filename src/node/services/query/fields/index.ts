@@ -3,6 +3,7 @@
  */
 
 import { cluster_resource } from './cluster-fields.ts';
+import { device_pool_resource } from './device-pool-fields.ts';
 import { firewall_resource } from './firewall-fields.ts';
 import { group_resource } from './group-fields.ts';
 import { image_resource } from './image-fields.ts';
@@ -36,6 +37,7 @@ export const resources = {
   snapshot: snapshot_resource,
   image: image_resource,
   firewall: firewall_resource,
+  device_pool: device_pool_resource,
   project: project_resource,
   schedule: schedule_resource,
   replication: replication_resource,

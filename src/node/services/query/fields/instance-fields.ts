@@ -26,6 +26,7 @@ import { guest_detail_fields, reportedAddress } from '../guest-details.ts';
 import { InstanceRow } from '../instance-row.ts';
 import { createResource, type Resource } from '../resource.ts';
 import { device_fields } from './device-fields.ts';
+import { devicesOf } from './device-pool-fields.ts';
 import { parameterFields } from './parameter-fields.ts';
 import { projectField } from './project-fields.ts';
 import { protection_fields } from './protection-fields.ts';
@@ -369,6 +370,13 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'bool',
     'Whether its hypervisor and its settings allow a live migration',
     ({ context, instance }) => canMigrate(context.cluster, instance),
+  ),
+  field(
+    'devices',
+    'Devices',
+    'other',
+    'Passed devices, each with its pool and, if the instance is tied to it, its address',
+    ({ context, instance }) => devicesOf(context, instance),
   ),
   field(
     'site_role',

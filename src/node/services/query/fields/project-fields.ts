@@ -1,6 +1,7 @@
 /** The query fields of projects (tenants), and the field by which other objects name their project. */
 
 import type { StateView } from '../../../../config/api.ts';
+import { projectDevices } from '../../../../config/devices/pools.ts';
 import type { Project } from '../../../../config/model.ts';
 import { backupLimitsOf } from '../../../../config/projects/backup-limits.ts';
 import { poolUsage, usablePools } from '../../../../config/projects/pool-usage.ts';
@@ -77,6 +78,25 @@ const project_fields: readonly Field<ProjectRow>[] = [
   ),
   field('usable_pools', 'UsablePools', 'other', 'Storage pools that it may use', (row) =>
     usablePools(clusterOf(row.state), row).map(({ name }) => name),
+  ),
+  field(
+    'device_pools',
+    'DevicePools',
+    'other',
+    'Granted device pools, each with its quota or null',
+    ({ device_pools = {} }) => device_pools,
+  ),
+  field(
+    'device_usage',
+    'DeviceUsage',
+    'other',
+    'Devices that it has of each device pool',
+    ({ state, name }) => {
+      const devices = state
+        .find('instances', `project ${name}`)
+        .flatMap((instance) => instance.devices ?? []);
+      return Object.fromEntries(devices.map(({ pool }) => [pool, projectDevices(state, name, pool)]));
+    },
   ),
   field('networks', 'Networks', 'other', 'Networks that it may use', (row) =>
     namesOf(row.state, 'networks', row.networks),

@@ -16,6 +16,7 @@ const own_causes: readonly ProtectionCause[] = [
   'stopped',
   'standby',
   'local-disks',
+  'tied-device',
   'not-managed',
   'no-replica',
   'replica',

@@ -30,6 +30,7 @@ import { description } from '../../common/description.ts';
 import { file_driver } from '../../common/ignored-params.ts';
 import { type NameChecks, name_checks } from '../../common/name-check.ts';
 import { checkBeParams } from '../../common/param-check.ts';
+import { type DeviceRequest, device_requests } from '../../device/device-params.ts';
 import { type PoolMap, pool_choice_params } from '../../disk/copied-pool.ts';
 import { refuseUnknownFields } from '../../disk/own-params.ts';
 import { sub_directory } from '../../disk/sub-directory.ts';
@@ -83,6 +84,7 @@ const parse = parser({
   skein_pool: pool_choice_params.pool,
   skein_pool_map: pool_choice_params.pool_map,
   skein_description: description,
+  skein_devices: device_requests,
   skein_burnin: nullable(run_uuid),
   project: nullable(name),
   skein_disk_images: nullable(listOf(text, max_disks)),
@@ -141,6 +143,7 @@ export interface CreateSettings extends NameChecks, HelperTimeouts {
   /** Set for a copy that exists only during its job. No instance policy applies to it. */
   readonly is_test_copy?: true;
   readonly skein_description?: string | null;
+  readonly skein_devices?: readonly DeviceRequest[];
   /** The storage pools of an import, in place of those in the export. */
   readonly skein_pool?: string | null;
   readonly skein_pool_map?: PoolMap | null;
@@ -202,7 +205,9 @@ export function parseCreate(input: OpInput): CreateParams {
     lacks_os ? { ...input, os_type: null } : input,
   );
   const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } = others;
-  const { skein_images_node: files_node, ...common } = most;
+  const { skein_images_node: files_node, skein_devices, ...common } = most;
+  if (skein_devices.length > 0 && common.commit)
+    throw wrongInput('a reservation keeps its devices; change them with skein instance modify --device');
   const { disks, nics, no_install, mode, src_node, src_node_uuid, src_path, compress, ...rest } = common;
   checkParameter('instance_name', checkInstanceName(instance_name));
   for (const tag of rest.tags) checkParameter('tags', checkTag(tag));
@@ -262,6 +267,7 @@ export function parseCreate(input: OpInput): CreateParams {
   return {
     ...rest,
     ...where,
+    ...(skein_devices.length > 0 && { skein_devices }),
     data_source,
     name: instance_name,
     start: rest.start && !rest.forthcoming,

@@ -26,6 +26,8 @@ import { checkDevices } from '../../common/device-check.ts';
 import { checkExclusive } from '../../common/exclusive-check.ts';
 import { clusterOf, findInstance, groupOfNode, needNetwork, refuseBlacklisted } from '../../common/lookup.ts';
 import { checkCpuMask, checkHvConflicts, checkHvParams } from '../../common/param-check.ts';
+import { devicesOfNew } from '../../device/copied-devices.ts';
+import { checkPciBus, tieDevices } from '../../device/instance-devices.ts';
 import { requestedPool } from '../../disk/requested-pool.ts';
 import { inDiskOrder, missingStateDisks, withFirmwareDefaults } from '../../disk/state-disks.ts';
 import type { PassedOver } from '../../move/target-check.ts';
@@ -143,8 +145,20 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     ...(given.skein_burnin && { burnin: given.skein_burnin }),
     ...(given.forthcoming && { forthcoming: true as const }),
   } as const;
+  const asked_devices = devicesOfNew(state, given, uuid);
+  const passed_through = asked_devices.length > 0 && { devices: asked_devices };
+  checkPciBus(state, { ...own, ...passed_through });
   const wanted = {
-    instance: { ...own, ...born, uuid, name: given.name, disk_template, tags, nics: networks },
+    instance: {
+      ...own,
+      ...born,
+      ...passed_through,
+      uuid,
+      name: given.name,
+      disk_template,
+      tags,
+      nics: networks,
+    },
     // An adopted volume needs no free space.
     disks: requests.map(({ size_mib, adopt, params, role }) => ({
       size: adopt === undefined ? size_mib : 0,
@@ -216,6 +230,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
       ...born,
       disks: disks.map((disk) => disk.uuid),
       tags,
+      ...(passed_through && { devices: tieDevices(state, asked_devices, node.uuid, uuid) }),
       ...(given.identify_defaults
         ? withoutDefaults(cluster, { ...own, osparams: given.osparams, nics })
         : {}),
@@ -224,7 +239,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     node_name: node.name,
     boot: node.boot,
     ...(firstEpoch(state, uuid) > 1 && { epoch: firstEpoch(state, uuid) }),
-    memory_mib: leastMemory(state, { ...own, tags }, node.uuid),
+    memory_mib: leastMemory(state, { ...own, ...passed_through, tags }, node.uuid),
     warning,
     ...(added?.warning && { hypervisor_warning: added.warning }),
     hvparams: fillHvParams(cluster, { ...own, ...inherits }),

@@ -8,6 +8,8 @@ import { os_image_param, os_iso_param } from '../../../../config/instances/os-pa
 import { isStandby } from '../../../../config/sites/standby.ts';
 import { ignoredTags } from '../../../planning/ignored-tags.ts';
 import { groupOfNode } from '../../common/lookup.ts';
+import { leftOutDevices } from '../../device/copied-devices.ts';
+import { deviceLosses } from '../../device/instance-devices.ts';
 import { unusedSubDirectory } from '../../disk/sub-directory.ts';
 import { copiedSourceWarnings, nicWarnings } from '../../firewall/filter-warnings.ts';
 import { copyWarnings, creationWarnings } from '../../image/cloud-init-warnings.ts';
@@ -48,6 +50,8 @@ export function unusedSettings(state: StateView, given: CreateParams, plan: Plan
     ...creationWarnings(state, instance, given.osparams_secret ?? {}, from_image && instance.os === ''),
   );
   found.push(...lostIdentity(given.machine, instance), ...sharedUuid(state, instance));
+  if (given.skein_devices) found.push(...deviceLosses(state, [], instance));
+  else found.push(...leftOutDevices(state, given.machine?.devices, instance));
   if (isNewSystem(data_source)) found.push(...memoryWarnings(state, instance));
   const is_copy =
     data_source.kind === 'clone' || (data_source.kind === 'backup' && instance.original_uuid === undefined);

@@ -43,6 +43,7 @@ export async function admitModified(
   const grows = is.maxmem > was.maxmem || least(after) > least(before);
   const counts_again =
     (is.auto_balance && !was.auto_balance) ||
+    after.devices?.some((device) => !before.devices?.includes(device)) ||
     (before.admin_state === 'offline' && after.admin_state === 'down');
   const refuses =
     admissionOf(cluster).admission === 'refuse' && !before.forthcoming && !inactiveReason(state, before);

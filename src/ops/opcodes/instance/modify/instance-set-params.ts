@@ -12,7 +12,7 @@ import { isReplicated, listTemplates } from '../../../../config/disk-templates.t
 import { dataDisks } from '../../../../config/disks/state-disks.ts';
 import { os_iso_params, usesCloudInit } from '../../../../config/instances/os-parameters.ts';
 import { redactedParams } from '../../../../config/jobs/secrets.ts';
-import type { Instance, Params } from '../../../../config/model.ts';
+import type { Instance, InstanceDevice, Params } from '../../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../../config/params.ts';
 import { because } from '../../../../errors/error-info.ts';
 import { isDryRun } from '../../../engine/dry-run.ts';
@@ -58,6 +58,8 @@ import {
   mergeParams,
 } from '../../common/param-check.ts';
 import { refuseEarly } from '../../common/refusals.ts';
+import { type DeviceChange, device_changes } from '../../device/device-params.ts';
+import { checkPciBus, deviceLosses, planPassed } from '../../device/instance-devices.ts';
 import { withAddedSizes } from '../../disk/adoption.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from '../../disk/instance-convert.ts';
 import { waitForSync } from '../../disk/secondary-replica.ts';
@@ -124,6 +126,7 @@ const parse = parser({
   iallocator: nullable(built_in_allocator),
   os_name: nullable(name),
   skein_description: description,
+  skein_devices: device_changes,
   osparams: nullable(params),
   osparams_private: nullable(params),
   wait_for_sync: optional(flag, true),
@@ -145,6 +148,8 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly osparams_private: Params;
   readonly os_name: string | null;
   readonly skein_description: string | null;
+  /** The changes to the PCI and USB devices that it gets from its host. */
+  readonly skein_devices: readonly DeviceChange[];
   readonly offline: boolean | null;
   readonly instance_communication: boolean | null;
   readonly ignore_ipolicy: boolean;
@@ -247,7 +252,9 @@ export const instanceSetParams: Opcode<SetParams> = {
     const nothing = [given.beparams, given.hvparams, given.osparams, given.osparams_private].every(
       (set) => Object.keys(set).length === 0,
     );
-    const no_device = given.disks.length + given.nics.length === 0 && given.instance_communication === null;
+    const no_device =
+      given.disks.length + given.nics.length + given.skein_devices.length === 0 &&
+      given.instance_communication === null;
     const values = [given.runtime_mem, given.os_name, given.offline, given.skein_description];
     const no_set = nothing && no_device && values.every((value) => value === null);
     if (given.pnode !== null && (!no_set || given.conversion !== null))
@@ -302,8 +309,11 @@ export const instanceSetParams: Opcode<SetParams> = {
         checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });
       checkExclusive(ctx, instance.owner.node, { ...instance, ...changes }, instance);
       if (instance.forthcoming) await admitLarger(ctx, instance, changes, devices);
-      const after = { ...instance, ...changes, nics: devices?.nics ?? instance.nics };
+      const passed = planPassed(ctx, instance, given.skein_devices);
+      const after = { ...instance, ...changes, ...passed, nics: devices?.nics ?? instance.nics };
+      checkPciBus(ctx.state, after);
       const unused = [
+        ...deviceLosses(ctx.state, instance.devices, after),
         ...instanceChanges(ctx.state, instance, after),
         ...('smbios_uuid' in hvparams ? sharedUuid(ctx.state, after) : []),
         ...unusedNicSettings(ctx.state, after.nics, instance.nics),
@@ -318,6 +328,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       return {
         uuid: instance.uuid,
         changes,
+        ...(passed && { passed: passed.devices }),
         ...(cloud_init.length > 0 && { cloud_init }),
         ...(unused.length > 0 && { unused }),
         ...nicEnforcers(ctx.state, instance, after.nics),
@@ -396,6 +407,8 @@ export const instanceSetParams: Opcode<SetParams> = {
     const restart =
       os_iso_params.some((name) => name in given.osparams) ||
       [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);
+    if (plan.up && plan.passed)
+      await ctx.log('the devices change at the next start (skein instance reboot)', 'warning');
     if (plan.up && restart && !plan.resize)
       await ctx.log('the new parameters take effect at the next start (skein instance reboot)', 'warning');
     if (plan.resize && Object.keys(given.hvparams).length > 0)
@@ -412,6 +425,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     return [
       ...(given.runtime_mem === null ? [] : [['runtime_memory', given.runtime_mem]]),
       ...(devices?.report ?? []),
+      ...(plan.passed ? [['devices', plan.passed.map(({ pool }) => pool).join(', ') || 'none']] : []),
       ...changedParams('be', given.beparams),
       ...changedParams('hv', plan.hvparams),
       ...changedParams('os', given.osparams),
@@ -425,7 +439,11 @@ export const instanceSetParams: Opcode<SetParams> = {
 
 function setCommands(
   ctx: RunContext,
-  { uuid, changes }: { readonly uuid: string; readonly changes: Changes },
+  {
+    uuid,
+    changes,
+    passed,
+  }: { readonly uuid: string; readonly changes: Changes; readonly passed?: readonly InstanceDevice[] },
   devices: DevicePlan | null,
   permit: Permit,
 ): readonly JobCommand[] {
@@ -438,6 +456,7 @@ function setCommands(
       ? []
       : [{ type: 'instance-set', time: ctx.wall(), uuid, if_epoch, changes } as const]),
     ...(devices === null ? [] : deviceCommands(ctx, devices, permit)),
+    ...(passed ? [{ type: 'instance-devices', time: ctx.wall(), uuid, devices: passed } as const] : []),
   ];
 }
 

@@ -1,4 +1,5 @@
 /** Implements the parameter `runtime_mem`, which changes the memory of a running guest by ballooning. */
+import { pinsMemory } from '../../../../config/devices/pools.ts';
 import type { Cluster, Instance } from '../../../../config/model.ts';
 import { fillBeParams } from '../../../../config/params.ts';
 import type { RunContext } from '../../../engine/op-context.ts';
@@ -15,7 +16,7 @@ type Asked = NodeVerbs['instance.balloon']['args'];
  */
 export function planMemory(
   cluster: Cluster,
-  instance: Pick<Instance, 'uuid' | 'name' | 'admin_state' | 'beparams' | 'owner'>,
+  instance: Pick<Instance, 'uuid' | 'name' | 'admin_state' | 'beparams' | 'owner' | 'devices'>,
   memory_mib: number,
   force: boolean,
 ): Asked {
@@ -27,6 +28,8 @@ export function planMemory(
       'wrong_state',
     );
   const { minmem, maxmem } = fillBeParams(cluster, instance);
+  if (memory_mib < maxmem && pinsMemory(instance))
+    throw wrongInput(`instance ${name} has a PCI device, so its memory cannot be ballooned`);
   if ((memory_mib < minmem && !force) || memory_mib > maxmem)
     throw wrongInput(
       `runtime memory of ${memory_mib} MiB is outside the range from minmem (${minmem} MiB) to maxmem (${maxmem} MiB); use --force to go below it, or change it with skein instance modify -B`,

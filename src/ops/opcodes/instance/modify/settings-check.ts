@@ -30,6 +30,7 @@ interface Trial {
   readonly unknown?: string;
   /** The `node.check` request for the settings before the change. */
   readonly former?: Question;
+  readonly devices?: Question['devices'];
   readonly dry_start?: Readonly<Record<'before' | 'after', DryStartArgs>>;
 }
 
@@ -70,7 +71,8 @@ export function planTrial(ctx: RunContext, before: Instance, after: Instance): T
   const is_other_machine =
     Object.keys(changedHvParams(ctx, before, after)).length > 0 ||
     (may_not_fit && vcpus !== fillBeParams(cluster, before).vcpus);
-  if ((grows || is_other_machine) && (node.offline || isLost(node)))
+  const wanted = after.devices?.some((device) => !before.devices?.includes(device)) && after.devices;
+  if ((grows || is_other_machine || wanted) && (node.offline || isLost(node)))
     return { ...known, unknown: `node ${node.name} is ${node.offline ? 'marked offline' : 'down'}` };
   const { check } = needsOn(state, before.uuid, node.uuid, Number.POSITIVE_INFINITY);
   const nics = before.nics.map((nic) => nicLink(state, nic, groupOfNode(state, node.uuid)));
@@ -79,6 +81,7 @@ export function planTrial(ctx: RunContext, before: Instance, after: Instance): T
     // No paths are checked for the old settings. Only changed paths matter, and a file that was already
     // missing would hide the other problems.
     former: { ...check, nics, paths_of: {} },
+    ...(wanted && { devices: { instance: after.uuid, wanted } }),
     ...(is_other_machine &&
       !before.forthcoming && { dry_start: { before: dryStartArgs(before), after: dryStartArgs(after) } }),
   };
@@ -87,11 +90,15 @@ export function planTrial(ctx: RunContext, before: Instance, after: Instance): T
 async function askHost(
   ctx: RunContext,
   { node, ...start }: NewSettings,
-  { former }: Trial,
+  { former, devices }: Trial,
 ): Promise<Findings> {
-  if (Object.keys(start.hvparams).length + start.nics.length === 0 && start.os === '')
+  if (Object.keys(start.hvparams).length + start.nics.length === 0 && start.os === '' && !devices)
     return { introduced: [], earlier: [] };
-  const answer = await ctx.step('check', node, 'node.check', { ...start, memory_mib: 0 });
+  const answer = await ctx.step('check', node, 'node.check', {
+    ...start,
+    memory_mib: 0,
+    ...(devices && { devices }),
+  });
   const { problems, os_problem, missing_bridge, secure_boot_warning } = answer;
   // `paths_of` has only the parameters that change.
   if (secure_boot_warning && start.paths_of?.['secure_boot'] === true)

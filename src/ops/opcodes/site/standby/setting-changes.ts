@@ -11,6 +11,7 @@ import type { RunContext } from '../../../engine/op-context.ts';
 import { checkDevices } from '../../common/device-check.ts';
 import { clusterOf, groupOfNode } from '../../common/lookup.ts';
 import { checkHvConflicts } from '../../common/param-check.ts';
+import { devicesOfStandby } from '../../device/copied-devices.ts';
 import { planNics } from '../../instance/instance-spec.ts';
 import { grantMachine, hasMachineRecords } from '../../instance/machine/new-machine.ts';
 import type { StandbySettings } from './settings.ts';
@@ -47,17 +48,23 @@ export function settingChanges(
   return commands;
 }
 
-/** Returns the command for the standby's machine, which must come after those for its disks and NICs. */
+/** Returns the commands for the standby's machine, which must come after those for its disks and NICs. */
 export function machineChange(
   { state, wall }: Pick<RunContext, 'state' | 'wall'>,
   instance: Instance,
   { machine: wish }: StandbySettings,
 ): readonly JobCommand[] {
   if (wish === undefined || !hasMachineRecords(state)) return [];
-  const present = saveMachine(state, instance);
+  const { devices: _had, ...present } = saveMachine(state, instance);
   const { system_uuid, cloud_init_id } = present;
-  const machine = { system_uuid, cloud_init_id, ...grantMachine(state, wish, instance.uuid) };
-  return sameData(machine, present)
-    ? []
-    : [{ type: 'machine-set', time: wall(), uuid: instance.uuid, machine }];
+  const { devices: saved, ...granted } = grantMachine(state, wish, instance.uuid);
+  const machine = { system_uuid, cloud_init_id, ...granted };
+  const all = devicesOfStandby(state, instance, saved);
+  const on = { time: wall(), uuid: instance.uuid };
+  return [
+    ...(sameData(machine, present) ? [] : [{ type: 'machine-set', ...on, machine } as const]),
+    ...(sameData(all, instance.devices ?? [])
+      ? []
+      : [{ type: 'instance-devices', ...on, devices: all } as const]),
+  ];
 }

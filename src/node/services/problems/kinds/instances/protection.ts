@@ -1,6 +1,7 @@
 /**
  * Guests that automatic repair would leave down after their host's failure, whatever capacity others have.
  */
+import { tiedDevice } from '../../../../../config/devices/pools.ts';
 import { outlivesItsHost } from '../../../../../config/ha/protected.ts';
 import type { Instance, Node } from '../../../../../config/model.ts';
 import { guardWouldChange } from '../../../../../ops/opcodes/common/lookup.ts';
@@ -69,6 +70,7 @@ export const entry = defineProblems({
     facts.state
       .list('instances')
       .filter((instance) => !instance.guarded && shouldRun(instance) && outlivesItsHost(instance, []))
+      .filter((instance) => tiedDevice(instance) === undefined)
       .filter((instance) => instanceState(facts, instance) === 'running')
       .filter(({ uuid }) => guardWouldChange(facts.state, uuid, facts.wall_s))
       .map((instance) => unprotected(facts, instance)),

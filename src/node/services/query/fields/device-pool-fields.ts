@@ -1,0 +1,68 @@
+/** The query fields of device pools, and of the devices that instances have. */
+
+import { countIn, memberName, usersOf } from '../../../../config/devices/pools.ts';
+import type { DevicePool, Instance } from '../../../../config/model.ts';
+import { memberProblem, nodeDevices } from '../../../../ops/planning/device-view.ts';
+import type { QueryContext } from '../context.ts';
+import { type Field, field, itemFields } from '../field.ts';
+import { createResource, type Resource } from '../resource.ts';
+
+interface PoolRow extends DevicePool {
+  readonly context: QueryContext;
+}
+
+const reportOf = ({ state, heard }: QueryContext, node: string) => heard(state.get('nodes', node));
+
+const working = ({ context, members }: PoolRow): number =>
+  members.filter((one) => memberProblem(context.state, one, reportOf(context, one.node)) === null).length;
+
+function free({ context, name, members, is_tied }: PoolRow): number {
+  const { state } = context;
+  const users = usersOf(state, name).filter(({ admin_state }) => is_tied || admin_state !== 'offline');
+  return [...new Set(members.map(({ node }) => node))].reduce((sum, node) => {
+    const present = nodeDevices(state, node, reportOf(context, node)).find(({ pool }) => pool === name);
+    const taken = users.reduce((all, user) => all + (user.owner.node === node ? countIn(user, name) : 0), 0);
+    return sum + Math.max(0, (present?.count ?? 0) - taken);
+  }, 0);
+}
+
+const live = { live: true } as const;
+
+const pool_fields: readonly Field<PoolRow>[] = [
+  field('name', 'Name', 'text', 'Name', ({ name }) => name),
+  ...itemFields<PoolRow>('Device pool', (row) => ({ ...row, tags: [] })).filter(
+    ({ name }) => name !== 'tags',
+  ),
+  field('kind', 'Kind', 'text', 'The kind of its devices, pci or usb', ({ kind }) => kind),
+  field('tied', 'Tied', 'bool', 'Whether an instance always gets the same device', ({ is_tied }) => is_tied),
+  field('devices', 'Devices', 'other', 'Its devices, each as NODE:ADDRESS', ({ context, members }) =>
+    members.map((member) => memberName(context.state, member)).sort(),
+  ),
+  field('device_cnt', 'Total', 'number', 'Number of devices', ({ members }) => members.length),
+  field('working_cnt', 'Working', 'number', 'Number of devices that work', working, live),
+  field('free_cnt', 'Free', 'number', 'Number of working devices that no instance needs', free, live),
+  field('inst_list', 'InstanceList', 'other', 'Instances that have devices of it', ({ context, name }) =>
+    usersOf(context.state, name)
+      .map((instance) => instance.name)
+      .sort(),
+  ),
+];
+
+export const device_pool_resource: Resource = createResource({
+  what: 'device_pool',
+  access: 'everything',
+  fields: pool_fields,
+  rows: (context) => context.state.list('device_pools').map((pool) => ({ ...pool, context })),
+  names: ({ name, uuid }) => [name, uuid],
+});
+
+/** `address` is that of the device to which the instance is tied, and otherwise null. */
+export function devicesOf(
+  { state }: QueryContext,
+  { devices = [] }: Instance,
+): readonly { readonly pool: string; readonly address: string | null }[] {
+  return devices.map(({ pool, member }) => {
+    const tie = state.get('device_pools', pool)?.members.find(({ uuid }) => uuid === member);
+    return { pool, address: tie ? memberName(state, tie) : null };
+  });
+}
