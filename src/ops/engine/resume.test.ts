@@ -5,6 +5,7 @@ import { backup_scenarios } from '../testing/backup-scenarios.ts';
 import { burnin_scenarios } from '../testing/burnin-scenarios.ts';
 import { cluster_scenarios } from '../testing/cluster-scenarios.ts';
 import { config_scenarios } from '../testing/config-scenarios.ts';
+import { device_scenarios } from '../testing/device-scenarios.ts';
 import { disk_scenarios } from '../testing/disk-scenarios.ts';
 import { drbd_scenarios } from '../testing/drbd-scenarios.ts';
 import { export_scenarios } from '../testing/export-scenarios.ts';
@@ -47,6 +48,7 @@ const scenarios: readonly Scenario[] = [
   ...cluster_scenarios,
   ...config_scenarios,
   ...pool_scenarios,
+  ...device_scenarios,
   ...project_scenarios,
   ...burnin_scenarios,
 ];

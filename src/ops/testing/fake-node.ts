@@ -142,7 +142,10 @@ export function createReports({ state, nodes, silent, evidence }: FakeHosts): Op
       vcpus: 1,
     }));
     if (!sameData(reported.get(uuid), guests)) reported.set(uuid, guests);
+    const members = state.list('device_pools').flatMap((pool) => pool.members);
+    const working = members.flatMap((member) => (member.node === uuid ? [[member.uuid, null] as const] : []));
     return {
+      ...(working.length > 0 && { devices: Object.fromEntries(working) }),
       boot: state.get('nodes', uuid)?.boot ?? 1,
       total_memory_mib: 8192,
       free_memory_mib: 4096,

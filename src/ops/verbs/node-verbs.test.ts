@@ -40,7 +40,7 @@ hasVerbs(
 hasVerbs(
   'read_only',
   true,
-  `backup.describe backup.find backup.list disk.fit disk.info disk.inspect disk.may-mirror
+  `backup.describe backup.find backup.list device.list disk.fit disk.info disk.inspect disk.may-mirror
     instance.describe instance.may-plug instance.state lvm.report node.check
     node.check-certificate node.lacks-addresses node.look-up node.storage node.verify pool.check pool.overlap
     space.measure switch.check takeover.check

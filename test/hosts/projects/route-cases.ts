@@ -63,7 +63,10 @@ const expectations = {
     POST ~/sites/{name}/rehearse ~/sites/{name}/switch ~/sites/{name}/promote ~/sites/{name}/release
     PUT,DELETE ~/storage-pools/{name}
     POST ~/backup-targets/{name}/take-over ~/storage-pools ~/storage-pools/{name}/mark
-    POST ~/storage-pools/{name}/drain`,
+    POST ~/storage-pools/{name}/drain
+    GET ~/devices
+    POST ~/device-pools
+    PUT,DELETE ~/device-pools/{name}`,
   /** These routes concern only the caller's login, so each is called once, in a separate session. */
   account: `
     POST,DELETE ~/session
@@ -222,6 +225,6 @@ export const refused_methods: readonly string[] = `
   acme.disable config-backup.set config-backup.list site.remove queue.drain job.autoarchive job.priority job.archive
   user.totp-offer ha.disarm ha.lift-brake ha.arm node.vouch-look node.vouch raft.transfer site.set config.get
   node.bmc-set node.bmc-remove node.check-bridges node.report node.secure-boot
-  alert.list config-backup.restore site.add site.join realm.test`
+  alert.list config-backup.restore site.add site.join realm.test devices.list`
   .trim()
   .split(/\s+/);

@@ -66,6 +66,8 @@ export const readings = `
   storage list
   storage info
   storage diagnose
+  device list n1
+  device pool list
   ~ status
   logs -n 1 n2
   audit --object web
@@ -108,6 +110,13 @@ const refusals = `
   node repair-storage n1 file $DIR !! file
   cluster acme enable --directory https://127.0.0.1:$PORT/ --domain 'no name' --agree-tos !! domain
   cluster acme renew !! ACME
+  device list ghost !! ghost
+  device pool add gpu n1:fffe:41:00.0 !! has no device
+  device pool modify --add n1:fffe:41:00.0 ghost !! no device pool
+  device pool info ghost !! ghost
+  device pool remove ghost !! no device pool
+  instance modify --device add:pool=ghost web !! no device pool
+  instance add -t sharedfile ${guest} -n n1 --device pool=ghost ml !! no device pool
   backup browse ghost !! no backup
   backup extract ghost /disk0/file -o file !! no backup`;
 

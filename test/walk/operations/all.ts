@@ -3,6 +3,7 @@ import { backups } from './backups.ts';
 import { burnin } from './burnin.ts';
 import { busy_outage } from './busy-outage.ts';
 import { deferred } from './deferred.ts';
+import { devices } from './devices.ts';
 import { disks } from './disks.ts';
 import { exports } from './exports.ts';
 import { firewall } from './firewall.ts';
@@ -39,4 +40,5 @@ export const operations: readonly Operation[] = [
   ...replicas,
   ...pools,
   ...last_copies,
+  devices,
 ];

@@ -24,6 +24,7 @@ const tables = [
   'backup_targets',
   'backup_schedules',
   'projects',
+  'device_pools',
 ] as const;
 const objectsOf = ({ state }: FakeWorld) =>
   tables.flatMap<{ name: string | null; uuid?: string }>((table) => state.list(table));

@@ -46,6 +46,8 @@ const schedule = {
 };
 const schedule_name = 'own-schedule';
 const running = onOwn('INSTANCE_STARTUP');
+const device = { pool: 'own-gpu', count: 1 };
+const add_device = onOwn('INSTANCE_SET_PARAMS', { skein_devices: [['add', -1, device]] });
 
 /**
  * Each case is an opcode that a member of the project submits, followed by the opcodes that root runs first
@@ -177,6 +179,9 @@ export const member_cases: readonly (readonly [OpInput, ...OpInput[]])[] = [
   [{ OP_ID: 'OP_BACKUP_SCHEDULE_SET_PARAMS', schedule_name, ...schedule }],
   [{ OP_ID: 'OP_BACKUP_SCHEDULE_RUN', schedule_name }],
   [{ OP_ID: 'OP_BACKUP_SCHEDULE_REMOVE', schedule_name }],
+  [{ ...new_instance, skein_devices: [device] }],
+  [add_device],
+  [onOwn('INSTANCE_SET_PARAMS', { skein_devices: [['remove', device.pool]] }), add_device],
 ];
 
 /** The opcodes that no role allows. A new opcode belongs either here or among the cases. */
@@ -195,6 +200,7 @@ export const closed_opcodes: readonly string[] = `
   BURNIN_DISCONNECT CLUSTER_BURNIN
   NODE_EVACUATE NODE_FENCE_TEST NODE_GO_DOWN NODE_MIGRATE NODE_MODIFY_STORAGE NODE_POWERCYCLE
   NODE_QUERYVOLS NODE_QUERY_STORAGE NODE_REMOVE NODE_SET_PARAMS NODE_UNDRAIN OOB_COMMAND OS_DIAGNOSE
+  DEVICE_POOL_ADD DEVICE_POOL_REMOVE DEVICE_POOL_SET_PARAMS
   POOL_ADD POOL_DRAIN POOL_MARK POOL_REMOVE POOL_SET_PARAMS
   PROJECT_ADD PROJECT_REMOVE PROJECT_SET_PARAMS QUERY QUERY_FIELDS REPAIR_NODE_STORAGE RESTRICTED_COMMAND
   REPLICA_COPY REPLICA_VERIFY REPLICA_RECEIVE REPLICA_SEND SITE_REHEARSE

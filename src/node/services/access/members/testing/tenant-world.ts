@@ -88,10 +88,16 @@ function network(network_name: string, n: number): readonly OpInput[] {
  */
 function objects(prefix: string, project: string | null, n: number): readonly OpInput[] {
   const instance_name = `${prefix}-vm.example.org`;
-  const settings = { networks: ['lan', `${prefix}-net`], groups: ['default'], backup_targets: ['vault'] };
+  const settings = {
+    networks: ['lan', `${prefix}-net`],
+    groups: ['default'],
+    backup_targets: ['vault'],
+    device_pools: { [`${prefix}-gpu`]: 1 },
+  };
   const disks = ['root', 'spare'].map((name) => ({ size: 128, name: `${prefix}-${name}` }));
   return [
     ...network(`${prefix}-net`, n),
+    { OP_ID: 'OP_DEVICE_POOL_ADD', pool_name: `${prefix}-gpu`, devices: [`n1:0000:4${n}:00.0`] },
     ...(project === null ? [] : [{ OP_ID: 'OP_PROJECT_ADD', project_name: project, ...settings }]),
     { OP_ID: 'OP_IMAGE_ADD', image_name: `${prefix}-image`, source: '/srv/image', node_name: 'n1', project },
     { OP_ID: 'OP_FIREWALL_ADD', firewall_name: `${prefix}-group`, project },
