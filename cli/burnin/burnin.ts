@@ -11,6 +11,7 @@ import { CliError, type ExitStatus, exit_status } from '../runtime/exit-status.t
 import type { Session } from '../runtime/session.ts';
 import { submitJobs } from '../runtime/submit.ts';
 import { confirmFailover, testAutomaticFailover } from './automatic-failover.ts';
+import { needDevicePools, testDevicePools } from './devices.ts';
 import { guestImage } from './guest/image.ts';
 import { testRoute } from './guest-steps.ts';
 import { testBmcs } from './hardware/bmcs.ts';
@@ -66,11 +67,9 @@ async function testHardware(run: Run, hosts: Plan['hosts']): Promise<void> {
 async function testAll(run: Run, site: Site, { hosts, routes }: Plan, failing: string | null): Promise<void> {
   const at_once = Math.min(max_at_once, run.settings.parallel ? hosts.length : Math.ceil(hosts.length / 3));
   await testHardware(run, hosts);
-  await runTasks(
-    routes.map((route) => () => testRoute(run, route)),
-    at_once,
-  );
+  await runTasks(run.settings.disks ? routes.map((route) => () => testRoute(run, route)) : [], at_once);
   await runTasks(await networkTasks(run, site, routes), at_once);
+  await testDevicePools(run, site, routes);
   if (failing === null) run.skipped.push('an automatic failover, because it needs --automatic-failover NODE');
   else if (run.results.some(({ error }) => error !== null))
     run.skipped.push('an automatic failover, because an earlier step has failed');
@@ -142,6 +141,7 @@ export async function burnin(session: Session, options: BurninOptions): Promise<
   const site = await readSite(session);
   if (settings.cleanUp) return cleanUp(run);
   const plan = makePlan(site, settings);
+  await needDevicePools(run);
   const { automaticFailover, disk_mib, memory_mib } = settings;
   const failing = automaticFailover === undefined ? null : needHost(site.hosts, automaticFailover).name;
   if (failing !== null) await confirmFailover(run, plan.routes, failing);
@@ -158,6 +158,7 @@ export async function burnin(session: Session, options: BurninOptions): Promise<
     skipped: [...skippedByOptions(settings), ...plan.skipped, ...run.skipped].map((text) =>
       withoutSecrets(text, settings),
     ),
+    warnings: run.warnings,
   };
   // A run on some of the hosts or templates counts too, so that a new host can be tested alone.
   const { nodes: _nodes, diskTemplate: _templates, ...steps } = settings;

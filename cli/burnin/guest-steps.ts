@@ -63,7 +63,7 @@ async function migrate(guest: TestGuest): Promise<Figures> {
   return downtimeOf(job);
 }
 
-async function restartElsewhere(guest: TestGuest, id: string): Promise<Figures> {
+export async function restartElsewhere(guest: TestGuest, id: string): Promise<Figures> {
   await awaitSync(guest);
   const begun_ms = performance.now();
   await moveToOtherNode(guest, id, { shutdown_timeout: guest.shutdown_timeout });

@@ -34,7 +34,12 @@ export interface Group {
 export interface Site {
   readonly cluster: Pick<
     Cluster,
-    'cluster_name' | 'enabled_disk_templates' | 'enabled_hypervisors' | 'drbd_enabled' | 'nicparams'
+    | 'cluster_name'
+    | 'enabled_disk_templates'
+    | 'enabled_hypervisors'
+    | 'drbd_enabled'
+    | 'nicparams'
+    | 'hvparams'
   >;
   readonly groups: readonly Group[];
   readonly hosts: readonly Host[];

@@ -13,7 +13,7 @@ export interface Figures {
 }
 
 export interface Place {
-  /** A disk template, a kind of network, or `cluster`. */
+  /** A disk template, a kind of network, `pool NAME` for a device pool, or `cluster`. */
   readonly subject: string;
   readonly step: string;
   /** The nodes on which the step runs. For a move, these are the source and then the target. */
@@ -36,6 +36,7 @@ export interface Report {
   readonly guest: { readonly disk_mib: number; readonly memory_mib: number };
   readonly results: readonly Result[];
   readonly skipped: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 function range(values: readonly number[], format: (value: number) => string): string {
@@ -98,6 +99,7 @@ export function reportLines({
   guest,
   results,
   skipped,
+  warnings,
 }: Report): readonly string[] {
   const versions = [...new Set(nodes.flatMap(({ version }) => version ?? []))].join(' and ');
   const emulated = nodes.filter(({ accelerator }) => accelerator === 'tcg').map(({ name }) => name);
@@ -111,6 +113,7 @@ export function reportLines({
     ...(emulated.length > 0
       ? [`KVM does not work on ${emulated.join(', ')}. Guests are emulated there, and pause for a migration.`]
       : []),
+    ...warnings.map((text) => `Warning: ${text}.`),
     ...skipped.map((text) => `Not tested: ${text}.`),
     ...failed.map(resultLine),
     passed

@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { burnin_source } from '../../src/config/burnin/names.ts';
+import { burnin_borrows, burnin_source } from '../../src/config/burnin/names.ts';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import { ApiCallError } from '../../src/node/services/api/api-client.ts';
 import { unlessAborted } from '../../src/runtime/unless-aborted.ts';
@@ -46,6 +46,7 @@ export class Run {
   readonly settings: Settings;
   readonly results: Result[] = [];
   readonly skipped: string[] = [];
+  readonly warnings: string[] = [];
   /** The node that the failover test has disconnected on purpose, or null. */
   disconnected: string | null = null;
   guest_count = 0;
@@ -61,6 +62,12 @@ export class Run {
     const result = { ...rest, error: error && withoutSecrets(error, this.settings) };
     this.results.push(result);
     this.session.terminal.err(`${resultLine(result)}\n`);
+  }
+
+  private warn(text: string): void {
+    if (this.warnings.includes(text)) return;
+    this.warnings.push(text);
+    this.session.terminal.err(`WARNING: ${text}\n`);
   }
 
   /** Ends all steps that are in progress. */
@@ -174,6 +181,8 @@ export class Run {
       () => this.follow(id, view, this.signal),
       isFinalError,
     ).finally(() => clearTimeout(timer));
+    for (const [, , , text] of job.ops.flatMap(({ log }) => log))
+      if (String(text).startsWith(burnin_borrows)) this.warn(String(text));
     if (job.status !== 'success') throw jobFailure(job);
     return job;
   }

@@ -9,6 +9,7 @@ import { least_disk_mib, least_memory_mib } from './guest/image.ts';
 type Switches = Readonly<
   Record<
     | 'hardware'
+    | 'disks'
     | 'nics'
     | 'privateNetwork'
     | 'migrate'
@@ -25,6 +26,7 @@ export interface BurninOptions extends Switches {
   readonly diskTemplate?: string;
   readonly nodes?: string;
   readonly automaticFailover?: string;
+  readonly devicePool?: readonly string[];
   readonly parallel?: boolean;
   readonly diskSize: string;
   readonly diskGrowth: string;
@@ -120,6 +122,7 @@ export function skippedByOptions(settings: Settings): readonly string[] {
     settings.diskTemplate !== undefined && `disk templates other than ${settings.diskTemplate}`,
     settings.nodes !== undefined && `nodes other than ${settings.nodes}`,
     !settings.hardware && 'the hardware',
+    !settings.disks && 'the disk templates',
     !settings.migrate && 'live migration',
     !settings.failover && 'planned failovers',
     !settings.move && 'moves',

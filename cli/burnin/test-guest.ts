@@ -75,7 +75,8 @@ export class TestGuest {
     return row;
   }
 
-  async create(nics: readonly object[] = []): Promise<void> {
+  /** @param more Further parameters of the opcode, which have precedence. */
+  async create(nics: readonly object[] = [], more: object = {}): Promise<void> {
     const { run, route, has_disk } = this;
     const { disk_mib, disk_params, memory_mib, vcpus, hvparams } = run.settings;
     await run.job({
@@ -107,6 +108,7 @@ export class TestGuest {
       },
       tags: ['skein:priority:-100'],
       skein_description: 'A temporary guest of skein cluster burnin.',
+      ...more,
     });
     const row = await this.fields('uuid', 'nic.macs');
     this.uuid = row['uuid'] as string;

@@ -139,6 +139,21 @@ export class GuestClient {
     return answered === 1;
   }
 
+  /** Returns the vendor and model of each PCI function that the guest has from its host, as `10de:27b8`. */
+  async passedIds(): Promise<readonly string[]> {
+    const ids: string[] = [];
+    for (;;) {
+      const [id] = await this.#ask('passed ID', ids.length);
+      if (id === 0) return ids;
+      ids.push([id & 0xffff, id >>> 16].map((half) => half.toString(16).padStart(4, '0')).join(':'));
+    }
+  }
+
+  /** Returns how many of the host's USB devices are connected to the guest's controllers. */
+  async countUsb(): Promise<number> {
+    return (await this.#ask('count USB'))[0];
+  }
+
   #receive(bytes: Uint8Array): void {
     const lines = (this.#partial_line + Buffer.from(bytes).toString('latin1')).split('\n');
     this.#partial_line = lines.pop()!.slice(-longest_line);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { buildDigest } from '../../../scripts/burnin-guest.ts';
+import { passedDevices } from '../../../src/drivers/hypervisor/kvm/hardware/passed-devices.ts';
 import { needsQemu } from '../../../src/drivers/testing/needs.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
 import { GuestFault, GuestSilent } from './client.ts';
@@ -131,6 +132,32 @@ describe('the burn-in guest', { skip, concurrency: 3 }, () => {
     overwrite(memory, 8 * mib + 100, junk);
     await assert.rejects(client.checkMemory(), /memory is damaged: the page at offset 8388608 /);
   });
+
+  for (const machine_type of ['pc', 'q35'])
+    test(`lists the passed devices on ${machine_type}, and does not take one for its disk`, async (t) => {
+      const foreign = newDisk(t, 6);
+      const before = readFileSync(foreign);
+      const devices = ['pci', 'usb', 'usb'].map((kind, ordinal) => ({ kind, ordinal, functions: ['host'] }));
+      const spec = { hvparams: { machine_version: machine_type }, disks: [], nics: [], devices };
+      // Emulated devices take the places of the host's. They move to the first free slot, so that the
+      // guest finds them before its own disk. The second USB controller stays empty.
+      const options = passedDevices(spec)
+        .filter((option) => option !== '-device' && !option.includes('usb-host'))
+        .map((option) => option.replace(/addr=b$/, 'addr=2').replace('addr=16.', 'addr=1.'))
+        .map((option) =>
+          option.replace(/^vfio-pci.*?host,/, 'virtio-blk-pci,drive=foreign,disable-legacy=off,'),
+        );
+      const { client } = await boot(t, newDisk(t, 4), [
+        ...['-machine', machine_type, '-boot', 'strict=on'],
+        ...['-drive', `if=none,id=foreign,format=raw,file=${foreign}`],
+        ...[...options, 'usb-tablet,bus=passed-xhci1.0'].flatMap((option) => ['-device', option]),
+      ]);
+      assert.deepEqual(await client.passedIds(), ['1af4:1001', '1b36:000d', '1b36:000d']);
+      assert.equal(await client.countUsb(), 1);
+      assert.equal((await client.status()).disk_mib, 4);
+      await client.initialize(7);
+      assert.ok(readFileSync(foreign).equals(before));
+    });
 
   test('keeps its state and its network in a live migration, and obeys the power button', async (t) => {
     const sockets = [scratchPath(t), scratchPath(t)];

@@ -14,6 +14,8 @@ const commands = [
   'set memory load',
   'check memory',
   'ping',
+  'passed ID',
+  'count USB',
 ] as const;
 const answer_kinds = ['working', 'done', 'failed'] as const;
 

@@ -4,6 +4,7 @@
  */
 import { type Command, Option } from 'commander';
 import type { BurninOptions } from '../../burnin/settings.ts';
+import { collect } from '../../options/collect.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 
@@ -39,6 +40,7 @@ export function registerBurnin(cluster: Command, wrap: Wrap): void {
     cluster.command('burnin'),
     'skein cluster burnin',
     'skein cluster burnin -t mirror -n n2,n3 --automatic-failover n3',
+    'skein cluster burnin --device-pool l4 --no-hardware --no-disks --no-nics',
   )
     .description('test every host and disk template with small temporary guests')
     .argument('[ignored...]', 'Ganeti’s instance names; Skein names the guests itself')
@@ -48,6 +50,7 @@ export function registerBurnin(cluster: Command, wrap: Wrap): void {
       '--automatic-failover <node>',
       'also disconnect this empty node, and time the failover of its test guests',
     )
+    .option('--device-pool <name>', 'also test the free devices of this pool; can be repeated', collect)
     .option('-p, --parallel', 'run one guest for each host at a time, instead of one for every three hosts')
     .option('--disk-size <size>', 'the size of each guest’s disk', '32m')
     .option('--disk-growth <size>', 'how much the disk grows; 0 skips that step', '16m')
@@ -60,6 +63,7 @@ export function registerBurnin(cluster: Command, wrap: Wrap): void {
       'the link to test instead of the default one, such as link=br1 or network=lan',
     )
     .option('--no-hardware', 'do not check BMCs, bridges, free space and firmware')
+    .option('--no-disks', 'do not test the disk templates')
     .option('--no-nics', 'do not test networks')
     .option('--no-private-network', 'do not test a private network')
     .option('--no-migrate', 'do not test live migration')

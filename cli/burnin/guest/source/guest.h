@@ -39,6 +39,9 @@ extern u16 disk_port, nic_ports[MOST_NICS];
 void machine_start(void);
 void machine_sleep(void);
 void obey_power_button(void);
+/* Returns the vendor and model of a passed PCI function, or 0 after the last one. */
+u32 passed_id(u32 index);
+u32 passed_usb_devices(void);
 
 /* serial.c */
 struct message { u32 tag, kind, values[5]; };

@@ -4,6 +4,9 @@
 enum { PCI_ID = 0, PCI_COMMAND = 4, PCI_CLASS = 8, PCI_BAR0 = 16, PCI_BUSES = 24, PCI_IRQ = 60, PCI_POWER = 64 };
 enum { IO_AND_DMA = 5, NO_INTERRUPTS = 0x400, BRIDGE_CLASS = 0x0604 };
 enum { VIRTIO_NET = 0x10001af4, VIRTIO_BLOCK = 0x10011af4, PIIX4_POWER = 0x71138086, ICH9_POWER = 0x29188086 };
+enum { ROOT_PORT = 0x000c1b36, PLAIN_BRIDGE = 0x00011b36, QEMU_XHCI = 0x000d1b36 };
+enum { PCI_CAPABILITIES = 52, SLOT_CAPABILITY = 4, PASSED_CHASSIS = 254, MOST_PASSED = 64 };
+enum { XHCI_PORTS = 0x400, PORT_BYTES = 16, CONNECTED = 1 };
 enum { POWER_ENABLE = 2, POWER_CONTROL = 4, POWER_BUTTON = 0x100, POWER_OFF = 0x2000 };
 enum { TIMER_IRQ = 0, CASCADE_IRQ = 2, SERIAL_IRQ = 4, FIRST_VECTOR = 32, FIRST_HIGH_SLOT = 24 };
 
@@ -11,7 +14,7 @@ void halt(void), on_timer(void), on_device(void);
 
 u32 ticks;
 u16 disk_port, nic_ports[MOST_NICS];
-static u16 power_port, device_irqs;
+static u16 power_port, device_irqs, passed[MOST_PASSED], passed_count;
 
 static u32 pci_read(u32 device, u32 field) {
   out32(0xcf8, 1u << 31 | device << 8 | field);
@@ -34,6 +37,38 @@ static void add_nic(u32 device) {
   nic_ports[descending || !nic_ports[0] ? 0 : 1] = claim(device);
 }
 
+/* Skein puts the host's devices behind root ports, or behind a bridge with a chassis number of its own. */
+static bool leads_to_passed(u32 bridge) {
+  u32 id = pci_read(bridge, PCI_ID);
+  if (id != PLAIN_BRIDGE) return id == ROOT_PORT;
+  for (u8 at = pci_read(bridge, PCI_CAPABILITIES); at; at = pci_read(bridge, at) >> 8)
+    if ((u8)pci_read(bridge, at) == SLOT_CAPABILITY) return pci_read(bridge, at) >> 24 == PASSED_CHASSIS;
+  return 0;
+}
+
+/* A passed device gets no driver, even if it is a virtio disk, because it may hold somebody's data. */
+static void list_passed(u32 bus) {
+  for (u32 device = bus << 8; device < (bus + 1) << 8 && passed_count < MOST_PASSED; device++) {
+    if (pci_read(device, PCI_ID) == ~0u) continue;
+    passed[passed_count++] = device;
+    pci_add_command(device, NO_INTERRUPTS);
+  }
+}
+
+u32 passed_id(u32 index) { return index < passed_count ? pci_read(passed[index], PCI_ID) : 0; }
+
+/* Counts the ports with a device on the controllers of passed USB devices. The BIOS has mapped them. */
+u32 passed_usb_devices(void) {
+  u32 count = 0;
+  for (u32 i = 0; i < passed_count; i++) {
+    if (passed_id(i) != QEMU_XHCI) continue;
+    volatile u32 *registers = (void *)(pci_read(passed[i], PCI_BAR0) & ~15);
+    u32 first_port = (registers[0] & 0xff) + XHCI_PORTS, ports = registers[1] >> 24;
+    for (u32 port = 0; port < ports; port++) count += registers[(first_port + port * PORT_BYTES) / 4] & CONNECTED;
+  }
+  return count;
+}
+
 static void scan_bus(u32 bus) {
   for (u32 device = bus << 8; device < (bus + 1) << 8; device++) {
     u32 id = pci_read(device, PCI_ID);
@@ -46,7 +81,9 @@ static void scan_bus(u32 bus) {
     if (pci_read(device, PCI_CLASS) >> 16 != BRIDGE_CLASS) continue;
     pci_add_command(device, IO_AND_DMA);
     u8 secondary = pci_read(device, PCI_BUSES) >> 8;
-    if (secondary > bus) scan_bus(secondary);
+    if (secondary <= bus) continue;
+    if (leads_to_passed(device)) list_passed(secondary);
+    else scan_bus(secondary);
   }
 }
 

@@ -5,7 +5,7 @@
 #include "guest.h"
 
 /* protocol.ts has the same numbers. */
-enum { STATUS, SET_MARK, INITIALIZE, CHECK, USE_GROWTH, SET_MEMORY_LOAD, CHECK_MEMORY, PING };
+enum { STATUS, SET_MARK, INITIALIZE, CHECK, USE_GROWTH, SET_MEMORY_LOAD, CHECK_MEMORY, PING, PASSED_ID, COUNT_USB };
 enum { WORKING, DONE, FAILED };
 enum { TICKS_PER_RECORD = TICKS_PER_SECOND / 10 };
 
@@ -63,6 +63,8 @@ static enum fault execute(void) {
   case SET_MARK: mark = argument; break;
   case SET_MEMORY_LOAD: memory_load = argument; break;
   case CHECK_MEMORY: memory_check(); break;
+  case PASSED_ID: answer.values[0] = passed_id(argument); break;
+  case COUNT_USB: answer.values[0] = passed_usb_devices(); break;
   case USE_GROWTH: return records_cover_disk(header.seed);
   case PING: return ping(argument, request.values[1], &request.values[2]);
   default: return BAD_REQUEST;
