@@ -121,6 +121,21 @@ test('lease expiry kills what cannot be held, freezes what is proven paused, tha
     assert.equal((await client.list()).find((p) => p.name === 'guest/paused')?.frozen, false);
   }));
 
+test('a guest with a device is killed when the lease expires, even if it is paused, and cannot be held', () =>
+  withKeeper(async (harness) => {
+    const { client } = await harness.agent();
+    client.setLease(bootTimeMs() + long_ms, 400, false);
+    const { pid } = await client.spawn(harness.spec('gpu', { devices: ['/dev/null'] }));
+    await assert.rejects(client.hold('guest/gpu'), /its devices would keep running/);
+    await client.setPaused('guest/gpu', true);
+    client.setLease(bootTimeMs() + 300, 400, true);
+    assert.deepEqual(await new Promise((resolve) => client.onFenced(resolve)), {
+      frozen: [],
+      killed: ['guest/gpu'],
+    });
+    await until('killed', () => isDead(pid));
+  }));
+
 test('a guest that is held stands still past the fence, and goes on when it is asked for under a live lease, not before', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();

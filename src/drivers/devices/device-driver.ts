@@ -33,12 +33,12 @@ export function createDeviceDriver(root = '/', timeout_ms = 20_000): DeviceDrive
   /** @param driver The only driver that may take the function, or '' for any. */
   async function changeDriver(address: string, driver: string): Promise<void> {
     const directory = deviceDirectory(root, address);
-    const present = await linkName(directory, 'driver');
+    const present = linkName(directory, 'driver');
     if (driver !== '' && present === driver) return;
     await write(driver, directory, 'driver_override');
     if (present !== '') await write(address, directory, 'driver/unbind');
     await write(address, root, 'sys/bus/pci/drivers_probe');
-    if (driver !== '' && (await linkName(directory, 'driver')) !== driver)
+    if (driver !== '' && linkName(directory, 'driver') !== driver)
       throw new DriverError('failed', `the driver ${driver} has not accepted ${address}`, 'see dmesg');
   }
 
@@ -65,12 +65,12 @@ export function createDeviceDriver(root = '/', timeout_ms = 20_000): DeviceDrive
       if (kindOf(device.address) === 'pci' && !is_loaded)
         await runCommand(['modprobe', '--all', vfio_driver, 'vfio_iommu_type1'], { timeout_ms });
       for (const address of pciFunctions(device)) await changeDriver(address, vfio_driver);
-      for (const [name, driver] of await usbInterfaces(root, device.address))
+      for (const [name, driver] of usbInterfaces(root, device.address))
         if (driver !== '') await write(name, deviceDirectory(root, device.address), name, 'driver/unbind');
     },
     async release(device) {
       for (const address of pciFunctions(device)) await changeDriver(address, '');
-      for (const name of (await usbInterfaces(root, device.address)).keys())
+      for (const name of usbInterfaces(root, device.address).keys())
         await write(name, root, 'sys/bus/usb/drivers_probe');
     },
     isBusy: ({ file }) => isFileBusy(file),

@@ -30,7 +30,7 @@ async function reservedDisks(root: string, storage: HostStorage): Promise<Readon
         paths.set(pv_name, `belongs to volume group ${vg_name} of a storage pool`);
   }
   const found = new Map<string, string>();
-  for (const [path, purpose] of paths) found.set(basename(await target(root, path)), purpose);
+  for (const [path, purpose] of paths) found.set(basename(target(root, path)), purpose);
   return found;
 }
 
@@ -43,11 +43,11 @@ async function neededDisk(
   const reserved = await reservedDisks(root, storage);
   // With NVMe multipath, a controller has only the hidden path `nvme0c1n1` to the disk `nvme0n1`.
   for (const name of paths.map((path) => path.replace(/^(nvme\d+)c\d+n/, '$1n'))) {
-    const partitions = (await entries(root, 'sys/class/block', name)).filter((one) => one.startsWith(name));
+    const partitions = entries(root, 'sys/class/block', name).filter((one) => one.startsWith(name));
     for (const each of [name, ...partitions]) {
       const file = join(root, 'dev', each);
       if (reserved.has(each)) return `its disk ${each} ${reserved.get(each)}`;
-      const [holder] = await entries(root, 'sys/class/block', each, 'holders');
+      const [holder] = entries(root, 'sys/class/block', each, 'holders');
       if (holder !== undefined)
         return `the host uses its disk ${each} in ${holder}; if that volume group or array is a guest's, deactivate it and keep the host from activating it`;
       // File systems, swap, ZFS, DRBD and Ceph all claim their disks exclusively.
@@ -61,7 +61,7 @@ async function neededDisk(
 
 async function neededLink(root: string, links: readonly string[]): Promise<string | null> {
   for (const name of links) {
-    const upper = (await entries(root, 'sys/class/net', name)).find((one) => one.startsWith('upper_'));
+    const upper = entries(root, 'sys/class/net', name).find((one) => one.startsWith('upper_'));
     if (upper !== undefined) return `its interface ${name} is an uplink of ${upper.slice('upper_'.length)}`;
     if (Number(await attribute(root, 'sys/class/net', name, 'flags')) & interface_up)
       return `its interface ${name} is up; if the host does not need it, take it down and remove it from the host's network configuration`;
@@ -69,7 +69,7 @@ async function neededLink(root: string, links: readonly string[]): Promise<strin
   return null;
 }
 
-type Children = (device_class: string) => Promise<readonly string[]>;
+type Children = (device_class: string) => readonly string[];
 
 /** A keyboard has a letter key. The last word of the mask has the lowest codes, and that of Q is 16. */
 async function isKeyboard(root: string, input: string): Promise<boolean> {
@@ -80,15 +80,15 @@ async function isKeyboard(root: string, input: string): Promise<boolean> {
 async function neededConsole(root: string, device: HostDevice, children: Children): Promise<string | null> {
   for (const { address } of device.functions) {
     const is_first_display = (await attribute(deviceDirectory(root, address), 'boot_vga')) === '1';
-    if (is_first_display || (await children('graphics')).includes('fb0'))
+    if (is_first_display || children('graphics').includes('fb0'))
       return "it shows the host's console; choose another primary display in the firmware";
   }
   const consoles = (await attribute(root, 'sys/class/tty/console/active')).split(' ');
-  const port = (await children('tty')).find((name) => consoles.includes(name));
+  const port = children('tty').find((name) => consoles.includes(name));
   if (port !== undefined) return `its port ${port} is the host's console`;
-  const own = await children('input');
+  const own = children('input');
   const keyboards: string[] = [];
-  for (const name of own.length > 0 ? await entries(root, 'sys/class/input') : [])
+  for (const name of own.length > 0 ? entries(root, 'sys/class/input') : [])
     if (await isKeyboard(root, name)) keyboards.push(name);
   // Some dongles type codes, so a keyboard is not needed if there is another one.
   const has_all = keyboards.length > 0 && keyboards.every((name) => own.includes(name));
@@ -102,12 +102,12 @@ export async function whyNeeded(
 ): Promise<string | null> {
   const addresses = device.functions.map(({ address }) => address);
   const children: Children = (device_class) => childrenOf(root, addresses, device_class);
-  if ((await children('watchdog')).length > 0) return "it is the host's watchdog";
-  if ([...(await usbInterfaces(root, device.address)).values()].includes(program_driver))
+  if (children('watchdog').length > 0) return "it is the host's watchdog";
+  if ([...usbInterfaces(root, device.address).values()].includes(program_driver))
     return 'a program on the host uses it; stop that program';
   return (
-    (await neededDisk(root, await children('block'), storage)) ??
-    (await neededLink(root, await children('net'))) ??
+    (await neededDisk(root, children('block'), storage)) ??
+    (await neededLink(root, children('net'))) ??
     (await neededConsole(root, device, children))
   );
 }

@@ -43,7 +43,7 @@ async function modelNames(): Promise<ReadonlyMap<string, string>> {
 }
 
 async function whyNoIommu(root: string): Promise<string | null> {
-  if ((await entries(root, 'sys/class/iommu')).length === 0)
+  if (entries(root, 'sys/class/iommu').length === 0)
     return 'the host has no active IOMMU; turn on VT-d or AMD-Vi in its firmware, and boot an Intel host with intel_iommu=on';
   if (process.arch === 'x64' && !/ IR-/.test(await attribute(root, 'proc/interrupts')))
     return "the host has no interrupt remapping, so a guest could send it false interrupts; turn that on in the host's firmware";
@@ -52,10 +52,10 @@ async function whyNoIommu(root: string): Promise<string | null> {
 
 /** Only the host's own driver shows it. A virtual function's MAC address is not its own. */
 async function serialOf(directory: string): Promise<string> {
-  const [controller] = await entries(directory, 'nvme');
+  const [controller] = entries(directory, 'nvme');
   if (controller !== undefined) return await attribute(directory, 'nvme', controller, 'serial');
-  const [link] = await entries(directory, 'net');
-  if (link === undefined || (await linkName(directory, 'physfn')) !== '') return '';
+  const [link] = entries(directory, 'net');
+  if (link === undefined || linkName(directory, 'physfn') !== '') return '';
   const is_permanent = (await attribute(directory, 'net', link, 'addr_assign_type')) === '0';
   return is_permanent ? await attribute(directory, 'net', link, 'address') : '';
 }
@@ -77,7 +77,7 @@ async function groupProblem(root: string, address: string, group: readonly strin
 async function readDevice(root: string, address: string, code: string): Promise<HostDevice> {
   const directory = deviceDirectory(root, address);
   const group: string[] = [];
-  for (const other of await entries(directory, 'iommu_group/devices'))
+  for (const other of entries(directory, 'iommu_group/devices'))
     if (!bridge_classes.test(await hex(root, other, 'class'))) group.push(other);
   const together = group.filter((other) => slotOf(other) === slotOf(address));
   const functions: HostDevice['functions'][number][] = [];
@@ -85,7 +85,7 @@ async function readDevice(root: string, address: string, code: string): Promise<
   for (const each of together.length > 0 ? together : [address]) {
     const id = `${await hex(root, each, 'vendor')}:${await hex(root, each, 'device')}`;
     functions.push({ address: each, id });
-    is_bound &&= (await linkName(deviceDirectory(root, each), 'driver')) === vfio_driver;
+    is_bound &&= linkName(deviceDirectory(root, each), 'driver') === vfio_driver;
     // The USB controller of a graphics card does not make that card unique.
     is_unique ||= (await hex(root, each, 'class')).startsWith('01');
   }
@@ -96,10 +96,10 @@ async function readDevice(root: string, address: string, code: string): Promise<
     functions,
     ...(serial !== '' && { serial }),
     model: class_names.find(([start]) => code.startsWith(start))?.[1] ?? 'PCI device',
-    driver: await linkName(directory, 'driver'),
+    driver: linkName(directory, 'driver'),
     is_bound,
     is_unique: is_unique || unique_classes.test(code),
-    file: join(root, 'dev/vfio', await linkName(directory, 'iommu_group')),
+    file: join(root, 'dev/vfio', linkName(directory, 'iommu_group')),
     ...(problem !== null && { problem }),
   };
 }
@@ -110,7 +110,7 @@ export async function listPci(root: string, addresses?: readonly string[]): Prom
   const names = addresses ? undefined : await modelNames();
   const no_iommu = await whyNoIommu(root);
   const found: HostDevice[] = [];
-  for (const address of addresses ?? (await entries(root, 'sys/bus/pci/devices'))) {
+  for (const address of addresses ?? entries(root, 'sys/bus/pci/devices')) {
     const code = await hex(root, address, 'class');
     if (code === '' || bridge_classes.test(code)) continue;
     const device = await readDevice(root, address, code);

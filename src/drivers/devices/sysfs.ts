@@ -1,7 +1,19 @@
-/** Reads sysfs. A file that is missing is not an error, because devices come and go. */
+/**
+ * Reads sysfs. A file that is missing is not an error, because devices come and go. Only the read of an
+ * attribute can wait for a driver. Directories and links are read at once, which is many times faster.
+ */
 
-import { readdir, readFile, realpath } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { readdirSync, readlinkSync, realpathSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { basename, join, resolve } from 'node:path';
+
+function orElse<T>(missing: T, read: () => T): T {
+  try {
+    return read();
+  } catch {
+    return missing;
+  }
+}
 
 export const attribute = (...path: readonly string[]): Promise<string> =>
   readFile(join(...path), 'utf8').then(
@@ -9,17 +21,14 @@ export const attribute = (...path: readonly string[]): Promise<string> =>
     () => '',
   );
 
-export const entries = (...path: readonly string[]): Promise<readonly string[]> =>
-  readdir(join(...path)).then(
-    (names) => names.sort(),
-    () => [],
-  );
+export const entries = (...path: readonly string[]): readonly string[] =>
+  orElse([], () => readdirSync(join(...path)).sort());
 
-export const target = (...path: readonly string[]): Promise<string> =>
-  realpath(join(...path)).catch(() => '');
+export const target = (...path: readonly string[]): string =>
+  orElse('', () => realpathSync.native(join(...path)));
 
-export const linkName = async (...path: readonly string[]): Promise<string> =>
-  basename(await target(...path));
+export const linkName = (...path: readonly string[]): string =>
+  basename(orElse('', () => readlinkSync(join(...path))));
 
 /** @param root The directory that has `sys`, `proc` and `dev`. */
 export const deviceDirectory = (root: string, address: string): string =>
@@ -28,17 +37,15 @@ export const deviceDirectory = (root: string, address: string): string =>
     : join(root, 'sys/bus/pci/devices', address);
 
 /** Returns the names of the devices of a class, such as `net`, that belong to one of these devices. */
-export async function childrenOf(
+export function childrenOf(
   root: string,
   addresses: readonly string[],
   device_class: string,
-): Promise<readonly string[]> {
-  const parents: string[] = [];
-  for (const address of addresses) parents.push(await target(deviceDirectory(root, address)));
-  const found: string[] = [];
-  for (const name of await entries(root, 'sys/class', device_class)) {
-    const path = await target(root, 'sys/class', device_class, name);
-    if (parents.some((parent) => parent !== '' && path.startsWith(`${parent}/`))) found.push(name);
-  }
-  return found;
+): readonly string[] {
+  const parents = addresses.map((address) => target(deviceDirectory(root, address))).filter(Boolean);
+  const directory = join(root, 'sys/class', device_class);
+  return entries(directory).filter((name) => {
+    const path = orElse('', () => resolve(directory, readlinkSync(join(directory, name))));
+    return parents.some((parent) => path.startsWith(`${parent}/`));
+  });
 }

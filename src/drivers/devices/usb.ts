@@ -9,11 +9,11 @@ const hub_class = '09';
 export const program_driver = 'usbfs';
 
 /** Returns the names of the device's interfaces, each with its driver or ''. */
-export async function usbInterfaces(root: string, address: string): Promise<ReadonlyMap<string, string>> {
+export function usbInterfaces(root: string, address: string): ReadonlyMap<string, string> {
   const directory = deviceDirectory(root, address);
   const found = new Map<string, string>();
-  for (const name of await entries(directory))
-    if (/^[\d.-]+:\d+\.\d+$/.test(name)) found.set(name, await linkName(directory, name, 'driver'));
+  for (const name of entries(directory))
+    if (/^[\d.-]+:\d+\.\d+$/.test(name)) found.set(name, linkName(directory, name, 'driver'));
   return found;
 }
 
@@ -27,13 +27,13 @@ const printable = (text: string): string =>
 /** Hubs are left out. */
 export async function listUsb(root: string): Promise<readonly HostDevice[]> {
   const found: HostDevice[] = [];
-  for (const port of await entries(root, 'sys/bus/usb/devices')) {
+  for (const port of entries(root, 'sys/bus/usb/devices')) {
     if (!/^\d+-[\d.]+$/.test(port)) continue;
     const address = `usb-${port}`;
     const read = (name: string): Promise<string> => attribute(deviceDirectory(root, address), name);
     const id = `${await read('idVendor')}:${await read('idProduct')}`;
     if (id.length !== 9 || (await read('bDeviceClass')) === hub_class) continue;
-    const drivers = [...(await usbInterfaces(root, address)).values()].filter(Boolean);
+    const drivers = [...usbInterfaces(root, address).values()].filter(Boolean);
     const serial = printable(await read('serial'));
     const numbers = [await read('busnum'), await read('devnum')].map((text) => text.padStart(3, '0'));
     found.push({

@@ -191,8 +191,7 @@ export const real_actions: Actions = {
   'switch.check': checkSwitch,
   'switch.create': createSwitch,
   'node.storage': storageOfNode,
-  'device.list': async ({ devices }, { addresses }) =>
-    (await devices.list()).filter(({ address }) => addresses.includes(address)),
+  'device.list': ({ devices }, { addresses }) => devices.list(addresses),
   'pool.check': checkPool,
   'pool.overlap': checkOverlap,
   'space.measure': measureSpace,

@@ -331,6 +331,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   keeper.onExit((exit) => {
     ended_guests.exited(exit);
     remains.exited(exit.name);
+    devices.exited();
     env.log('info', 'process exited', {
       name: exit.name,
       code: exit.code,

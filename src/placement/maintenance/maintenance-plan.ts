@@ -234,13 +234,14 @@ function planGroup(
 function leaveNode(draft: GroupDraft, instance: number, wanted: number | null): void {
   const { model, options, away } = draft;
   const { table } = model;
-  const { template, migratable } = table.cluster.instances[instance]!;
+  const { template, migratable, devices } = table.cluster.instances[instance]!;
   if (options.offline) {
     stopMeanwhile(draft, instance, 'nothing is moved in an offline maintenance', false);
     return;
   }
   const live = migratable !== false && options.live_migration.has(template);
-  const what = migratable === false ? 'its hypervisor' : `template ${template}`;
+  const obstacle = devices ? 'a guest with a device' : 'its hypervisor';
+  const what = migratable === false ? obstacle : `template ${template}`;
   const not_live = live ? null : `${what} has no live migration`;
   const primary = table.primary[instance]!;
   const secondary = table.secondary[instance]!;

@@ -5,6 +5,7 @@
  */
 
 import { execFileSync, spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +15,7 @@ import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { qemuPathPrefix } from '../qemu10.ts';
 
 const programs = ['qemu-system-x86_64', 'busybox', 'cpio', 'depmod', 'modprobe', 'apt-get', 'dpkg-deb'];
-const modules = [
+const kvm_modules = [
   'virtio_pci',
   '9pnet_virtio',
   '9p',
@@ -90,12 +91,12 @@ function run(argv: readonly string[], cwd = '/'): string {
  * A cached directory with `vmlinuz`, and `modules/`, whose files sort in the order in which they must be
  * loaded.
  */
-function kernelDirectory(): string {
+export function kernelDirectory(modules: readonly string[] = kvm_modules): string {
   const name = /Depends: (linux-image-\S+)/.exec(run(['apt-cache', 'depends', 'linux-image-amd64']))?.[1];
   if (name === undefined)
     throw new Error('apt knows no package linux-image-amd64: run apt-get update on Debian');
   const cache = process.env['SKEIN_TEST_CACHE'] || join(tmpdir(), 'skein-test-cache');
-  const dir = join(cache, `emulated-host-${name}`);
+  const dir = join(cache, `emulated-host-${name}-${hash('sha256', modules.join()).slice(0, 8)}`);
   if (fs.existsSync(dir)) return dir;
   fs.mkdirSync(cache, { recursive: true });
   const work = fs.mkdtempSync(`${dir}.`);
@@ -154,6 +155,15 @@ exec /busybox switch_root /host ${first}
 `;
 }
 
+/** Packs the directory into its file `initrd`, together with the kernel's modules, busybox and `init`. */
+export function writeInitrd(dir: string, kernel: string, busybox: string, init: string): void {
+  fs.cpSync(join(kernel, 'modules'), join(dir, 'modules'), { recursive: true });
+  fs.copyFileSync(busybox, join(dir, 'busybox'));
+  fs.writeFileSync(join(dir, 'init'), init, { mode: 0o755 });
+  const input = fs.readdirSync(dir, { recursive: true }).join('\n');
+  execFileSync('cpio', ['--quiet', '-o', '-H', 'newc', '-O', 'initrd'], { cwd: dir, input, timeout: 60_000 });
+}
+
 /** Boots a host, runs `argv` in it as root, and resolves when the host is off. `onLine` sees its console. */
 export async function runInEmulatedHost(
   argv: readonly string[],
@@ -164,17 +174,9 @@ export async function runInEmulatedHost(
   const kernel = kernelDirectory();
   const dir = fs.mkdtempSync(join(tmpdir(), 'emulated-host-'));
   try {
-    fs.cpSync(join(kernel, 'modules'), join(dir, 'modules'), { recursive: true });
-    fs.copyFileSync((await findProgram('busybox')) ?? '', join(dir, 'busybox'));
     fs.writeFileSync(join(dir, 'command'), commandScript(argv));
     fs.writeFileSync(join(dir, 'command.service'), command_unit);
-    fs.writeFileSync(join(dir, 'init'), initScript(options), { mode: 0o755 });
-    const input = fs.readdirSync(dir, { recursive: true }).join('\n');
-    execFileSync('cpio', ['--quiet', '-o', '-H', 'newc', '-O', 'initrd'], {
-      cwd: dir,
-      input,
-      timeout: 60_000,
-    });
+    writeInitrd(dir, kernel, (await findProgram('busybox')) ?? '', initScript(options));
     const qemu = spawn(
       'setpriv',
       [

@@ -75,6 +75,32 @@ interface BootOptions {
   readonly kernel?: readonly string[];
   /** Options that replace the agent's usual ones. */
   readonly agent?: readonly string[];
+  /**
+   * Returns the command of another kind of machine than User-Mode Linux. It gets the host's directory, which
+   * has its disks, and must run {@link servicesScript} on the taps `hN-98` and `hN-99`.
+   */
+  readonly machine?: (dir: string, n: number) => readonly string[];
+}
+
+/** The end of a host's first process, which connects its two NICs and starts the agent. */
+export function servicesScript(n: number, nic: string, agent: string): string {
+  return `hostname h${n}
+ip -batch - <<END
+link set lo up
+link set ${nic}0 up
+address add 10.98.0.${n}/24 dev ${nic}0
+link add br0 type bridge
+link set ${nic}1 master br0 up
+link set br0 up
+address add 10.99.0.${n}/24 dev br0
+END
+listen=bind=10.98.0.${n},reuseaddr,fork,backlog=64
+LVM_SUPPRESS_FD_WARNINGS=1 socat -t 600 TCP-LISTEN:7000,$listen EXEC:/bin/sh,stderr &
+socat TCP-LISTEN:7001,$listen UNIX-CONNECT:/run/skein/api.sock 2>/dev/null &
+${agent} &
+# As process 1, this shell must never exit, and it reaps orphans while it waits.
+while :; do sleep 3600; done
+`;
 }
 
 function initScript(dir: string, n: number, program: string, options: BootOptions): string {
@@ -101,23 +127,7 @@ ln -sfn /proc/self/fd /dev/fd
 ln -sfn /usr/lib/uml/modules/$(uname -r) /usr/lib/modules/$(uname -r)
 modprobe -a ipv6 bridge tun dm-mod dm-thin-pool dm-snapshot
 echo 'activation { udev_sync = 0 udev_rules = 0 monitoring = 0 }' >/etc/lvm/lvmlocal.conf
-hostname h${n}
-ip -batch - <<END
-link set lo up
-link set vec0 up
-address add 10.98.0.${n}/24 dev vec0
-link add br0 type bridge
-link set vec1 master br0 up
-link set br0 up
-address add 10.99.0.${n}/24 dev br0
-END
-listen=bind=10.98.0.${n},reuseaddr,fork,backlog=64
-LVM_SUPPRESS_FD_WARNINGS=1 socat -t 600 TCP-LISTEN:7000,$listen EXEC:/bin/sh,stderr &
-socat TCP-LISTEN:7001,$listen UNIX-CONNECT:/run/skein/api.sock 2>/dev/null &
-${shellWord(program)} ${agent.join(' ')} &
-# As process 1, this shell must never exit, and it reaps orphans while it waits.
-while :; do sleep 3600; done
-`;
+${servicesScript(n, 'vec', `${shellWord(program)} ${agent.join(' ')}`)}`;
 }
 
 function shell(socket: string, script: string): Promise<CliResult> {
@@ -247,7 +257,7 @@ export async function withUmlHosts(
           ).stdin?.end();
         }),
       async powerOn() {
-        const booting = start(at('console.log'), [
+        const uml = () => [
           // The kernel traces its processes, which is much faster when they share a CPU.
           'taskset',
           '--cpu-list',
@@ -267,7 +277,8 @@ export async function withUmlHosts(
           ...[98, 99].map(
             (net, i) => `vec${i}:transport=tap,ifname=h${n}-${net},mac=52:54:00:${net}:00:0${n}`,
           ),
-        ]);
+        ];
+        const booting = start(at('console.log'), options.machine?.(dir, n) ?? uml());
         kernel = booting;
         const answers = async () => {
           if (booting.exitCode !== null || booting.signalCode !== null)

@@ -84,6 +84,11 @@ export class HostDevices {
     if (now[0].length + this.#bound.size > 0) this.#task.wake();
   }
 
+  /** Call it when a process has exited, so that the host's drivers do not keep a USB device that it has left. */
+  exited(): void {
+    if (this.#bound.size > 0) this.#task.wake();
+  }
+
   stop(): void {
     this.#task.stop();
   }
@@ -92,14 +97,16 @@ export class HostDevices {
     return Object.keys(this.#report).length > 0 ? { devices: this.#report } : {};
   }
 
-  /** Resolves with all devices of the host, whether they are in a pool or not. */
-  list(): Promise<readonly ListedDevice[]> {
+  /** Resolves with the host's devices, or those with these addresses, whether they are in a pool or not. */
+  list(addresses?: readonly string[]): Promise<readonly ListedDevice[]> {
     return this.#inTurn(async () => {
       const examined = await this.#examine();
       const listed: ListedDevice[] = [];
       for (const device of await this.#deps.driver.list()) {
+        if (addresses?.includes(device.address) === false) continue;
         const own = examined.find((one) => one.device?.functions.some((f) => f.address === device.address));
-        const problem = own?.holder ? null : await this.#whyUnfit(device);
+        const is_lent = own && (own.holder !== undefined || this.#starting.has(own.member.uuid));
+        const problem = is_lent ? null : await this.#whyUnfit(device);
         const { file: _file, problem: _problem, ...shown } = device;
         listed.push({ ...shown, member: own?.member.uuid ?? null, problem });
       }
@@ -115,8 +122,14 @@ export class HostDevices {
     });
   }
 
-  /** Reserves and resets devices for the instance, and runs the start of its guest with them. */
-  async lend<T>(instance: Instance, start: (devices: readonly PassedDevice[]) => Promise<T>): Promise<T> {
+  /**
+   * Reserves and resets devices for the instance, and runs the start of its guest with them.
+   * @param start Gets null if the guest exists already. It must then not create another one.
+   */
+  async lend<T>(
+    instance: Instance,
+    start: (devices: readonly PassedDevice[] | null) => Promise<T>,
+  ): Promise<T> {
     const taken: string[] = [];
     try {
       return await start(await this.#inTurn(() => this.#take(instance, taken)));
@@ -150,7 +163,10 @@ export class HostDevices {
     const { driver, state, node_uuid, keeper_fences_devices } = this.#deps;
     if (device.problem !== undefined) return device.problem;
     if (!keeper_fences_devices) return old_keeper;
-    if (!device.is_bound) return await driver.whyNeeded(device, hostStorage(state, node_uuid));
+    if (!device.is_bound)
+      return await driver
+        .whyNeeded(device, hostStorage(state, node_uuid))
+        .catch((error: Error) => `the host cannot tell whether it needs it: ${error.message.slice(0, 300)}`);
     return (await driver.isBusy(device)) ? 'another process has it open; stop that process' : null;
   }
 
@@ -177,7 +193,8 @@ export class HostDevices {
     return examined;
   }
 
-  #choose(examined: readonly Examined[], wanted: InstanceDevice, instance: string): Examined {
+  /** @param instance The UUID of an instance whose own devices count as free. */
+  #choose(examined: readonly Examined[], wanted: InstanceDevice, instance = ''): Examined {
     const candidates = examined.filter(
       ({ member }) => member.pool.name === wanted.pool && member.uuid === (wanted.member ?? member.uuid),
     );
@@ -192,15 +209,16 @@ export class HostDevices {
     throw new Error(`no device of pool ${wanted.pool} is free (${reasons.slice(0, 3).join('; ') || none})`);
   }
 
-  async #take({ uuid, devices = [] }: Instance, taken: string[]): Promise<readonly PassedDevice[]> {
+  async #take(instance: Instance, taken: string[]): Promise<readonly PassedDevice[] | null> {
+    const { uuid, hypervisor, owner, devices = [] } = instance;
     // A start that is repeated, or that resumes a paused guest, must not reset that guest's devices.
-    const held = (await this.#holders()).filter(({ guest }) => guest.uuid === uuid);
-    if (held.length > 0) return held.map(({ passed }) => passed);
+    const guests = (await this.#deps.hypervisors.get(hypervisor)?.list()) ?? [];
+    if (guests.some((guest) => guest.uuid === uuid && guest.epoch === owner.epoch)) return null;
     const free = await this.#examine();
     const passed: PassedDevice[] = [];
     while (passed.length < devices.length) {
       const wanted = devices[passed.length]!;
-      const chosen = this.#choose(free, wanted, uuid);
+      const chosen = this.#choose(free, wanted);
       const { member, device } = chosen;
       this.#clean.delete(member.uuid);
       await this.#makeReady(chosen);

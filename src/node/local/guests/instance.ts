@@ -216,7 +216,7 @@ async function launch(
   const opened = mirrors?.size ? noteOpened : recordClient;
   const wanted = helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec;
   const least_mib = leastMemory(world.state, { ...now, beparams }, world.node_uuid);
-  function startGuest(guest: GuestSpec): Promise<void> {
+  function startGuest(guest: GuestSpec, exists = false): Promise<void> {
     // Check again, because the lease may have expired or the epoch may have changed during the wait for
     // memory or devices.
     check();
@@ -227,14 +227,16 @@ async function launch(
       driver.start(guest, {
         paused: args.paused,
         ...(args.trial && { trial: true }),
-        here: mirrors === null,
+        here: exists || mirrors === null,
         ...(opened && { opened }),
       });
     return world.starting?.(instance.uuid, start) ?? start();
   }
   await world.memory.launch(driver, wanted, least_mib, signal, (guest) =>
     helper === undefined && hasDevices(now)
-      ? world.devices.lend(now, (devices) => startGuest({ ...guest, devices }))
+      ? world.devices.lend(now, (devices) =>
+          startGuest({ ...guest, ...(devices && { devices }) }, devices === null),
+        )
       : startGuest(guest),
   );
   world.machines?.noteChange(instance.uuid);

@@ -4,7 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import { device_syntax, kindOf, readDeviceName } from '../../../config/devices/addresses.ts';
 import { needDevicePool } from '../../../config/devices/commands.ts';
 import { max_members, poolName } from '../../../config/devices/device-schemas.ts';
-import { memberName } from '../../../config/devices/pools.ts';
+import { memberName, whyWithdrawn } from '../../../config/devices/pools.ts';
 import { requireLevel } from '../../../config/levels.ts';
 import type { DeviceMember, DevicePool, LockRequest } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -130,10 +130,15 @@ async function reportAdded(
   pool_name: string,
   added: readonly DeviceMember[],
 ): Promise<void> {
-  const problemOf = (member: DeviceMember) => memberProblem(ctx.state, member, ctx.ports.live(member.node));
+  const current = (member: DeviceMember): DeviceMember =>
+    ctx.state.get('device_pools', pool_name)?.members.find(({ uuid }) => uuid === member.uuid) ?? member;
+  const problemOf = (member: DeviceMember) =>
+    memberProblem(ctx.state, current(member), ctx.ports.live(member.node));
   const warnings = await ctx.learn('bound', async () => {
-    const isChecked = (): boolean => added.every((member) => problemOf(member) !== undefined);
-    await ctx.until(isChecked, bind_timeout_ms, 'the hosts to bind the devices');
+    // A report with a problem may be from before a device was added again.
+    const isSettled = (member: DeviceMember): boolean =>
+      problemOf(member) === null || whyWithdrawn(ctx.state, current(member)) !== null;
+    await ctx.until(() => added.every(isSettled), bind_timeout_ms, 'the hosts to bind the devices');
     const { members = [], is_tied } = ctx.state.get('device_pools', pool_name) ?? {};
     const is_mixed = added.length > 0 && !is_tied && new Set(members.map(modelOf)).size > 1;
     return [

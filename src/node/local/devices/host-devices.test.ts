@@ -1,0 +1,181 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { accept, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
+import { createTestEnv, settled } from '../../../runtime/testing/env.ts';
+import { HostDevices } from './host-devices.ts';
+import { findMembers } from './members.ts';
+
+const identity = (address, serial) => ({
+  address,
+  functions: [{ address, id: '10de:27b8' }],
+  model: 'GPU',
+  ...(serial && { serial }),
+});
+const [first, second] = ['0000:41:00.0', '0000:42:00.0'];
+const instance = (uuid) => ({
+  uuid,
+  hypervisor: 'fake',
+  owner: { epoch: 1 },
+  devices: [{ pool: 'l4', kind: 'pci', ordinal: 0 }],
+});
+
+function host(t, changes = {}) {
+  const members = [first, second].map((address, at) => ({
+    ...identity(address),
+    uuid: `gpu-${at}`,
+    node: 'node-1',
+  }));
+  const pool = { uuid: 'pool-1', name: 'l4', kind: 'pci', is_tied: false, members };
+  const state = stateWith(...three_nodes, { type: 'device-pool-add', time: 1, pool });
+  const present = [first, second].map((address) => ({
+    ...identity(address),
+    is_bound: false,
+    file: `/dev/${address}`,
+  }));
+  const [guests, acts, broken, needed] = [[], [], new Set(), new Set()];
+  const act =
+    (verb, is_bound) =>
+    async ({ address }) => {
+      acts.push(`${verb} ${address}`);
+      if (broken.has(address) && verb === 'reset') throw new Error('no answer');
+      present.find((one) => one.address === address).is_bound = is_bound;
+    };
+  const env = createTestEnv();
+  const devices = new HostDevices({
+    env,
+    state,
+    node_uuid: 'node-1',
+    boot: 1,
+    keeper_fences_devices: true,
+    hypervisors: new Map([['fake', { list: async () => [...guests] }]]),
+    driver: {
+      list: async () => structuredClone(present),
+      whyNeeded: async ({ address }) => (needed.has(address) ? 'it is an uplink' : null),
+      isBusy: async () => false,
+      answers: async ({ address }) => !broken.has(address),
+      bind: act('bind', true),
+      reset: act('reset', true),
+      release: act('release', false),
+    },
+    isCurrent: () => true,
+    propose: async (command) => void accept(state, command),
+    changed: () => undefined,
+    ...changes,
+  });
+  t.after(() => devices.stop());
+  const start = (uuid) =>
+    devices.lend(instance(uuid), async (passed) => {
+      await settled();
+      if (passed === null) return 'exists';
+      guests.push({ uuid, epoch: 1, devices: passed });
+      return passed[0].functions[0];
+    });
+  async function tend() {
+    devices.wake();
+    await env.advance(10_000);
+    return devices.report().devices;
+  }
+  return { state, devices, present, guests, acts, broken, needed, start, tend };
+}
+
+test('guests that start at the same time get different devices, and a third gets none', async (t) => {
+  const { start } = host(t);
+  const results = await Promise.allSettled(['a', 'b', 'c'].map(start));
+  assert.deepEqual(
+    results.map(({ value }) => value),
+    [first, second, undefined],
+  );
+  assert.match(results[2].reason.message, /no device of pool l4 is free .*another guest has it/);
+});
+
+test('a repeated start does not reset the device of the running guest', async (t) => {
+  const { start, acts, tend } = host(t);
+  await start('a');
+  await tend();
+  acts.length = 0;
+  assert.equal(await start('a'), 'exists');
+  await tend();
+  assert.deepEqual(acts, []);
+});
+
+test('a start does not take the device that an earlier process of the same instance still has', async (t) => {
+  const { start, guests } = host(t);
+  await start('a');
+  guests[0].epoch = 0;
+  assert.equal(await start('a'), second);
+});
+
+test('a device whose reset fails is withdrawn until the host boots again, and the guest gets another', async (t) => {
+  const { state, start, broken, tend } = host(t);
+  broken.add(first);
+  assert.equal(await start('a'), second);
+  broken.clear();
+  assert.match((await tend())['gpu-0'], /its reset has failed \(no answer\)/);
+  assert.equal(state.get('device_pools', 'l4').members[0].withdrawn.boot, 1);
+  accept(state, { type: 'node-boot', time: 2, uuid: 'node-1', boot: 2 });
+  assert.equal((await tend())['gpu-0'], null);
+});
+
+test('a host does not bind an address that has another device now, or that it has come to need', async (t) => {
+  const { present, needed, acts, tend, start } = host(t);
+  present[0].functions[0].id = '8086:1572';
+  needed.add(second);
+  const report = await tend();
+  assert.match(report['gpu-0'], /now has 8086:1572 instead of 10de:27b8/);
+  assert.equal(report['gpu-1'], 'it is an uplink');
+  await assert.rejects(start('a'), /no device of pool l4 is free/);
+  assert.deepEqual(acts, []);
+});
+
+test('a host with an older keeper refuses guests with devices', async (t) => {
+  const { devices, start } = host(t, { keeper_fences_devices: false });
+  await assert.rejects(devices.check('a', instance('a').devices), /keeper is from a release/);
+  await assert.rejects(start('a'), /keeper is from a release/);
+});
+
+test('a device that has left its pool goes back to the host only after its guest has ended', async (t) => {
+  const { state, start, guests, acts, tend } = host(t);
+  await start('a');
+  accept(state, { type: 'device-pool-set', time: 2, name: 'l4', add: [], remove: ['gpu-0'] });
+  await tend();
+  assert.ok(!acts.includes(`release ${first}`));
+  guests.length = 0;
+  await tend();
+  assert.ok(acts.includes(`release ${first}`));
+});
+
+test('a host reports the device of a running guest that no longer answers', async (t) => {
+  const { start, broken, tend } = host(t);
+  await start('a');
+  broken.add(first);
+  assert.match((await tend())['gpu-0'], /no longer answers/);
+});
+
+test('a USB device is followed to another port only by a serial number that no other device has', () => {
+  const members = [
+    { ...identity('usb-1-1', 'A'), uuid: 'a' },
+    { ...identity('usb-1-2', 'B'), uuid: 'b' },
+  ];
+  const portsOf = (some, ...devices) =>
+    [...findMembers(some, devices).values()].map(({ address }) => address);
+  assert.deepEqual(portsOf(members, identity('usb-1-1', 'B'), identity('usb-1-2', 'A')), [
+    'usb-1-2',
+    'usb-1-1',
+  ]);
+  assert.deepEqual(portsOf(members, identity('usb-1-3', 'A'), identity('usb-1-4', 'A')), [
+    undefined,
+    undefined,
+  ]);
+  const twins = [members[0], { ...members[1], serial: 'A' }];
+  assert.deepEqual(portsOf(twins, identity('usb-1-2', 'A')), [undefined, 'usb-1-2']);
+});
+
+test('two NVMe drives of one model that have swapped their addresses are both refused', () => {
+  const members = [
+    { ...identity(first, 'A'), uuid: 'a' },
+    { ...identity(second, 'B'), uuid: 'b' },
+  ];
+  const found = findMembers(members, [identity(first, 'B'), identity(second, 'A')]);
+  assert.match(found.get('a'), /serial number B instead of A/);
+  assert.match(found.get('b'), /serial number A instead of B/);
+});
