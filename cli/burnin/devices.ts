@@ -8,6 +8,7 @@ import { counted } from '../../src/text/quantities.ts';
 import {
   type DevicePoolRow,
   freeDevices,
+  max_devices,
   readDevicePools,
   whyNotFree,
 } from '../commands/node/free-devices.ts';
@@ -18,8 +19,6 @@ import type { Run } from './run.ts';
 import { guest_hypervisor } from './settings.ts';
 import { TestGuest } from './test-guest.ts';
 
-/** The most that one instance can have. */
-const max_devices = 8;
 const report_timeout_ms = 60_000;
 /** A host resets a released device within 10 s, and reports only a failure. */
 const last_reset_ms = 12_000;

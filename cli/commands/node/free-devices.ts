@@ -2,6 +2,9 @@
 import type { ApiMethods } from '../../../src/node/services/api/api-types.ts';
 import type { Session } from '../../runtime/session.ts';
 
+/** The most that one instance can have. The cluster enforces the same limit. */
+export const max_devices = 8;
+
 type DeviceRow = ApiMethods['devices.list']['result']['devices'][number];
 
 export interface DevicePoolRow {

@@ -198,3 +198,32 @@ test('a node is not disconnected if a guest, a replica or the quorum depends on 
   assert.match(await disconnect(world, 'n3'), /while node n2 is unreachable/);
   assert.deepEqual(world.calls, []);
 });
+
+test('a test guest borrows the only spare of a pool and fails over with it, but takes no promised device', async () => {
+  const world = cluster();
+  const devices = ['n1', 'n2', 'n3'].map((node) => `${node}:0000:41:00.0`);
+  await runOp(world, { OP_ID: 'OP_DEVICE_POOL_ADD', pool_name: 'l4', devices });
+  const skein_devices = [{ pool: 'l4' }];
+  await runOp(world, { ...create, pnode: 'n1', skein_devices });
+  await begin(world);
+  const on = (pnode) =>
+    guest({
+      instance_name: `on-${pnode}`,
+      pnode,
+      skein_devices,
+      beparams: { memory: 128, auto_balance: false },
+    });
+  const logged = async (op) => {
+    const [job] = world.submit([op]);
+    await settle(world, () => ended(world, job));
+    assert.equal(world.job(job).status, 'success', JSON.stringify(world.job(job).ops[0].result));
+    return logOf(world, job);
+  };
+  assert.match(await runOp(world, on('n1')), /device pool l4/);
+  assert.doesNotMatch(await logged(on('n2')), /borrows/);
+  await logged({ OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'on-n2', target_node: 'n3' });
+  assert.match(
+    await logged({ ...on('n2'), instance_name: 'last' }),
+    /borrows a spare device.*node n1 failed/,
+  );
+});
